@@ -45,7 +45,7 @@ START_TEST(half_an_hour_passes_at_once)
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         ck_assert(rang);
         uv_close((uv_handle_t *)&timer, NULL);
-        fake_finish(&loop);
+        fake_finish_loop(&loop);
         ck_assert_int_eq(gettimeofday(&tv, NULL), 0);
         ck_assert_int_ge(read_ms(CLOCK_MONOTONIC) - mono, LONG_MS);
         ck_assert_int_lt(read_ms(CLOCK_MONOTONIC) - mono, LONG_MS + 1000);
@@ -134,7 +134,7 @@ START_TEST(no_sleep_on_a_condition_that_is_true)
         ck_assert(fake_run_until(&loop, slow_look, &rang));
         ck_assert_int_lt(read_ms(CLOCK_MONOTONIC) - begun, 1000);
         uv_close((uv_handle_t *)&timer, NULL);
-        fake_finish(&loop);
+        fake_finish_loop(&loop);
 }
 END_TEST
 

@@ -12,9 +12,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define N_MAX 64
+#define REQUESTS_MAX 64
 
-struct seen { /* Records what the callbacks of one request received. */
+struct request_result { /* Records what the callbacks of one request received. */
         unsigned n_done, n_opened;
         int code, status;
         unsigned retry_after_s;
@@ -25,14 +25,14 @@ struct seen { /* Records what the callbacks of one request received. */
         bool inside_send; /* True during kube_send(), which must not run any callback. */
 };
 
-struct world {
+struct client_fixture {
         uv_loop_t loop;
-        struct fake *f;
+        struct fake_http *f;
         struct kube *k;
-        struct seen seen[N_MAX];
+        struct request_result results[REQUESTS_MAX];
         unsigned n_closed;
-        struct fake_conn *held[N_MAX]; /* Connections whose requests the handler has not answered yet. */
-        unsigned n_held, most_held;
+        struct fake_conn *pending[REQUESTS_MAX]; /* Connections whose requests the handler has not answered yet. */
+        unsigned n_pending, max_pending;
         struct buf log; /* One "GET /path\n" line per request. */
         struct buf last_headers, last_body;
         char want_token[32];
@@ -40,18 +40,18 @@ struct world {
         const char *headers, *body;
 };
 
-static inline UNUSED void hold(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static inline UNUSED void handler_defer(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
 
         buf_addf(&w->log, "%s %s\n", req->method, req->target);
-        w->held[w->n_held++] = c;
-        w->most_held = MAX(w->most_held, w->n_held);
+        w->pending[w->n_pending++] = c;
+        w->max_pending = MAX(w->max_pending, w->n_pending);
 }
 
-static inline UNUSED void answer(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static inline UNUSED void handler_reply(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
 
         buf_addf(&w->log, "%s %s\n", req->method, req->target);
         buf_reset(&w->last_headers);
@@ -63,7 +63,7 @@ static inline UNUSED void answer(void *ctx, struct fake_conn *c, const struct fa
 
 static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
 {
-        struct seen *s = ctx;
+        struct request_result *s = ctx;
         bool paused = alloc_fault_pause();
 
         ck_assert(!s->inside_send);
@@ -80,7 +80,7 @@ static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
 
 static inline UNUSED int on_data(void *ctx, const char *bytes, size_t len)
 {
-        struct seen *s = ctx;
+        struct request_result *s = ctx;
 
         ck_assert_uint_eq(s->n_done, 0);
         if (len == 0) {
@@ -101,50 +101,50 @@ static inline UNUSED void on_closed(void *ctx)
 
 /* ---- fixture setup and request helpers ---- */
 
-static inline UNUSED void world_open_conf(
-        struct world *w, fake_handler handler, const struct kube_limits *limits, const struct kube_conf *more)
+static inline UNUSED void client_fixture_open_conf(
+        struct client_fixture *w, fake_handler handler, const struct kube_limits *limits, const struct kube_conf *more)
 {
         struct kube_conf conf = *more;
         struct err e = { "" };
         int r;
 
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
-        w->f = fake_new(&w->loop, handler, w);
+        w->f = fake_http_new(&w->loop, handler, w);
         w->status = 200;
         w->headers = w->body = "";
-        conf.server = strdup(fake_url(w->f));
+        conf.server = strdup(fake_http_url(w->f));
         r = kube_new(&w->k, &w->loop, &conf, limits, NULL, &e);
         ck_assert_msg(r == 0, "%d %s", r, e.text);
         free(conf.server);
 }
 
-static inline UNUSED void world_open(struct world *w, fake_handler handler, const struct kube_limits *limits)
+static inline UNUSED void client_fixture_open(struct client_fixture *w, fake_handler handler, const struct kube_limits *limits)
 {
-        world_open_conf(w, handler, limits, &(struct kube_conf){ .server = NULL });
+        client_fixture_open_conf(w, handler, limits, &(struct kube_conf){ .server = NULL });
 }
 
-static inline UNUSED void world_close(struct world *w)
+static inline UNUSED void client_fixture_close(struct client_fixture *w)
 {
         if (w->n_closed == 0) {
                 kube_close(w->k, on_closed, &w->n_closed);
                 kube_close(w->k, on_closed, &w->n_closed); /* Closing twice must be harmless. */
         }
-        fake_close(w->f);
-        fake_finish(&w->loop);
+        fake_http_close(w->f);
+        fake_finish_loop(&w->loop);
         ck_assert_uint_eq(w->n_closed, 1);
-        for (unsigned i = 0; i < N_MAX; i++) {
-                buf_fini(&w->seen[i].body);
-                buf_fini(&w->seen[i].error);
-                buf_fini(&w->seen[i].data);
+        for (unsigned i = 0; i < REQUESTS_MAX; i++) {
+                buf_fini(&w->results[i].body);
+                buf_fini(&w->results[i].error);
+                buf_fini(&w->results[i].data);
         }
         buf_fini(&w->log);
         buf_fini(&w->last_headers);
         buf_fini(&w->last_body);
 }
 
-static inline UNUSED int send_call(struct world *w, unsigned i, struct kube_call call)
+static inline UNUSED int send_call(struct client_fixture *w, unsigned i, struct kube_call call)
 {
-        struct seen *s = &w->seen[i];
+        struct request_result *s = &w->results[i];
         int r;
 
         call.on_done = on_done;
@@ -156,12 +156,12 @@ static inline UNUSED int send_call(struct world *w, unsigned i, struct kube_call
         return r;
 }
 
-static inline UNUSED void get(struct world *w, unsigned i, const char *path)
+static inline UNUSED void get(struct client_fixture *w, unsigned i, const char *path)
 {
         ck_assert_int_eq(send_call(w, i, (struct kube_call){ .method = "GET", .path = path }), 0);
 }
 
-static inline UNUSED void watch(struct world *w, unsigned i, const char *path)
+static inline UNUSED void watch(struct client_fixture *w, unsigned i, const char *path)
 {
         ck_assert_int_eq(
                 send_call(w, i, (struct kube_call){ .method = "GET", .path = path, .stream = true }), 0);
@@ -169,21 +169,21 @@ static inline UNUSED void watch(struct world *w, unsigned i, const char *path)
 
 static inline UNUSED bool is_done(void *ctx)
 {
-        return ((struct seen *)ctx)->n_done > 0;
+        return ((struct request_result *)ctx)->n_done > 0;
 }
 
-static inline UNUSED void wait_done(struct world *w, unsigned i)
+static inline UNUSED void wait_done(struct client_fixture *w, unsigned i)
 {
-        ck_assert(fake_run_until(&w->loop, is_done, &w->seen[i]));
-        ck_assert_uint_eq(w->seen[i].n_done, 1);
+        ck_assert(fake_run_until(&w->loop, is_done, &w->results[i]));
+        ck_assert_uint_eq(w->results[i].n_done, 1);
 }
 
-static inline UNUSED bool is_held(void *ctx)
+static inline UNUSED bool has_pending(void *ctx)
 {
-        return ((struct world *)ctx)->n_held > 0;
+        return ((struct client_fixture *)ctx)->n_pending > 0;
 }
 
 static inline UNUSED bool has_opened(void *ctx)
 {
-        return ((struct seen *)ctx)->n_opened > 0;
+        return ((struct request_result *)ctx)->n_opened > 0;
 }

@@ -10,19 +10,19 @@
 #include "common/runtime/log.h"
 #include "test/lib/unit.h"
 
-static int fault(void *ctx, const struct fakecluster_request *q)
+static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (s->faults_left == 0 || (s->method && strcmp(q->method, s->method) != 0) ||
                 (s->resource && strcmp(q->resource, s->resource) != 0) ||
                 (s->contains && !strstr(q->target, s->contains)))
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         s->faults_left--;
         return s->fault;
 }
 
-void scene_open(struct scene *s)
+void controller_fixture_start(struct controller_fixture *s)
 {
         const struct manager_conf conf = { .kube = s->k,
                 .events = s->events,
@@ -34,76 +34,76 @@ void scene_open(struct scene *s)
         ck_assert_int_eq(manager_new(&s->r, &conf), 0);
 }
 
-void scene_init(struct scene *s)
+void controller_fixture_init(struct controller_fixture *s)
 {
         struct kube_conf conf = { .server = NULL };
         struct kube_limits limits = { .max_in_flight = 32 };
 
         ck_assert_int_eq(log_set_level("none"), 0);
-        *s = (struct scene){ .want = 0 };
+        *s = (struct controller_fixture){ .want = 0 };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
-        s->api = fakecluster_new(&s->loop);
-        fakecluster_set_fault(s->api, fault, s);
+        s->api = fake_cluster_new(&s->loop);
+        fake_cluster_set_fault(s->api, inject_fault, s);
         ck_assert_int_eq(metrics_new(&s->m), 0);
-        conf.server = strdup(fakecluster_url(s->api));
+        conf.server = strdup(fake_cluster_url(s->api));
         ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, &limits, s->m, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(events_new(&s->events, s->k, "metallb-controller", "h", s->m), 0);
-        fakecluster_put(s->api, "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}");
-        fakecluster_put(s->api, "nodes",
+        fake_cluster_put(s->api, "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}");
+        fake_cluster_put(s->api, "nodes",
                 "{\"metadata\":{\"name\":\"n1\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":"
                 "\"10.0.0.1\"}]}}");
 }
 
 static void on_kube_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         s->closed = true;
-        fakecluster_close(s->api);
+        fake_cluster_close(s->api);
 }
 
 static void on_events_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         kube_close(s->k, on_kube_closed, s);
 }
 
 static void on_reconcile_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         s->r = NULL;
         events_close(s->events, on_events_closed, s);
 }
 
-void scene_fini(struct scene *s)
+void controller_fixture_fini(struct controller_fixture *s)
 {
         manager_close(s->r, on_reconcile_closed, s);
-        fake_finish(&s->loop);
+        fake_finish_loop(&s->loop);
         ck_assert(s->closed);
         metrics_free(s->m);
 }
 
 static void on_restart_closed(void *ctx)
 {
-        ((struct scene *)ctx)->r = NULL;
+        ((struct controller_fixture *)ctx)->r = NULL;
 }
 
-static bool is_gone(void *ctx)
+static bool is_stopped(void *ctx)
 {
-        return !((struct scene *)ctx)->r;
+        return !((struct controller_fixture *)ctx)->r;
 }
 
-void scene_restart(struct scene *s)
+void controller_fixture_restart(struct controller_fixture *s)
 {
         manager_close(s->r, on_restart_closed, s);
-        ck_assert(fake_run_until(&s->loop, is_gone, s));
-        scene_open(s);
+        ck_assert(fake_run_until(&s->loop, is_stopped, s));
+        controller_fixture_start(s);
 }
 
-void scene_put_pool(struct scene *s, const char *name, const char *range)
+void controller_fixture_put_pool(struct controller_fixture *s, const char *name, const char *range)
 {
         static int generation; /* Every edit gets a new generation. */
         char text[256];
@@ -111,10 +111,10 @@ void scene_put_pool(struct scene *s, const char *name, const char *range)
         (void)snprintf(text, sizeof(text),
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\",\"generation\":%d},\"spec\":{\"addresses\":[\"%s\"]}}",
                 name, ++generation, range);
-        fakecluster_put(s->api, "ipaddresspools", text);
+        fake_cluster_put(s->api, "ipaddresspools", text);
 }
 
-void scene_put_service(struct scene *s, const char *name, const char *type, const char *status)
+void controller_fixture_put_service(struct controller_fixture *s, const char *name, const char *type, const char *status)
 {
         char text[512];
 
@@ -122,17 +122,17 @@ void scene_put_service(struct scene *s, const char *name, const char *type, cons
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\"},\"spec\":{\"type\":\"%s\",\"clusterIP\":\"10.96.0.1\","
                 "\"clusterIPs\":[\"10.96.0.1\"],\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},\"status\":%s}",
                 name, type, status);
-        fakecluster_put(s->api, "services", text);
+        fake_cluster_put(s->api, "services", text);
 }
 
-const char *ip_of(const struct scene *s, const char *name)
+const char *service_ip(const struct controller_fixture *s, const char *name)
 {
-        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
+        const cJSON *o = fake_cluster_get(s->api, "services", "d", name);
 
         return json_str_at(cJSON_GetArrayItem(json_at(o, "status.loadBalancer.ingress"), 0), "ip", "");
 }
 
-const char *condition_of(const cJSON *o, const char *type, const char *field)
+const char *condition_field(const cJSON *o, const char *type, const char *field)
 {
         const cJSON *c;
 
@@ -143,17 +143,17 @@ const char *condition_of(const cJSON *o, const char *type, const char *field)
         return "";
 }
 
-bool scene_is_settled(void *ctx)
+bool controller_fixture_is_idle(void *ctx)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         return s->r && manager_is_ready(s->r, NULL) && manager_pending_count(s->r) == 0;
 }
 
-void scene_settle(struct scene *s)
+void controller_fixture_wait_idle(struct controller_fixture *s)
 {
-        ck_assert(fake_run_until(&s->loop, scene_is_settled, s));
+        ck_assert(fake_run_until(&s->loop, controller_fixture_is_idle, s));
         /* Allow time for the watch events of the controller's own writes, and for pool status updates. */
         fake_run_for(&s->loop, 100);
-        ck_assert(fake_run_until(&s->loop, scene_is_settled, s));
+        ck_assert(fake_run_until(&s->loop, controller_fixture_is_idle, s));
 }

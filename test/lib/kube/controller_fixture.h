@@ -8,9 +8,9 @@
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 
-struct scene {
+struct controller_fixture {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *k;
         struct metrics *m;
         struct events *events;
@@ -27,18 +27,18 @@ struct scene {
         unsigned reverts;
 };
 
-void scene_init(struct scene *s);
-void scene_open(struct scene *s); /* Starts the controller. */
+void controller_fixture_init(struct controller_fixture *s);
+void controller_fixture_start(struct controller_fixture *s); /* Starts the controller. */
 /* Restarts the controller as after a crash: only the API server's state survives. */
-void scene_restart(struct scene *s);
-void scene_fini(struct scene *s);
+void controller_fixture_restart(struct controller_fixture *s);
+void controller_fixture_fini(struct controller_fixture *s);
 
-void scene_put_pool(struct scene *s, const char *name, const char *range);
-void scene_put_service(struct scene *s, const char *name, const char *type, const char *status);
+void controller_fixture_put_pool(struct controller_fixture *s, const char *name, const char *range);
+void controller_fixture_put_service(struct controller_fixture *s, const char *name, const char *type, const char *status);
 /* Returns the Service's first ingress IP, or "" if there is none. */
-const char *ip_of(const struct scene *s, const char *name);
+const char *service_ip(const struct controller_fixture *s, const char *name);
 /* Returns @field of the object's condition of @type, or "" if there is no such condition. */
-const char *condition_of(const cJSON *o, const char *type, const char *field);
+const char *condition_field(const cJSON *o, const char *type, const char *field);
 
-bool scene_is_settled(void *ctx); /* True if the controller is ready and has no pending work. */
-void scene_settle(struct scene *s);
+bool controller_fixture_is_idle(void *ctx); /* True if the controller is ready and has no pending work. */
+void controller_fixture_wait_idle(struct controller_fixture *s);

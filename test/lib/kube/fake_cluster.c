@@ -30,24 +30,24 @@ struct watch {
         char resource[64], ns[64];
 };
 
-struct held {
+struct delayed_response {
         struct fake_conn *c;
         int status;
         char *body;
 };
 
-struct waiting { /* Owns all its strings. */
+struct delayed_request { /* Owns all its strings. */
         struct fake_conn *c;
         char *method, *target, *headers, *body;
 };
 
-struct tally {
+struct request_counter {
         char method[8], what[96];
         unsigned n;
 };
 
-struct fakecluster {
-        struct fake *http;
+struct fake_cluster {
+        struct fake_http *http;
         unsigned rv, n_uids;
         struct entry *objects;
         size_t n_objects;
@@ -55,16 +55,16 @@ struct fakecluster {
         size_t n_events;
         struct watch *watches;
         size_t n_watches;
-        struct held *held;
-        size_t n_held;
-        struct waiting *waiting;
-        size_t n_waiting;
-        struct tally tallies[64];
-        size_t n_tallies;
-        int (*fault)(void *ctx, const struct fakecluster_request *req);
+        struct delayed_response *delayed_responses;
+        size_t n_delayed_responses;
+        struct delayed_request *delayed_requests;
+        size_t n_delayed_requests;
+        struct request_counter counters[64];
+        size_t n_counters;
+        int (*fault)(void *ctx, const struct fake_cluster_request *req);
         void *fault_ctx;
-        void (*mangle)(void *ctx, const char *resource, cJSON *object);
-        void *mangle_ctx;
+        void (*mutate)(void *ctx, const char *resource, cJSON *object);
+        void *mutate_ctx;
 };
 
 static void *grow(void *v, size_t n, size_t size)
@@ -82,7 +82,7 @@ static void put_text(char *out, size_t cap, const char *text)
 
 /* ---- object store ---- */
 
-static struct entry *find(const struct fakecluster *f, const char *resource, const char *ns, const char *name)
+static struct entry *find(const struct fake_cluster *f, const char *resource, const char *ns, const char *name)
 {
         for (size_t i = 0; i < f->n_objects; i++) {
                 struct entry *e = &f->objects[i];
@@ -101,7 +101,7 @@ static void set_str(cJSON *obj, const char *key, const char *text)
         cJSON_AddStringToObject(obj, key, text);
 }
 
-static void publish(struct fakecluster *f, const char *type, const char *resource, const cJSON *json)
+static void publish(struct fake_cluster *f, const char *type, const char *resource, const cJSON *json)
 {
         CLEANUP(freep) char *text = cJSON_PrintUnformatted(json);
         struct event *e;
@@ -124,7 +124,7 @@ static void publish(struct fakecluster *f, const char *type, const char *resourc
         }
 }
 
-static void bump(struct fakecluster *f, cJSON *json)
+static void bump_rv(struct fake_cluster *f, cJSON *json)
 {
         char rv[16];
 
@@ -133,7 +133,7 @@ static void bump(struct fakecluster *f, cJSON *json)
 }
 
 /* Takes ownership of @json. */
-static cJSON *store(struct fakecluster *f, const char *resource, cJSON *json)
+static cJSON *store(struct fake_cluster *f, const char *resource, cJSON *json)
 {
         cJSON *meta = cJSON_GetObjectItem(json, "metadata");
         struct entry *e = find(f, resource, json_str_at(json, "metadata.namespace", ""),
@@ -149,7 +149,7 @@ static cJSON *store(struct fakecluster *f, const char *resource, cJSON *json)
                 json_time_format(1700000000 + f->n_uids, text);
                 set_str(meta, "creationTimestamp", text);
         }
-        bump(f, json);
+        bump_rv(f, json);
         publish(f, e ? "MODIFIED" : "ADDED", resource, json);
         if (!e) {
                 f->objects = grow(f->objects, f->n_objects, sizeof(*f->objects));
@@ -162,7 +162,7 @@ static cJSON *store(struct fakecluster *f, const char *resource, cJSON *json)
         return json;
 }
 
-void fakecluster_put(struct fakecluster *f, const char *resource, const char *text)
+void fake_cluster_put(struct fake_cluster *f, const char *resource, const char *text)
 {
         cJSON *json = NULL;
 
@@ -170,26 +170,26 @@ void fakecluster_put(struct fakecluster *f, const char *resource, const char *te
         (void)store(f, resource, json);
 }
 
-void fakecluster_delete(struct fakecluster *f, const char *resource, const char *ns, const char *name)
+void fake_cluster_delete(struct fake_cluster *f, const char *resource, const char *ns, const char *name)
 {
         struct entry *e = find(f, resource, ns, name);
 
         ck_assert_ptr_nonnull(e);
-        bump(f, e->json);
+        bump_rv(f, e->json);
         publish(f, "DELETED", resource, e->json);
         cJSON_Delete(e->json);
         *e = f->objects[--f->n_objects];
 }
 
-const cJSON *fakecluster_get(
-        const struct fakecluster *f, const char *resource, const char *ns, const char *name)
+const cJSON *fake_cluster_get(
+        const struct fake_cluster *f, const char *resource, const char *ns, const char *name)
 {
         const struct entry *e = find(f, resource, ns, name);
 
         return e ? e->json : NULL;
 }
 
-size_t fakecluster_count(const struct fakecluster *f, const char *resource)
+size_t fake_cluster_count(const struct fake_cluster *f, const char *resource)
 {
         size_t n = 0;
 
@@ -200,59 +200,59 @@ size_t fakecluster_count(const struct fakecluster *f, const char *resource)
 
 /* ---- request handling ---- */
 
-static void answer(struct fakecluster *f, struct fake_conn *c, int fault, int status, const char *body)
+static void respond(struct fake_cluster *f, struct fake_conn *c, int fault, int status, const char *body)
 {
-        if (fault == FAKECLUSTER_LOSE) {
+        if (fault == FAKE_CLUSTER_LOSE_RESPONSE) {
                 fake_reset(c);
-        } else if (fault == FAKECLUSTER_HOLD) {
-                f->held = grow(f->held, f->n_held, sizeof(*f->held));
-                f->held[f->n_held++] = (struct held){ c, status, strdup(body) };
+        } else if (fault == FAKE_CLUSTER_DELAY_RESPONSE) {
+                f->delayed_responses = grow(f->delayed_responses, f->n_delayed_responses, sizeof(*f->delayed_responses));
+                f->delayed_responses[f->n_delayed_responses++] = (struct delayed_response){ c, status, strdup(body) };
         } else {
                 fake_reply(c, status, "Content-Type: application/json\r\n", body);
         }
 }
 
-static void answer_status(struct fakecluster *f, struct fake_conn *c, int fault, int status)
+static void respond_status(struct fake_cluster *f, struct fake_conn *c, int fault, int status)
 {
-        char words[64], body[256];
+        char message[64], body[256];
 
-        (void)snprintf(words, sizeof(words), "made-up %d", status);
+        (void)snprintf(message, sizeof(message), "made-up %d", status);
         (void)snprintf(body, sizeof(body),
                 "{\"kind\":\"Status\",\"status\":\"Failure\",\"code\":%d,\"message\":\"%s\"}", status,
-                status == 403 ? FAKE_NO_RIGHT : words);
-        answer(f, c, fault, status, body);
+                status == 403 ? FAKE_RBAC_DENIAL : message);
+        respond(f, c, fault, status, body);
 }
 
 /* Rejects one object the way an admission webhook, an admission policy or schema validation does. */
-static void answer_denied(struct fakecluster *f, struct fake_conn *c, int fault)
+static void respond_denied(struct fake_cluster *f, struct fake_conn *c, int fault)
 {
         static const char policy[] =
                 "services \\\"a\\\" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: no";
-        static const char *const words[] = {
-                [-FAKECLUSTER_DENY] = "admission webhook \\\"policy.example\\\" denied the request: no",
-                [-FAKECLUSTER_POLICY] = policy,
-                [-FAKECLUSTER_INVALID] = policy,
-                [-FAKECLUSTER_SPEC] =
+        static const char *const messages[] = {
+                [-FAKE_CLUSTER_WEBHOOK_403] = "admission webhook \\\"policy.example\\\" denied the request: no",
+                [-FAKE_CLUSTER_POLICY_403] = policy,
+                [-FAKE_CLUSTER_POLICY_422] = policy,
+                [-FAKE_CLUSTER_SCHEMA_422] =
                         "IPAddressPool.metallb.io \\\"p\\\" is invalid: spec.addresses: Required value",
         };
-        int status = fault == FAKECLUSTER_INVALID || fault == FAKECLUSTER_SPEC ? 422 : 403;
+        int status = fault == FAKE_CLUSTER_POLICY_422 || fault == FAKE_CLUSTER_SCHEMA_422 ? 422 : 403;
         char body[256];
 
         (void)snprintf(body, sizeof(body),
                 "{\"kind\":\"Status\",\"status\":\"Failure\",\"code\":%d,\"message\":\"%s\"}", status,
-                words[-fault]);
-        answer(f, c, FAKECLUSTER_NONE, status, body);
+                messages[-fault]);
+        respond(f, c, FAKE_CLUSTER_NONE, status, body);
 }
 
-static void answer_object(
-        struct fakecluster *f, struct fake_conn *c, int fault, int status, const cJSON *json)
+static void respond_object(
+        struct fake_cluster *f, struct fake_conn *c, int fault, int status, const cJSON *json)
 {
         CLEANUP(freep) char *text = cJSON_PrintUnformatted(json);
 
-        answer(f, c, fault, status, text);
+        respond(f, c, fault, status, text);
 }
 
-static void list(struct fakecluster *f, struct fake_conn *c, int fault, const struct fakecluster_request *q)
+static void list(struct fake_cluster *f, struct fake_conn *c, int fault, const struct fake_cluster_request *q)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         bool first = true;
@@ -271,17 +271,17 @@ static void list(struct fakecluster *f, struct fake_conn *c, int fault, const st
                 buf_adds(&out, text);
                 first = false;
         }
-        if (fault == FAKECLUSTER_TRUNCATE) {
+        if (fault == FAKE_CLUSTER_TRUNCATE) {
                 fake_begin(c, 200, "Content-Type: application/json\r\n");
                 fake_chunk(c, buf_str(&out));
                 fake_hang_up(c);
                 return;
         }
         buf_adds(&out, "]}");
-        answer(f, c, fault, 200, buf_str(&out));
+        respond(f, c, fault, 200, buf_str(&out));
 }
 
-static void watch(struct fakecluster *f, struct fake_conn *c, const struct fakecluster_request *q)
+static void watch(struct fake_cluster *f, struct fake_conn *c, const struct fake_cluster_request *q)
 {
         const char *rv = strstr(q->target, "resourceVersion=");
         unsigned since = rv ? (unsigned)strtoul(rv + strlen("resourceVersion="), NULL, 10) : 0;
@@ -318,8 +318,8 @@ static void default_ip_mode(cJSON *object)
         }
 }
 
-static void write_object(struct fakecluster *f, struct fake_conn *c, int fault,
-        const struct fakecluster_request *q, const struct fake_request *http)
+static void write_object(struct fake_cluster *f, struct fake_conn *c, int fault,
+        const struct fake_cluster_request *q, const struct fake_request *http)
 {
         struct entry *e = find(f, q->resource, q->ns, q->name);
         bool strategic = strstr(http->headers, "strategic-merge-patch") != NULL;
@@ -328,16 +328,16 @@ static void write_object(struct fakecluster *f, struct fake_conn *c, int fault,
         const char *rv;
 
         if (!e) {
-                answer_status(f, c, fault, 404);
+                respond_status(f, c, fault, 404);
                 return;
         }
         if (json_parse(&body, http->body, http->body_len) < 0) {
-                answer_status(f, c, fault, 400);
+                respond_status(f, c, fault, 400);
                 return;
         }
         rv = json_str_at(body, "metadata.resourceVersion", NULL);
         if (rv && strcmp(rv, json_str_at(e->json, "metadata.resourceVersion", "")) != 0) {
-                answer_status(f, c, fault, 409);
+                respond_status(f, c, fault, 409);
                 return;
         }
         next = cJSON_Duplicate(e->json, true);
@@ -348,36 +348,36 @@ static void write_object(struct fakecluster *f, struct fake_conn *c, int fault,
                 next = TAKE(body);
         }
         default_ip_mode(next);
-        if (f->mangle)
-                f->mangle(f->mangle_ctx, q->resource, next);
+        if (f->mutate)
+                f->mutate(f->mutate_ctx, q->resource, next);
         if (cJSON_Compare(next, e->json, true)) {
                 cJSON_Delete(next);
-                answer_object(f, c, fault, 200, e->json);
+                respond_object(f, c, fault, 200, e->json);
                 return;
         }
-        answer_object(f, c, fault, 200, store(f, q->resource, next));
+        respond_object(f, c, fault, 200, store(f, q->resource, next));
 }
 
-static void create(struct fakecluster *f, struct fake_conn *c, int fault, const struct fakecluster_request *q,
+static void create(struct fake_cluster *f, struct fake_conn *c, int fault, const struct fake_cluster_request *q,
         const struct fake_request *http)
 {
         cJSON *body = NULL;
 
         if (json_parse(&body, http->body, http->body_len) < 0) {
-                answer_status(f, c, fault, 400);
+                respond_status(f, c, fault, 400);
         } else if (find(f, q->resource, q->ns, json_str_at(body, "metadata.name", ""))) {
                 cJSON_Delete(body);
-                answer_status(f, c, fault, 409);
+                respond_status(f, c, fault, 409);
         } else {
-                if (f->mangle)
-                        f->mangle(f->mangle_ctx, q->resource, body);
-                answer_object(f, c, fault, 201, store(f, q->resource, body));
+                if (f->mutate)
+                        f->mutate(f->mutate_ctx, q->resource, body);
+                respond_object(f, c, fault, 201, store(f, q->resource, body));
         }
 }
 
 /* Parses "/api/v1[/namespaces/NS]/RES[/NAME[/SUB]]" or "/apis/GROUP/VERSION/...". @parts is a writable copy
  * of the path, and the fields of @q point into that copy. */
-static bool split(struct fakecluster_request *q, char *parts)
+static bool parse_path(struct fake_cluster_request *q, char *parts)
 {
         char *seg[SEG_MAX] = { NULL }, *p = parts;
         size_t n = 0, at;
@@ -401,44 +401,44 @@ static bool split(struct fakecluster_request *q, char *parts)
         return true;
 }
 
-static void count(struct fakecluster *f, const struct fakecluster_request *q)
+static void count(struct fake_cluster *f, const struct fake_cluster_request *q)
 {
         char what[96];
 
         (void)snprintf(what, sizeof(what), "%.40s%s%.40s", q->resource, q->sub[0] != '\0' ? "/" : "", q->sub);
-        for (size_t i = 0; i < f->n_tallies; i++) {
-                if (strcmp(f->tallies[i].method, q->method) == 0 && strcmp(f->tallies[i].what, what) == 0) {
-                        f->tallies[i].n++;
+        for (size_t i = 0; i < f->n_counters; i++) {
+                if (strcmp(f->counters[i].method, q->method) == 0 && strcmp(f->counters[i].what, what) == 0) {
+                        f->counters[i].n++;
                         return;
                 }
         }
-        ck_assert_uint_lt(f->n_tallies, ARRAY_LEN(f->tallies));
-        put_text(f->tallies[f->n_tallies].method, sizeof(f->tallies[0].method), q->method);
-        put_text(f->tallies[f->n_tallies].what, sizeof(f->tallies[0].what), what);
-        f->tallies[f->n_tallies++].n = 1;
+        ck_assert_uint_lt(f->n_counters, ARRAY_LEN(f->counters));
+        put_text(f->counters[f->n_counters].method, sizeof(f->counters[0].method), q->method);
+        put_text(f->counters[f->n_counters].what, sizeof(f->counters[0].what), what);
+        f->counters[f->n_counters++].n = 1;
 }
 
-unsigned fakecluster_requests(const struct fakecluster *f, const char *method, const char *what)
+unsigned fake_cluster_requests(const struct fake_cluster *f, const char *method, const char *what)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; i < f->n_tallies; i++) {
-                if ((!method || strcmp(f->tallies[i].method, method) == 0) &&
-                        (!what || strcmp(f->tallies[i].what, what) == 0))
-                        n += f->tallies[i].n;
+        for (size_t i = 0; i < f->n_counters; i++) {
+                if ((!method || strcmp(f->counters[i].method, method) == 0) &&
+                        (!what || strcmp(f->counters[i].what, what) == 0))
+                        n += f->counters[i].n;
         }
         return n;
 }
 
-static void wait_for_release(struct fakecluster *f, struct fake_conn *c, const struct fake_request *http)
+static void delay_request(struct fake_cluster *f, struct fake_conn *c, const struct fake_request *http)
 {
-        f->waiting = grow(f->waiting, f->n_waiting, sizeof(*f->waiting));
-        f->waiting[f->n_waiting++] = (struct waiting){ c, strdup(http->method), strdup(http->target),
+        f->delayed_requests = grow(f->delayed_requests, f->n_delayed_requests, sizeof(*f->delayed_requests));
+        f->delayed_requests[f->n_delayed_requests++] = (struct delayed_request){ c, strdup(http->method), strdup(http->target),
                 strdup(http->headers), strdup(http->body) };
 }
 
-static void carry_out(struct fakecluster *f, struct fake_conn *c, int fault,
-        const struct fakecluster_request *q, const struct fake_request *http)
+static void apply_request(struct fake_cluster *f, struct fake_conn *c, int fault,
+        const struct fake_cluster_request *q, const struct fake_request *http)
 {
         const cJSON *o;
 
@@ -450,54 +450,54 @@ static void carry_out(struct fakecluster *f, struct fake_conn *c, int fault,
                 watch(f, c, q);
         } else if (q->name[0] == '\0') {
                 list(f, c, fault, q);
-        } else if ((o = fakecluster_get(f, q->resource, q->ns, q->name)) != NULL) {
-                answer_object(f, c, fault, 200, o);
+        } else if ((o = fake_cluster_get(f, q->resource, q->ns, q->name)) != NULL) {
+                respond_object(f, c, fault, 200, o);
         } else {
-                answer_status(f, c, fault, 404);
+                respond_status(f, c, fault, 404);
         }
 }
 
 static void on_request(void *ctx, struct fake_conn *c, const struct fake_request *http)
 {
-        struct fakecluster *f = ctx;
-        struct fakecluster_request q = { http->method, http->target, "", "", "", "" };
+        struct fake_cluster *f = ctx;
+        struct fake_cluster_request q = { http->method, http->target, "", "", "", "" };
         CLEANUP(freep) char *parts = strdup(http->target);
         int fault;
 
-        if (!split(&q, parts)) { /* Not a resource path; for example, "/livez". */
+        if (!parse_path(&q, parts)) { /* Not a resource path; for example, "/livez". */
                 fake_reply(c, 200, "Content-Type: application/json\r\n", "{\"gitVersion\":\"v1.34.2\"}");
                 return;
         }
         count(f, &q);
-        fault = f->fault ? f->fault(f->fault_ctx, &q) : FAKECLUSTER_NONE;
+        fault = f->fault ? f->fault(f->fault_ctx, &q) : FAKE_CLUSTER_NONE;
         if (fault > 0) {
-                answer_status(f, c, FAKECLUSTER_NONE, fault);
-        } else if (fault == FAKECLUSTER_DENY || (fault <= FAKECLUSTER_POLICY && fault >= FAKECLUSTER_SPEC)) {
-                answer_denied(f, c, fault);
-        } else if (fault == FAKECLUSTER_CUT) {
+                respond_status(f, c, FAKE_CLUSTER_NONE, fault);
+        } else if (fault == FAKE_CLUSTER_WEBHOOK_403 || (fault <= FAKE_CLUSTER_POLICY_403 && fault >= FAKE_CLUSTER_SCHEMA_422)) {
+                respond_denied(f, c, fault);
+        } else if (fault == FAKE_CLUSTER_RESET) {
                 fake_reset(c);
-        } else if (fault == FAKECLUSTER_WAIT) {
-                wait_for_release(f, c, http);
+        } else if (fault == FAKE_CLUSTER_DELAY_REQUEST) {
+                delay_request(f, c, http);
         } else {
-                carry_out(f, c, fault, &q, http);
+                apply_request(f, c, fault, &q, http);
         }
 }
 
-void fakecluster_set_fault(
-        struct fakecluster *f, int (*fault)(void *ctx, const struct fakecluster_request *req), void *ctx)
+void fake_cluster_set_fault(
+        struct fake_cluster *f, int (*fault)(void *ctx, const struct fake_cluster_request *req), void *ctx)
 {
         f->fault = fault;
         f->fault_ctx = ctx;
 }
 
-void fakecluster_set_mangle(
-        struct fakecluster *f, void (*mangle)(void *ctx, const char *resource, cJSON *object), void *ctx)
+void fake_cluster_set_mutator(
+        struct fake_cluster *f, void (*mutate)(void *ctx, const char *resource, cJSON *object), void *ctx)
 {
-        f->mangle = mangle;
-        f->mangle_ctx = ctx;
+        f->mutate = mutate;
+        f->mutate_ctx = ctx;
 }
 
-static void waiting_free(struct waiting *w)
+static void delayed_request_free(struct delayed_request *w)
 {
         free(w->method);
         free(w->target);
@@ -505,29 +505,29 @@ static void waiting_free(struct waiting *w)
         free(w->body);
 }
 
-void fakecluster_release(struct fakecluster *f)
+void fake_cluster_release(struct fake_cluster *f)
 {
-        for (size_t i = 0; i < f->n_held; i++) {
-                fake_reply(f->held[i].c, f->held[i].status, "Content-Type: application/json\r\n",
-                        f->held[i].body);
-                free(f->held[i].body);
+        for (size_t i = 0; i < f->n_delayed_responses; i++) {
+                fake_reply(f->delayed_responses[i].c, f->delayed_responses[i].status, "Content-Type: application/json\r\n",
+                        f->delayed_responses[i].body);
+                free(f->delayed_responses[i].body);
         }
-        f->n_held = 0;
-        for (size_t i = 0; i < f->n_waiting; i++) {
-                struct waiting *w = &f->waiting[i];
+        f->n_delayed_responses = 0;
+        for (size_t i = 0; i < f->n_delayed_requests; i++) {
+                struct delayed_request *w = &f->delayed_requests[i];
                 const struct fake_request http = { w->method, w->target, w->headers, w->body,
                         strlen(w->body) };
-                struct fakecluster_request q = { w->method, w->target, "", "", "", "" };
+                struct fake_cluster_request q = { w->method, w->target, "", "", "", "" };
                 CLEANUP(freep) char *parts = strdup(w->target);
 
-                if (split(&q, parts))
-                        carry_out(f, w->c, FAKECLUSTER_NONE, &q, &http);
-                waiting_free(w);
+                if (parse_path(&q, parts))
+                        apply_request(f, w->c, FAKE_CLUSTER_NONE, &q, &http);
+                delayed_request_free(w);
         }
-        f->n_waiting = 0;
+        f->n_delayed_requests = 0;
 }
 
-static void forget_events(struct fakecluster *f, size_t keep)
+static void forget_events(struct fake_cluster *f, size_t keep)
 {
         for (size_t i = 0; i + keep < f->n_events; i++)
                 free(f->events[i].line);
@@ -536,7 +536,7 @@ static void forget_events(struct fakecluster *f, size_t keep)
         f->n_events = MIN(f->n_events, keep);
 }
 
-void fakecluster_cut_watches(struct fakecluster *f, bool compact)
+void fake_cluster_close_watches(struct fake_cluster *f, bool compact)
 {
         for (size_t i = 0; i < f->n_watches; i++)
                 fake_reset(f->watches[i].c);
@@ -545,35 +545,35 @@ void fakecluster_cut_watches(struct fakecluster *f, bool compact)
                 forget_events(f, 1);
 }
 
-struct fakecluster *fakecluster_new(uv_loop_t *loop)
+struct fake_cluster *fake_cluster_new(uv_loop_t *loop)
 {
-        struct fakecluster *f = calloc(1, sizeof(*f));
+        struct fake_cluster *f = calloc(1, sizeof(*f));
 
         ck_assert_ptr_nonnull(f);
         f->rv = 100;
-        f->http = fake_new(loop, on_request, f);
+        f->http = fake_http_new(loop, on_request, f);
         return f;
 }
 
-const char *fakecluster_url(const struct fakecluster *f)
+const char *fake_cluster_url(const struct fake_cluster *f)
 {
-        return fake_url(f->http);
+        return fake_http_url(f->http);
 }
 
-void fakecluster_close(struct fakecluster *f)
+void fake_cluster_close(struct fake_cluster *f)
 {
-        fake_close(f->http);
+        fake_http_close(f->http);
         for (size_t i = 0; i < f->n_objects; i++)
                 cJSON_Delete(f->objects[i].json);
-        for (size_t i = 0; i < f->n_held; i++)
-                free(f->held[i].body);
-        for (size_t i = 0; i < f->n_waiting; i++)
-                waiting_free(&f->waiting[i]);
+        for (size_t i = 0; i < f->n_delayed_responses; i++)
+                free(f->delayed_responses[i].body);
+        for (size_t i = 0; i < f->n_delayed_requests; i++)
+                delayed_request_free(&f->delayed_requests[i]);
         forget_events(f, 0);
         free(f->objects);
         free(f->events);
         free(f->watches);
-        free(f->held);
-        free(f->waiting);
+        free(f->delayed_responses);
+        free(f->delayed_requests);
         free(f);
 }

@@ -10,57 +10,57 @@
 
 #include "common/base/base.h"
 
-struct fakecluster;
+struct fake_cluster;
 
-enum fakecluster_fault {
+enum fake_cluster_fault {
         /* No fault. A positive value responds with that HTTP status instead of applying the request. */
-        FAKECLUSTER_NONE = 0,
-        FAKECLUSTER_CUT = -1, /* Reset the connection without applying the request. */
-        FAKECLUSTER_LOSE = -2, /* Apply the request, then reset the connection. */
-        FAKECLUSTER_HOLD = -3, /* Apply the request now, but respond only at fake_cluster_release(). */
-        FAKECLUSTER_WAIT = -5, /* Apply the request and respond only at fake_cluster_release(). */
-        FAKECLUSTER_DENY = -4, /* 403 with the message of an admission webhook. */
-        FAKECLUSTER_POLICY = -6, /* 403 with the message of a ValidatingAdmissionPolicy. */
+        FAKE_CLUSTER_NONE = 0,
+        FAKE_CLUSTER_RESET = -1, /* Reset the connection without applying the request. */
+        FAKE_CLUSTER_LOSE_RESPONSE = -2, /* Apply the request, then reset the connection. */
+        FAKE_CLUSTER_DELAY_RESPONSE = -3, /* Apply the request now, but respond only at fake_cluster_release(). */
+        FAKE_CLUSTER_DELAY_REQUEST = -5, /* Apply the request and respond only at fake_cluster_release(). */
+        FAKE_CLUSTER_WEBHOOK_403 = -4, /* 403 with the message of an admission webhook. */
+        FAKE_CLUSTER_POLICY_403 = -6, /* 403 with the message of a ValidatingAdmissionPolicy. */
         /* 422 with the message of a ValidatingAdmissionPolicy that sets no reason. */
-        FAKECLUSTER_INVALID = -7,
+        FAKE_CLUSTER_POLICY_422 = -7,
         /* 422 because the CRD has become stricter and no longer allows the object's existing spec. */
-        FAKECLUSTER_SPEC = -8,
+        FAKE_CLUSTER_SCHEMA_422 = -8,
         /* For a list: send the objects, then close the connection before the list ends. */
-        FAKECLUSTER_TRUNCATE = -9,
+        FAKE_CLUSTER_TRUNCATE = -9,
 };
 
-struct fakecluster_request {
+struct fake_cluster_request {
         const char *method, *target;
         const char *resource, *ns, *name, *sub; /* A part that is not in the path is "". */
 };
 
-struct fakecluster *fakecluster_new(uv_loop_t *loop);
+struct fake_cluster *fake_cluster_new(uv_loop_t *loop);
 /* @f must not be used after this call. The memory is freed once the loop has run. */
-void fakecluster_close(struct fakecluster *f);
-const char *fakecluster_url(const struct fakecluster *f);
+void fake_cluster_close(struct fake_cluster *f);
+const char *fake_cluster_url(const struct fake_cluster *f);
 
 /* Sets a callback that chooses the fault for each request before the request is applied. NULL disables
  * faults. */
-void fakecluster_set_fault(
-        struct fakecluster *f, int (*fault)(void *ctx, const struct fakecluster_request *req), void *ctx);
+void fake_cluster_set_fault(
+        struct fake_cluster *f, int (*fault)(void *ctx, const struct fake_cluster_request *req), void *ctx);
 /* Sets a callback that can modify an object just before a client's write stores it, to simulate a faster
  * concurrent writer or schema pruning. */
-void fakecluster_set_mangle(
-        struct fakecluster *f, void (*mangle)(void *ctx, const char *resource, cJSON *object), void *ctx);
+void fake_cluster_set_mutator(
+        struct fake_cluster *f, void (*mutate)(void *ctx, const char *resource, cJSON *object), void *ctx);
 /* Applies all delayed requests and sends all delayed responses. */
-void fakecluster_release(struct fakecluster *f);
+void fake_cluster_release(struct fake_cluster *f);
 
 /* Creates or replaces the object named by metadata.name and metadata.namespace of @json, and notifies
  * watchers. Generates uid, resourceVersion and creationTimestamp. Invalid JSON aborts the test. */
-void fakecluster_put(struct fakecluster *f, const char *resource, const char *json);
-void fakecluster_delete(struct fakecluster *f, const char *resource, const char *ns, const char *name);
+void fake_cluster_put(struct fake_cluster *f, const char *resource, const char *json);
+void fake_cluster_delete(struct fake_cluster *f, const char *resource, const char *ns, const char *name);
 /* Returns the stored object, or NULL if there is none. The object is borrowed until the next change. */
-const cJSON *fakecluster_get(
-        const struct fakecluster *f, const char *resource, const char *ns, const char *name);
-size_t fakecluster_count(const struct fakecluster *f, const char *resource);
+const cJSON *fake_cluster_get(
+        const struct fake_cluster *f, const char *resource, const char *ns, const char *name);
+size_t fake_cluster_count(const struct fake_cluster *f, const char *resource);
 /* Ends all watches. With @compact, also discards the watch history, so that clients must relist. */
-void fakecluster_cut_watches(struct fakecluster *f, bool compact);
+void fake_cluster_close_watches(struct fake_cluster *f, bool compact);
 
 /* Counts the requests received, whether or not they were applied. @what is "resource" or
  * "resource/subresource", such as "services/status". NULL for @method or @what matches everything. */
-unsigned fakecluster_requests(const struct fakecluster *f, const char *method, const char *what);
+unsigned fake_cluster_requests(const struct fake_cluster *f, const char *method, const char *what);

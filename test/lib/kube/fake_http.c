@@ -13,11 +13,11 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/clock.h"
 
-#define PATIENCE_MS 20000
+#define TIMEOUT_MS 20000
 
 struct fake_conn {
         uv_tcp_t tcp;
-        struct fake *f;
+        struct fake_http *f;
         struct fake_conn *next;
         struct buf in;
         bool open; /* The connection is open, so the client can still receive data. */
@@ -25,7 +25,7 @@ struct fake_conn {
         char chunk[4096];
 };
 
-struct fake {
+struct fake_http {
         uv_tcp_t tcp;
         uv_loop_t *loop;
         fake_handler handler;
@@ -36,14 +36,14 @@ struct fake {
         char url[64];
 };
 
-struct out {
+struct pending_write {
         uv_write_t req;
         char bytes[];
 };
 
 static void on_conn_closed(uv_handle_t *h);
 
-static void conn_shut(struct fake_conn *c)
+static void conn_close(struct fake_conn *c)
 {
         c->open = false;
         if (c->closing)
@@ -52,7 +52,7 @@ static void conn_shut(struct fake_conn *c)
         uv_close((uv_handle_t *)&c->tcp, on_conn_closed);
 }
 
-static void fake_gone(struct fake *f)
+static void release_ref(struct fake_http *f)
 {
         struct fake_conn *next;
 
@@ -70,22 +70,22 @@ static void on_conn_closed(uv_handle_t *h)
 {
         struct fake_conn *c = container_of(h, struct fake_conn, tcp);
 
-        fake_gone(c->f);
+        release_ref(c->f);
 }
 
 static void on_server_closed(uv_handle_t *h)
 {
-        fake_gone(h->data);
+        release_ref(h->data);
 }
 
 static void on_wrote(uv_write_t *req, int status UNUSED)
 {
-        free(container_of(req, struct out, req));
+        free(container_of(req, struct pending_write, req));
 }
 
 void fake_raw(struct fake_conn *c, const char *bytes, size_t len)
 {
-        struct out *o;
+        struct pending_write *o;
         uv_buf_t buf;
 
         if (!c->open || c->closing)
@@ -98,7 +98,7 @@ void fake_raw(struct fake_conn *c, const char *bytes, size_t len)
                 free(o);
 }
 
-static void head(struct fake_conn *c, int status, const char *headers, const char *framing)
+static void send_headers(struct fake_conn *c, int status, const char *headers, const char *framing)
 {
         struct buf b = BUF_INIT;
 
@@ -113,13 +113,13 @@ void fake_reply(struct fake_conn *c, int status, const char *headers, const char
         char framing[64];
 
         (void)snprintf(framing, sizeof(framing), "Content-Length: %zu", strlen(body));
-        head(c, status, headers, framing);
+        send_headers(c, status, headers, framing);
         fake_raw(c, body, strlen(body));
 }
 
 void fake_begin(struct fake_conn *c, int status, const char *headers)
 {
-        head(c, status, headers, "Transfer-Encoding: chunked");
+        send_headers(c, status, headers, "Transfer-Encoding: chunked");
 }
 
 void fake_chunk_n(struct fake_conn *c, const char *bytes, size_t len)
@@ -147,7 +147,7 @@ void fake_end(struct fake_conn *c)
 
 void fake_hang_up(struct fake_conn *c)
 {
-        conn_shut(c);
+        conn_close(c);
 }
 
 void fake_reset(struct fake_conn *c)
@@ -219,7 +219,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
         bool paused;
 
         if (n < 0) {
-                conn_shut(c);
+                conn_close(c);
                 return;
         }
         paused = alloc_fault_pause();
@@ -231,7 +231,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 
 static void on_connection(uv_stream_t *server, int status)
 {
-        struct fake *f = server->data;
+        struct fake_http *f = server->data;
         bool paused = alloc_fault_pause();
         struct fake_conn *c = calloc(1, sizeof(*c));
 
@@ -251,7 +251,7 @@ static void on_connection(uv_stream_t *server, int status)
         alloc_fault_resume(paused);
 }
 
-void fake_freeze(struct fake *f, bool frozen)
+void fake_http_freeze(struct fake_http *f, bool frozen)
 {
         f->frozen = frozen;
         for (struct fake_conn *c = f->conns; c; c = c->next) {
@@ -264,9 +264,9 @@ void fake_freeze(struct fake *f, bool frozen)
         }
 }
 
-struct fake *fake_new(uv_loop_t *loop, fake_handler handler, void *ctx)
+struct fake_http *fake_http_new(uv_loop_t *loop, fake_handler handler, void *ctx)
 {
-        struct fake *f = calloc(1, sizeof(*f));
+        struct fake_http *f = calloc(1, sizeof(*f));
         struct sockaddr_in addr;
         int len = sizeof(addr);
 
@@ -288,32 +288,32 @@ struct fake *fake_new(uv_loop_t *loop, fake_handler handler, void *ctx)
         return f;
 }
 
-void fake_close(struct fake *f)
+void fake_http_close(struct fake_http *f)
 {
         if (f->closing)
                 return;
         f->closing = true;
         for (struct fake_conn *c = f->conns; c; c = c->next)
-                conn_shut(c);
+                conn_close(c);
         uv_close((uv_handle_t *)&f->tcp, on_server_closed);
 }
 
-const char *fake_url(const struct fake *f)
+const char *fake_http_url(const struct fake_http *f)
 {
         return f->url;
 }
 
-unsigned fake_requests(const struct fake *f)
+unsigned fake_http_requests(const struct fake_http *f)
 {
         return f->n_requests;
 }
 
-unsigned fake_connections(const struct fake *f)
+unsigned fake_http_connections(const struct fake_http *f)
 {
         return f->n_connections;
 }
 
-unsigned fake_open(const struct fake *f)
+unsigned fake_http_open_connections(const struct fake_http *f)
 {
         unsigned n = 0;
 
@@ -337,9 +337,9 @@ static void on_closed(uv_handle_t *h UNUSED)
  * checked, a timer may have made the condition true, so skip the sleep and check the condition again. */
 static void on_before_sleep(uv_prepare_t *p)
 {
-        const uint64_t *looked_ms = p->data;
+        const uint64_t *checked_ms = p->data;
 
-        if (uv_now(p->loop) != *looked_ms)
+        if (uv_now(p->loop) != *checked_ms)
                 uv_stop(p->loop);
 }
 
@@ -348,8 +348,8 @@ static bool run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx, uint6
 {
         /* Events in the loop wake it up, but a condition may also depend on state outside the loop, so poll
          * periodically too. */
-        uint64_t now = uv_hrtime() / 1000000, every = clock_is_virtual() ? PATIENCE_MS : 5, looked_ms;
-        uv_prepare_t before_sleep = { .data = &looked_ms };
+        uint64_t now = uv_hrtime() / 1000000, every = clock_is_virtual() ? TIMEOUT_MS : 5, checked_ms;
+        uv_prepare_t before_sleep = { .data = &checked_ms };
         uv_timer_t tick;
         bool ok;
 
@@ -361,7 +361,7 @@ static bool run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx, uint6
         (void)uv_prepare_init(loop, &before_sleep);
         while (!(ok = cond(ctx)) && uv_hrtime() / 1000000 < end_ms) {
                 uv_update_time(loop);
-                looked_ms = uv_now(loop);
+                checked_ms = uv_now(loop);
                 (void)uv_prepare_start(&before_sleep, on_before_sleep);
                 (void)uv_run(loop, uv_backend_timeout(loop) == 0 ? UV_RUN_NOWAIT : UV_RUN_ONCE);
                 /* Stop the handle before checking the condition, which may run the loop itself. */
@@ -376,7 +376,7 @@ static bool run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx, uint6
 
 bool fake_run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx)
 {
-        return run_until(loop, cond, ctx, uv_hrtime() / 1000000 + PATIENCE_MS);
+        return run_until(loop, cond, ctx, uv_hrtime() / 1000000 + TIMEOUT_MS);
 }
 
 static bool never(void *ctx UNUSED)
@@ -389,9 +389,9 @@ void fake_run_for(uv_loop_t *loop, unsigned ms)
         (void)run_until(loop, never, NULL, uv_hrtime() / 1000000 + ms);
 }
 
-void fake_finish(uv_loop_t *loop)
+void fake_finish_loop(uv_loop_t *loop)
 {
-        uint64_t end = uv_hrtime() / 1000000 + PATIENCE_MS;
+        uint64_t end = uv_hrtime() / 1000000 + TIMEOUT_MS;
         uv_timer_t tick;
 
         (void)uv_timer_init(loop, &tick);

@@ -9,9 +9,9 @@
 #include "common/base/buf.h"
 
 /* The API server's message for a missing RBAC permission, escaped for use in JSON. */
-#define FAKE_NO_RIGHT "things is forbidden: User \\\"u\\\" cannot do that"
+#define FAKE_RBAC_DENIAL "things is forbidden: User \\\"u\\\" cannot do that"
 
-struct fake;
+struct fake_http;
 /* Valid until fake_http_close(), even after the client has disconnected; responses are then discarded. */
 struct fake_conn;
 
@@ -26,15 +26,15 @@ struct fake_request { /* All pointers are valid only during the handler call. */
 /* Called for each request. The handler may respond immediately, later or never. */
 typedef void (*fake_handler)(void *ctx, struct fake_conn *c, const struct fake_request *req);
 
-struct fake *fake_new(uv_loop_t *loop, fake_handler handler, void *ctx); /* Aborts the test on failure. */
-void fake_close(struct fake *f); /* Closes all connections. The memory is freed once the loop has run. */
-const char *fake_url(const struct fake *f); /* Returns "http://127.0.0.1:port". */
-unsigned fake_requests(const struct fake *f); /* Number of requests received so far. */
-unsigned fake_connections(const struct fake *f); /* Number of connections accepted so far. */
-unsigned fake_open(const struct fake *f); /* Number of connections that the client currently has open. */
+struct fake_http *fake_http_new(uv_loop_t *loop, fake_handler handler, void *ctx); /* Aborts the test on failure. */
+void fake_http_close(struct fake_http *f); /* Closes all connections. The memory is freed once the loop has run. */
+const char *fake_http_url(const struct fake_http *f); /* Returns "http://127.0.0.1:port". */
+unsigned fake_http_requests(const struct fake_http *f); /* Number of requests received so far. */
+unsigned fake_http_connections(const struct fake_http *f); /* Number of connections accepted so far. */
+unsigned fake_http_open_connections(const struct fake_http *f); /* Number of connections that the client currently has open. */
 /* While @frozen is true, connections are accepted but nothing is read or answered, as if the server process
  * were stopped. */
-void fake_freeze(struct fake *f, bool frozen);
+void fake_http_freeze(struct fake_http *f, bool frozen);
 
 /* Sends a complete response. @headers holds extra header lines, each ending in "\r\n", and may be "". */
 void fake_reply(struct fake_conn *c, int status, const char *headers, const char *body);
@@ -55,4 +55,4 @@ bool fake_run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx);
 void fake_run_for(uv_loop_t *loop, unsigned ms);
 /* Runs the loop until all handles are closed, then closes the loop. Aborts the test if a handle is still open
  * after 20 s. */
-void fake_finish(uv_loop_t *loop);
+void fake_finish_loop(uv_loop_t *loop);

@@ -36,15 +36,15 @@ struct target { /* A request target, split into path and query. */
         char path[1024], query[2048];
 };
 
-struct fakekube {
-        struct fake *server;
+struct fake_kube {
+        struct fake_http *server;
         struct item *items;
         struct change *changes, **changes_tail;
         struct watch watches[WATCHES_MAX];
         size_t n_watches;
         unsigned long rv;
-        unsigned names;
-        bool held;
+        unsigned n_generated_names;
+        bool watches_paused;
         struct buf writes, reads;
         char fail_method[16], fail_target[256];
         int fail_status;
@@ -162,7 +162,7 @@ static bool selected(const cJSON *o, const char *query)
 
 /* ---- object store ---- */
 
-static struct item **find(struct fakekube *k, const char *collection, const char *ns, const char *name)
+static struct item **find(struct fake_kube *k, const char *collection, const char *ns, const char *name)
 {
         struct item **at = &k->items;
 
@@ -174,7 +174,7 @@ static struct item **find(struct fakekube *k, const char *collection, const char
         return at;
 }
 
-static void tell(struct fakekube *k, struct watch *w)
+static void send_watch_events(struct fake_kube *k, struct watch *w)
 {
         for (const struct change *c = w->last ? w->last->next : k->changes; c; c = c->next) {
                 char *json;
@@ -196,7 +196,7 @@ static void tell(struct fakekube *k, struct watch *w)
         }
 }
 
-static void changed(struct fakekube *k, const char *type, const char *collection, const cJSON *json)
+static void record_change(struct fake_kube *k, const char *type, const char *collection, const cJSON *json)
 {
         struct change *c = calloc(1, sizeof(*c));
 
@@ -206,11 +206,11 @@ static void changed(struct fakekube *k, const char *type, const char *collection
         c->json = cJSON_Duplicate(json, true);
         *k->changes_tail = c;
         k->changes_tail = &c->next;
-        for (size_t i = 0; i < k->n_watches && !k->held; i++)
-                tell(k, &k->watches[i]);
+        for (size_t i = 0; i < k->n_watches && !k->watches_paused; i++)
+                send_watch_events(k, &k->watches[i]);
 }
 
-static void stamp(struct fakekube *k, cJSON *o)
+static void assign_rv(struct fake_kube *k, cJSON *o)
 {
         char rv[32];
 
@@ -223,7 +223,7 @@ static void stamp(struct fakekube *k, cJSON *o)
 }
 
 /* Takes ownership of @json. */
-static const cJSON *store(struct fakekube *k, const char *collection, cJSON *json)
+static const cJSON *store(struct fake_kube *k, const char *collection, cJSON *json)
 {
         struct item **at = find(
                 k, collection, text_at(json, "metadata", "namespace"), text_at(json, "metadata", "name"));
@@ -231,7 +231,7 @@ static const cJSON *store(struct fakekube *k, const char *collection, cJSON *jso
 
         for (const char *const *p = k->pruned; p && *p; p++)
                 cJSON_DeleteItemFromObjectCaseSensitive(cJSON_GetObjectItemCaseSensitive(json, "status"), *p);
-        stamp(k, json);
+        assign_rv(k, json);
         if (is_new) {
                 struct item *i = calloc(1, sizeof(*i));
 
@@ -242,17 +242,17 @@ static const cJSON *store(struct fakekube *k, const char *collection, cJSON *jso
                 cJSON_Delete((*at)->json);
                 (*at)->json = json;
         }
-        changed(k, is_new ? "ADDED" : "MODIFIED", collection, json);
+        record_change(k, is_new ? "ADDED" : "MODIFIED", collection, json);
         return json;
 }
 
-static void drop(struct fakekube *k, struct item **at)
+static void drop(struct fake_kube *k, struct item **at)
 {
         struct item *i = *at;
 
         *at = i->next;
-        stamp(k, i->json);
-        changed(k, "DELETED", i->collection, i->json);
+        assign_rv(k, i->json);
+        record_change(k, "DELETED", i->collection, i->json);
         cJSON_Delete(i->json);
         free(i->collection);
         free(i);
@@ -294,18 +294,18 @@ static void reply_json(struct fake_conn *c, int status, const cJSON *json)
 
 static void reply_status(struct fake_conn *c, int status)
 {
-        char words[64], body[256];
+        char message[64], body[256];
 
-        (void)snprintf(words, sizeof(words), "fake answer %d", status);
+        (void)snprintf(message, sizeof(message), "fake answer %d", status);
         (void)snprintf(body, sizeof(body),
                 "{\"kind\":\"Status\",\"status\":\"Failure\",\"code\":%d,\"message\":\"%s\"}", abs(status),
-                status == FAKEKUBE_DENY ? "admission webhook \\\"w\\\" denied the request: no"
-                        : status == 403 ? FAKE_NO_RIGHT
-                                        : words);
+                status == FAKE_KUBE_WEBHOOK_403 ? "admission webhook \\\"w\\\" denied the request: no"
+                        : status == 403 ? FAKE_RBAC_DENIAL
+                                        : message);
         fake_reply(c, abs(status), "", body);
 }
 
-static void serve_list(struct fakekube *k, struct fake_conn *c, const struct target *t)
+static void serve_list(struct fake_kube *k, struct fake_conn *c, const struct target *t)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         bool first = true;
@@ -325,7 +325,7 @@ static void serve_list(struct fakekube *k, struct fake_conn *c, const struct tar
         fake_reply(c, 200, "", buf_str(&b));
 }
 
-static void serve_watch(struct fakekube *k, struct fake_conn *c, const struct target *t)
+static void serve_watch(struct fake_kube *k, struct fake_conn *c, const struct target *t)
 {
         struct watch *w = &k->watches[k->n_watches++];
         char rv[64] = "0";
@@ -338,10 +338,10 @@ static void serve_watch(struct fakekube *k, struct fake_conn *c, const struct ta
                 .query = strdup(t->query),
                 .rv = strtoul(rv, NULL, 10) };
         fake_begin(c, 200, "");
-        tell(k, w);
+        send_watch_events(k, w);
 }
 
-static void serve_post(struct fakekube *k, struct fake_conn *c, const struct target *t, const char *body)
+static void serve_post(struct fake_kube *k, struct fake_conn *c, const struct target *t, const char *body)
 {
         cJSON *o = cJSON_Parse(body);
         const char *prefix = o ? text_at(o, "metadata", "generateName") : "",
@@ -353,7 +353,7 @@ static void serve_post(struct fakekube *k, struct fake_conn *c, const struct tar
                 return;
         }
         if (prefix[0] != '\0') {
-                (void)snprintf(name, sizeof(name), "%s%05u", prefix, ++k->names);
+                (void)snprintf(name, sizeof(name), "%s%05u", prefix, ++k->n_generated_names);
                 set_text(metadata_of(o), "name", name);
         }
         if (ns) {
@@ -371,7 +371,7 @@ static void serve_post(struct fakekube *k, struct fake_conn *c, const struct tar
 }
 
 /* Finds the object for a path of the form "<collection>/<name>[/status]". */
-static struct item **find_named(struct fakekube *k, const char *path, bool *ret_status)
+static struct item **find_named(struct fake_kube *k, const char *path, bool *ret_status)
 {
         char copy[1024], *slash;
         size_t len;
@@ -389,7 +389,7 @@ static struct item **find_named(struct fakekube *k, const char *path, bool *ret_
         return find(k, copy, NULL, slash + 1);
 }
 
-static void serve_patch(struct fakekube *k, struct fake_conn *c, const struct target *t, const char *body)
+static void serve_patch(struct fake_kube *k, struct fake_conn *c, const struct target *t, const char *body)
 {
         cJSON *patch = cJSON_Parse(body), *o, *status;
         bool is_status;
@@ -416,7 +416,7 @@ static void serve_patch(struct fakekube *k, struct fake_conn *c, const struct ta
         reply_json(c, 200, store(k, (*at)->collection, o));
 }
 
-static void serve_named(struct fakekube *k, struct fake_conn *c, const struct target *t, bool remove)
+static void serve_named(struct fake_kube *k, struct fake_conn *c, const struct target *t, bool remove)
 {
         bool is_status;
         struct item **at = find_named(k, t->path, &is_status);
@@ -430,7 +430,7 @@ static void serve_named(struct fakekube *k, struct fake_conn *c, const struct ta
                 drop(k, at);
 }
 
-static bool is_collection(const struct fakekube *k, const struct target *t)
+static bool is_collection(const struct fake_kube *k, const struct target *t)
 {
         const char *last = strrchr(t->path, '/');
 
@@ -440,7 +440,7 @@ static bool is_collection(const struct fakekube *k, const struct target *t)
         return t->query[0] != '\0' || (last && strncmp(t->path, "/api/v1/namespaces/", 19) != 0);
 }
 
-static void note_write(struct fakekube *k, const char *method, const struct target *t)
+static void note_write(struct fake_kube *k, const char *method, const struct target *t)
 {
         const char *p = strstr(t->path, "/namespaces/"), *resource, *name, *sub;
 
@@ -453,7 +453,7 @@ static void note_write(struct fakekube *k, const char *method, const struct targ
 
 static void on_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct fakekube *k = ctx;
+        struct fake_kube *k = ctx;
         struct target t = { "", "" };
         bool is_get = strcmp(req->method, "GET") == 0;
 
@@ -493,18 +493,18 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
 
 /* ---- public functions ---- */
 
-struct fakekube *fakekube_new(uv_loop_t *loop)
+struct fake_kube *fake_kube_new(uv_loop_t *loop)
 {
-        struct fakekube *k = calloc(1, sizeof(*k));
+        struct fake_kube *k = calloc(1, sizeof(*k));
 
         k->changes_tail = &k->changes;
-        k->server = fake_new(loop, on_request, k);
+        k->server = fake_http_new(loop, on_request, k);
         return k;
 }
 
-void fakekube_close(struct fakekube *k)
+void fake_kube_close(struct fake_kube *k)
 {
-        fake_close(k->server);
+        fake_http_close(k->server);
         for (struct item *i = k->items, *next; i; i = next) {
                 next = i->next;
                 cJSON_Delete(i->json);
@@ -527,12 +527,12 @@ void fakekube_close(struct fakekube *k)
         free(k);
 }
 
-const char *fakekube_url(const struct fakekube *k)
+const char *fake_kube_url(const struct fake_kube *k)
 {
-        return fake_url(k->server);
+        return fake_http_url(k->server);
 }
 
-void fakekube_put(struct fakekube *k, const char *collection, const char *json)
+void fake_kube_put(struct fake_kube *k, const char *collection, const char *json)
 {
         cJSON *o = cJSON_Parse(json);
 
@@ -541,7 +541,7 @@ void fakekube_put(struct fakekube *k, const char *collection, const char *json)
         (void)store(k, collection, o);
 }
 
-void fakekube_remove(struct fakekube *k, const char *collection, const char *ns, const char *name)
+void fake_kube_remove(struct fake_kube *k, const char *collection, const char *ns, const char *name)
 {
         struct item **at = find(k, collection, ns, name);
 
@@ -550,7 +550,7 @@ void fakekube_remove(struct fakekube *k, const char *collection, const char *ns,
         drop(k, at);
 }
 
-const cJSON *fakekube_at(const struct fakekube *k, const char *collection, size_t i)
+const cJSON *fake_kube_at(const struct fake_kube *k, const char *collection, size_t i)
 {
         for (const struct item *it = k->items; it; it = it->next)
                 if (strcmp(it->collection, collection) == 0 && i-- == 0)
@@ -558,7 +558,7 @@ const cJSON *fakekube_at(const struct fakekube *k, const char *collection, size_
         return NULL;
 }
 
-const cJSON *fakekube_get(const struct fakekube *k, const char *collection, const char *name)
+const cJSON *fake_kube_get(const struct fake_kube *k, const char *collection, const char *name)
 {
         for (const struct item *it = k->items; it; it = it->next)
                 if (strcmp(it->collection, collection) == 0 &&
@@ -567,26 +567,26 @@ const cJSON *fakekube_get(const struct fakekube *k, const char *collection, cons
         return NULL;
 }
 
-size_t fakekube_count(const struct fakekube *k, const char *collection)
+size_t fake_kube_count(const struct fake_kube *k, const char *collection)
 {
         size_t n = 0;
 
-        while (fakekube_at(k, collection, n))
+        while (fake_kube_at(k, collection, n))
                 n++;
         return n;
 }
 
-const char *fakekube_writes(const struct fakekube *k)
+const char *fake_kube_writes(const struct fake_kube *k)
 {
         return buf_str(&k->writes);
 }
 
-void fakekube_reset_writes(struct fakekube *k)
+void fake_kube_reset_writes(struct fake_kube *k)
 {
         buf_reset(&k->writes);
 }
 
-unsigned fakekube_reads(const struct fakekube *k, const char *substring)
+unsigned fake_kube_reads(const struct fake_kube *k, const char *substring)
 {
         unsigned n = 0;
 
@@ -600,14 +600,14 @@ unsigned fakekube_reads(const struct fakekube *k, const char *substring)
         return n;
 }
 
-void fakekube_hold_watches(struct fakekube *k, bool hold)
+void fake_kube_pause_watches(struct fake_kube *k, bool paused)
 {
-        k->held = hold;
-        for (size_t i = 0; i < k->n_watches && !hold; i++)
-                tell(k, &k->watches[i]);
+        k->watches_paused = paused;
+        for (size_t i = 0; i < k->n_watches && !paused; i++)
+                send_watch_events(k, &k->watches[i]);
 }
 
-void fakekube_cut(struct fakekube *k)
+void fake_kube_close_watches(struct fake_kube *k)
 {
         for (size_t i = 0; i < k->n_watches; i++) {
                 fake_reset(k->watches[i].conn);
@@ -626,7 +626,7 @@ static void ignore_answer(void *ctx UNUSED, const struct kube_response *res UNUS
 {
 }
 
-void fakekube_grant(struct kube *client)
+void fake_kube_open_authorized_watch(struct kube *client)
 {
         const struct kube_call call = { .method = "GET",
                 .path = "/api/v1/services?watch=1&resourceVersion=0",
@@ -638,7 +638,7 @@ void fakekube_grant(struct kube *client)
                 abort();
 }
 
-void fakekube_fail(struct fakekube *k, const char *method, const char *substring, int status, unsigned times)
+void fake_kube_fail(struct fake_kube *k, const char *method, const char *substring, int status, unsigned times)
 {
         (void)snprintf(k->fail_method, sizeof(k->fail_method), "%s", method);
         (void)snprintf(k->fail_target, sizeof(k->fail_target), "%s", substring);
@@ -646,7 +646,7 @@ void fakekube_fail(struct fakekube *k, const char *method, const char *substring
         k->fail_times = times;
 }
 
-void fakekube_prune(struct fakekube *k, const char *const *fields)
+void fake_kube_prune(struct fake_kube *k, const char *const *fields)
 {
         k->pruned = fields;
 }

@@ -12,43 +12,43 @@
 #include "common/base/base.h"
 
 /* A status for fake_kube_fail(): 403 with the message of an admission webhook. */
-#define FAKEKUBE_DENY (-403)
+#define FAKE_KUBE_WEBHOOK_403 (-403)
 
-struct fakekube;
+struct fake_kube;
 struct kube;
 
-struct fakekube *fakekube_new(uv_loop_t *loop); /* Aborts the test on failure. */
+struct fake_kube *fake_kube_new(uv_loop_t *loop); /* Aborts the test on failure. */
 /* @k must not be used after this call. The memory is freed once the loop has run. */
-void fakekube_close(struct fakekube *k);
-const char *fakekube_url(const struct fakekube *k);
+void fake_kube_close(struct fake_kube *k);
+const char *fake_kube_url(const struct fake_kube *k);
 
 /* Creates or replaces the object with the namespace and name in @json. @collection is the path used to list
  * the object, such as "/api/v1/services". */
-void fakekube_put(struct fakekube *k, const char *collection, const char *json);
-void fakekube_remove(struct fakekube *k, const char *collection, const char *ns, const char *name);
-size_t fakekube_count(const struct fakekube *k, const char *collection);
+void fake_kube_put(struct fake_kube *k, const char *collection, const char *json);
+void fake_kube_remove(struct fake_kube *k, const char *collection, const char *ns, const char *name);
+size_t fake_kube_count(const struct fake_kube *k, const char *collection);
 /* Return an object by its position in creation order, or by name. Both return NULL if there is no such
  * object. */
-const cJSON *fakekube_at(const struct fakekube *k, const char *collection, size_t i);
-const cJSON *fakekube_get(const struct fakekube *k, const char *collection, const char *name);
+const cJSON *fake_kube_at(const struct fake_kube *k, const char *collection, size_t i);
+const cJSON *fake_kube_get(const struct fake_kube *k, const char *collection, const char *name);
 
 /* Returns all requests other than GET since the last reset, without object names. Example: "POST events;
  * PATCH servicel2statuses/status; ". */
-const char *fakekube_writes(const struct fakekube *k);
-void fakekube_reset_writes(struct fakekube *k);
+const char *fake_kube_writes(const struct fake_kube *k);
+void fake_kube_reset_writes(struct fake_kube *k);
 /* Counts the GET requests whose path or query contains @substring. */
-unsigned fakekube_reads(const struct fakekube *k, const char *substring);
+unsigned fake_kube_reads(const struct fake_kube *k, const char *substring);
 
 /* While @paused is true, watches receive no events; on resuming, they receive all events they missed.
  * Simulates a watch that is slower than the responses to writes. */
-void fakekube_hold_watches(struct fakekube *k, bool hold);
-void fakekube_cut(struct fakekube *k); /* Ends every watch by closing its connection. */
+void fake_kube_pause_watches(struct fake_kube *k, bool paused);
+void fake_kube_close_watches(struct fake_kube *k); /* Ends every watch by closing its connection. */
 /* Opens a watch on Services, as every speaker does. The client then has evidence that the server has loaded
  * its roles. */
-void fakekube_grant(struct kube *client);
+void fake_kube_open_authorized_watch(struct kube *client);
 /* Responds with @status to the next @times requests of @method whose path or query contains @substring.
  * Status 0 never responds. Status 200 returns the unchanged object, as if a policy had reverted the write. */
-void fakekube_fail(struct fakekube *k, const char *method, const char *substring, int status, unsigned times);
+void fake_kube_fail(struct fake_kube *k, const char *method, const char *substring, int status, unsigned times);
 /* Removes @fields from the status of every object stored from now on, like a CRD whose schema lacks those
  * fields. @fields is NULL-terminated and borrowed. */
-void fakekube_prune(struct fakekube *k, const char *const *fields);
+void fake_kube_prune(struct fake_kube *k, const char *const *fields);

@@ -22,17 +22,17 @@
 struct change {
         unsigned rv;
         int name;
-        bool deleted, fresh; /* `created` distinguishes an ADDED from a MODIFIED event. */
+        bool deleted, created; /* `created` distinguishes an ADDED from a MODIFIED event. */
 };
 
 enum fault {
-        FINE,
-        REFUSE_500,
-        REFUSE_429, /* With the header Retry-After: 1. */
-        REFUSE_410,
-        REFUSE_400,
-        REFUSE_403,
-        REFUSE_504, /* As when the server's watch cache is older than the requested resourceVersion. */
+        NO_FAULT,
+        STATUS_500,
+        STATUS_429, /* With the header Retry-After: 1. */
+        STATUS_410,
+        STATUS_400,
+        STATUS_403,
+        STATUS_504, /* As when the server's watch cache is older than the requested resourceVersion. */
         RESET_NOW,
         RESET_IN_MIDDLE, /* Reset the connection after half of the response. */
         END_IN_MIDDLE, /* End the response cleanly after half of the data. */
@@ -47,16 +47,16 @@ enum fault {
 
 struct model {
         uv_loop_t loop;
-        struct fake *f;
+        struct fake_http *f;
         struct kube *k;
         struct informer *inf;
         struct rng rng;
 
         /* State of the API server. */
-        unsigned rv, oldest; /* resourceVersions before @oldest_rv have been compacted. */
+        unsigned rv, oldest_rv; /* resourceVersions before @oldest_rv have been compacted. */
         /* resourceVersion that the server's watch cache has reached; 0 means that the cache is up to date. */
-        unsigned cached;
-        unsigned now[NAMES]; /* Current resourceVersion of each object; 0 if the object does not exist. */
+        unsigned watch_cache_rv;
+        unsigned current_rv[NAMES]; /* Current resourceVersion of each object; 0 if the object does not exist. */
         struct change log[LOG];
         unsigned n_log;
         struct {
@@ -71,16 +71,16 @@ struct model {
         bool padding_first;
         enum fault script[SCRIPT]; /* Faults for the next requests, in order. Later requests get NO_FAULT. */
         unsigned script_len, script_at;
-        enum fault watches_get; /* Fault for every watch that has no other fault. */
+        enum fault watch_fault; /* Fault for every watch that has no other fault. */
         bool random_faults, bookmarks;
-        unsigned retry_cap_ms, quiet_ms;
-        bool is_patient;
+        unsigned retry_cap_ms, idle_timeout_ms;
+        bool debounce_denials;
         struct buf targets; /* Path and query of every request, one per line. */
         unsigned last_list_limit;
 
         /* State of the informer's owner. */
         /* Last resourceVersion that on_change() reported for each object; "" if the object is absent. */
-        char told[NAMES][16];
+        char reported_rv[NAMES][16];
         unsigned n_synced, n_changes, n_bad, n_states, n_closed, n_kube_closed;
         bool state_ok;
         int state_code;
@@ -123,12 +123,12 @@ static inline UNUSED void add_object(const struct model *m, struct buf *b, int n
 
 static inline UNUSED void add_event(const struct model *m, struct buf *b, const struct change *c)
 {
-        buf_addf(b, "{\"type\":\"%s\",\"object\":", c->deleted ? "DELETED" : c->fresh ? "ADDED" : "MODIFIED");
+        buf_addf(b, "{\"type\":\"%s\",\"object\":", c->deleted ? "DELETED" : c->created ? "ADDED" : "MODIFIED");
         add_object(m, b, c->name, c->rv);
         buf_adds(b, "}\n");
 }
 
-static inline UNUSED void pump_watch(struct model *m, unsigned i)
+static inline UNUSED void flush_watch(struct model *m, unsigned i)
 {
         struct buf b = BUF_INIT;
 
@@ -139,21 +139,21 @@ static inline UNUSED void pump_watch(struct model *m, unsigned i)
         buf_fini(&b);
 }
 
-static inline UNUSED void pump(struct model *m)
+static inline UNUSED void flush_watches(struct model *m)
 {
         for (unsigned i = 0; i < m->n_watches; i++)
-                pump_watch(m, i);
+                flush_watch(m, i);
 }
 
-static inline UNUSED void change(struct model *m, int name, bool delete)
+static inline UNUSED void change_object(struct model *m, int name, bool delete)
 {
-        if (delete &&m->now[name] == 0)
+        if (delete &&m->current_rv[name] == 0)
                 return;
         ck_assert_uint_lt(m->n_log, LOG);
         m->rv++;
         m->log[m->n_log++] =
-                (struct change){ .rv = m->rv, .name = name, .deleted = delete, .fresh = m->now[name] == 0 };
-        m->now[name] = delete ? 0 : m->rv;
+                (struct change){ .rv = m->rv, .name = name, .deleted = delete, .created = m->current_rv[name] == 0 };
+        m->current_rv[name] = delete ? 0 : m->rv;
 }
 
 static inline UNUSED unsigned number_after(const char *target, const char *key)
@@ -163,15 +163,15 @@ static inline UNUSED unsigned number_after(const char *target, const char *key)
         return at ? (unsigned)strtoul(at + strlen(key), NULL, 10) : 0;
 }
 
-static inline UNUSED void fail_request(struct fake_conn *c, enum fault how)
+static inline UNUSED void fail_request(struct fake_conn *c, enum fault fault)
 {
-        switch (how) {
-        case REFUSE_500: fake_reply(c, 500, "", "{\"message\":\"etcd is away\"}"); break;
-        case REFUSE_429: fake_reply(c, 429, "Retry-After: 1\r\n", "{\"message\":\"slow down\"}"); break;
-        case REFUSE_410: fake_reply(c, 410, "", "{\"message\":\"too old\"}"); break;
-        case REFUSE_400: fake_reply(c, 400, "", "{\"message\":\"what?\"}"); break;
-        case REFUSE_403: fake_reply(c, 403, "", "{\"message\":\"forbidden\"}"); break;
-        case REFUSE_504: fake_reply(c, 504, "", "{\"message\":\"Too large resource version\"}"); break;
+        switch (fault) {
+        case STATUS_500: fake_reply(c, 500, "", "{\"message\":\"etcd is away\"}"); break;
+        case STATUS_429: fake_reply(c, 429, "Retry-After: 1\r\n", "{\"message\":\"slow down\"}"); break;
+        case STATUS_410: fake_reply(c, 410, "", "{\"message\":\"too old\"}"); break;
+        case STATUS_400: fake_reply(c, 400, "", "{\"message\":\"what?\"}"); break;
+        case STATUS_403: fake_reply(c, 403, "", "{\"message\":\"forbidden\"}"); break;
+        case STATUS_504: fake_reply(c, 504, "", "{\"message\":\"Too large resource version\"}"); break;
         case RESET_NOW: fake_reset(c); break;
         default: fake_reply(c, 200, "", "upstream connect error"); break;
         }
@@ -181,7 +181,7 @@ static inline UNUSED void fail_request(struct fake_conn *c, enum fault how)
  * lagging watch cache that is not older than the requested version. */
 static inline UNUSED unsigned list_version(struct model *m, const char *target)
 {
-        unsigned known = MAX(number_after(target, "resourceVersion="), m->oldest);
+        unsigned known = MAX(number_after(target, "resourceVersion="), m->oldest_rv);
 
         if (!strstr(target, "resourceVersion="))
                 return m->rv;
@@ -190,12 +190,12 @@ static inline UNUSED unsigned list_version(struct model *m, const char *target)
         ck_assert_ptr_null(strstr(target, "continue="));
         if (m->random_faults && known < m->rv)
                 return known + (unsigned)rng_below(&m->rng, m->rv - known + 1);
-        return m->cached > 0 ? MAX(known, m->cached) : m->rv;
+        return m->watch_cache_rv > 0 ? MAX(known, m->watch_cache_rv) : m->rv;
 }
 
 /* Serves one page of a list. A continue token is "<object index>.<resourceVersion of the list>", so that
  * every page shows the objects as of the first page's resourceVersion. */
-static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const char *target, enum fault how)
+static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const char *target, enum fault fault)
 {
         unsigned limit = number_after(target, "limit="), at = number_after(target, "continue="), n = 0;
         const char *dot = strstr(target, "continue=");
@@ -204,8 +204,8 @@ static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const
         const char *sep = "";
 
         m->last_list_limit = limit;
-        if (rv < m->oldest) {
-                fail_request(c, REFUSE_410);
+        if (rv < m->oldest_rv) {
+                fail_request(c, STATUS_410);
                 return;
         }
         for (; at < NAMES && (limit == 0 || n < limit); at++) {
@@ -228,15 +228,15 @@ static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const
         /* As with the real API server, the metadata comes first. */
         buf_addf(&b, "},\"items\":[%s]}\n", buf_str(&items));
         fake_begin(c, 200, "");
-        if (how == FINE) {
+        if (fault == NO_FAULT) {
                 for (size_t i = 0; i < b.len; i += 7)
                         fake_chunk_n(c, b.p + i, MIN((size_t)7, b.len - i));
                 fake_end(c);
         } else {
                 fake_chunk_n(c, b.p, b.len / 2);
-                if (how == END_IN_MIDDLE)
+                if (fault == END_IN_MIDDLE)
                         fake_end(c);
-                else if (how != STALL)
+                else if (fault != STALL)
                         fake_reset(c);
         }
         buf_fini(&items);
@@ -244,7 +244,7 @@ static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const
 }
 
 static inline UNUSED void serve_watch(
-        struct model *m, struct fake_conn *c, const char *target, enum fault how)
+        struct model *m, struct fake_conn *c, const char *target, enum fault fault)
 {
         unsigned rv = number_after(target, "resourceVersion="), at = 0;
         struct buf b = BUF_INIT;
@@ -252,32 +252,32 @@ static inline UNUSED void serve_watch(
         ck_assert_ptr_nonnull(strstr(target, "allowWatchBookmarks=true"));
         ck_assert_uint_ge(number_after(target, "timeoutSeconds="), 300);
         ck_assert_uint_le(number_after(target, "timeoutSeconds="), 600);
-        if (rv < m->oldest) {
-                fail_request(c, REFUSE_410);
+        if (rv < m->oldest_rv) {
+                fail_request(c, STATUS_410);
                 return;
         }
         while (at < m->n_log && m->log[at].rv <= rv)
                 at++;
         fake_begin(c, 200, "");
-        if (how == ERROR_410 || how == ERROR_500) {
+        if (fault == ERROR_410 || fault == ERROR_500) {
                 buf_addf(&b,
                         "{\"type\":\"ERROR\",\"object\":{\"kind\":\"Status\",\"code\":%d,\"message\":\"no more\"}}\n",
-                        how == ERROR_410 ? 410 : 500);
+                        fault == ERROR_410 ? 410 : 500);
                 fake_chunk_n(c, b.p, b.len);
                 fake_end(c);
-        } else if (how == END_AT_ONCE) {
+        } else if (fault == END_AT_ONCE) {
                 fake_end(c);
-        } else if (how == SILENT) {
+        } else if (fault == SILENT) {
                 ; /* Send nothing after the headers. */
-        } else if (how != FINE) {
+        } else if (fault != NO_FAULT) {
                 for (unsigned i = at; i < m->n_log; i++)
                         add_event(m, &b, &m->log[i]);
                 if (b.len == 0)
                         buf_adds(&b, "{\"type\":\"ADDED\",\"object\":{\"metadata\":{\"name\":\"never\"}}}\n");
                 fake_chunk_n(c, b.p, b.len / 2);
-                if (how == END_IN_MIDDLE)
+                if (fault == END_IN_MIDDLE)
                         fake_end(c);
-                else if (how != STALL)
+                else if (fault != STALL)
                         fake_reset(c);
         } else {
                 ck_assert_uint_lt(m->n_watches, CONNS);
@@ -287,10 +287,10 @@ static inline UNUSED void serve_watch(
                         buf_addf(&b,
                                 "{\"type\":\"BOOKMARK\",\"object\":{\"metadata\":{\"resourceVersion\":\"%u\"}}}\n",
                                 m->rv);
-                        pump_watch(m, m->n_watches - 1);
+                        flush_watch(m, m->n_watches - 1);
                         fake_chunk_n(c, b.p, b.len);
                 }
-                pump_watch(m, m->n_watches - 1);
+                flush_watch(m, m->n_watches - 1);
         }
         buf_fini(&b);
 }
@@ -299,7 +299,7 @@ static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struc
 {
         struct model *m = ctx;
         bool is_watch = strstr(req->target, "watch=1") != NULL;
-        enum fault how = FINE;
+        enum fault fault = NO_FAULT;
 
         if (strcmp(req->target, "/livez") == 0) {
                 fake_reply(c, 200, "", "{}");
@@ -307,21 +307,21 @@ static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struc
         }
         buf_addf(&m->targets, "%s\n", req->target);
         if (m->script_at < m->script_len)
-                how = m->script[m->script_at++];
+                fault = m->script[m->script_at++];
         else if (m->random_faults && rng_below(&m->rng, 2) == 0)
-                how = (enum fault)rng_below(&m->rng, N_FAULTS);
-        if (is_watch && how == FINE)
-                how = m->watches_get;
-        if (!is_watch && (how == ERROR_410 || how == ERROR_500 || how == END_AT_ONCE))
-                how = FINE;
-        if (how != FINE && how < RESET_IN_MIDDLE)
-                fail_request(c, how);
-        else if (how == GARBAGE)
-                fail_request(c, how);
+                fault = (enum fault)rng_below(&m->rng, N_FAULTS);
+        if (is_watch && fault == NO_FAULT)
+                fault = m->watch_fault;
+        if (!is_watch && (fault == ERROR_410 || fault == ERROR_500 || fault == END_AT_ONCE))
+                fault = NO_FAULT;
+        if (fault != NO_FAULT && fault < RESET_IN_MIDDLE)
+                fail_request(c, fault);
+        else if (fault == GARBAGE)
+                fail_request(c, fault);
         else if (is_watch)
-                serve_watch(m, c, req->target, how);
+                serve_watch(m, c, req->target, fault);
         else
-                serve_list(m, c, req->target, how);
+                serve_list(m, c, req->target, fault);
 }
 
 /* ---- informer owner ---- */
@@ -351,11 +351,11 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
         ck_assert_int_lt(name, NAMES);
         m->n_changes++;
         if (old)
-                ck_assert_str_eq(old->resource_version, m->told[name]);
+                ck_assert_str_eq(old->resource_version, m->reported_rv[name]);
         else
-                ck_assert_str_eq("", m->told[name]);
+                ck_assert_str_eq("", m->reported_rv[name]);
         if (now) {
-                ck_assert_str_ne(now->resource_version, m->told[name]);
+                ck_assert_str_ne(now->resource_version, m->reported_rv[name]);
                 ck_assert(!old || strtoul(now->resource_version, NULL, 10) > strtoul(old->resource_version, NULL, 10));
                 ck_assert_ptr_eq(informer_get(m->inf, "ns", o->name), now);
         } else {
@@ -367,7 +367,7 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
                 ck_assert_msg(deleted_since, "a delete of n%d was invented", name);
                 ck_assert_ptr_null(informer_get(m->inf, "ns", o->name));
         }
-        (void)snprintf(m->told[name], sizeof(m->told[name]), "%s", now ? now->resource_version : "");
+        (void)snprintf(m->reported_rv[name], sizeof(m->reported_rv[name]), "%s", now ? now->resource_version : "");
         if (m->close_when == CLOSE_IN_CHANGE)
                 close_informer(m);
         alloc_fault_resume(paused);
@@ -386,7 +386,7 @@ static inline UNUSED void on_synced(void *ctx)
         alloc_fault_resume(paused);
 }
 
-static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *words)
+static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct model *m = ctx;
         bool paused = alloc_fault_pause();
@@ -398,7 +398,7 @@ static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *wor
                 (code == -EAGAIN && m->n_synced == 0 && m->state_code != code &&
                         m->state_code != ERR_DENIED));
         ck_assert_int_eq(ok, code == 0);
-        ck_assert_int_eq(ok, words[0] == '\0');
+        ck_assert_int_eq(ok, message[0] == '\0');
         m->state_ok = ok;
         m->state_code = code;
         m->n_states++;
@@ -407,13 +407,13 @@ static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *wor
         alloc_fault_resume(paused);
 }
 
-static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *name, const char *words)
+static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *name, const char *message)
 {
         struct model *m = ctx;
         bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
-        ck_assert_str_ne(words, "");
+        ck_assert_str_ne(message, "");
         (void)snprintf(m->bad_name, sizeof(m->bad_name), "%s", name);
         m->n_bad++;
         if (m->close_when == CLOSE_IN_BAD)
@@ -422,13 +422,13 @@ static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *n
 }
 
 /* The model that decode() consults, in order to reject the object named broken_name. */
-static struct model *decoding;
+static struct model *decode_model;
 
 static inline UNUSED int decode(struct object **ret, const cJSON *json)
 {
         const char *name = json_str_at(json, "metadata.name", "");
 
-        if (decoding->broken_name && strcmp(decoding->broken_name, name) == 0)
+        if (decode_model->broken_name && strcmp(decode_model->broken_name, name) == 0)
                 return ERR_MALFORMED;
         return metadata_decode(ret, json);
 }
@@ -438,13 +438,13 @@ static inline UNUSED void open_client(struct model *m)
         const struct kube_limits limits = { .silence_ms = 2000 };
         struct kube_conf conf = { .server = NULL };
 
-        decoding = m;
+        decode_model = m;
         m->rv = 100;
-        m->oldest = 1;
+        m->oldest_rv = 1;
         m->state_ok = true;
         ck_assert_int_eq(uv_loop_init(&m->loop), 0);
-        m->f = fake_new(&m->loop, on_request, m);
-        conf.server = strdup(fake_url(m->f));
+        m->f = fake_http_new(&m->loop, on_request, m);
+        conf.server = strdup(fake_http_url(m->f));
         ck_assert_int_eq(kube_new(&m->k, &m->loop, &conf, &limits, NULL, NULL), 0);
         free(conf.server);
 }
@@ -458,8 +458,8 @@ static inline UNUSED struct informer_conf informer_conf(struct model *m)
                 .page_size = 3,
                 .retry_cap_ms = m->retry_cap_ms,
                 .stall_timeout_ms = 500,
-                .idle_timeout_ms = m->quiet_ms,
-                .debounce_denials = m->is_patient,
+                .idle_timeout_ms = m->idle_timeout_ms,
+                .debounce_denials = m->debounce_denials,
                 .max_object = 1000,
                 .on_change = on_change,
                 .on_synced = on_synced,
@@ -483,8 +483,8 @@ static inline UNUSED void finish(struct model *m)
                 informer_close(m->inf, on_closed, &m->n_closed); /* Closing twice must be harmless. */
         }
         kube_close(m->k, on_closed, &m->n_kube_closed);
-        fake_close(m->f);
-        fake_finish(&m->loop);
+        fake_http_close(m->f);
+        fake_finish_loop(&m->loop);
         ck_assert_uint_eq(m->n_closed, m->inf != NULL);
         ck_assert_uint_eq(m->n_kube_closed, 1);
         buf_fini(&m->targets);
@@ -492,20 +492,20 @@ static inline UNUSED void finish(struct model *m)
 
 /* ---- wait conditions and helpers ---- */
 
-static inline UNUSED bool is_true_copy(void *ctx)
+static inline UNUSED bool cache_matches_server(void *ctx)
 {
         struct model *m = ctx;
         size_t n = 0;
 
-        pump(m);
+        flush_watches(m);
         for (int i = 0; i < NAMES; i++) {
                 char rv[16] = "";
 
-                if (m->now[i] > 0)
-                        (void)snprintf(rv, sizeof(rv), "%u", m->now[i]);
-                if (strcmp(rv, m->told[i]) != 0)
+                if (m->current_rv[i] > 0)
+                        (void)snprintf(rv, sizeof(rv), "%u", m->current_rv[i]);
+                if (strcmp(rv, m->reported_rv[i]) != 0)
                         return false;
-                n += m->now[i] > 0;
+                n += m->current_rv[i] > 0;
         }
         return informer_is_synced(m->inf) && informer_count(m->inf) == n;
 }
@@ -516,7 +516,7 @@ static inline UNUSED bool is_watching(void *ctx)
         struct informer_stats s;
 
         informer_get_stats(m->inf, &s);
-        return s.ok && is_true_copy(m) && strstr(buf_str(&m->targets), "watch=1");
+        return s.ok && cache_matches_server(m) && strstr(buf_str(&m->targets), "watch=1");
 }
 
 static inline UNUSED void wait_for(struct model *m, bool (*cond)(void *ctx))
@@ -525,7 +525,7 @@ static inline UNUSED void wait_for(struct model *m, bool (*cond)(void *ctx))
                 fake_run_until(&m->loop, cond, m), "not reached; requests so far:\n%s", buf_str(&m->targets));
 }
 
-static inline UNUSED unsigned count_lines(const struct model *m, const char *word)
+static inline UNUSED unsigned count_in_targets(const struct model *m, const char *word)
 {
         unsigned n = 0;
 
@@ -534,7 +534,7 @@ static inline UNUSED unsigned count_lines(const struct model *m, const char *wor
         return n;
 }
 
-static inline UNUSED unsigned lists(const struct model *m)
+static inline UNUSED unsigned count_lists(const struct model *m)
 {
         struct informer_stats s;
 
@@ -555,8 +555,8 @@ static inline UNUSED void end_watches(struct model *m, bool by_reset)
         m->n_watches = 0;
 }
 
-static inline UNUSED void fill(struct model *m)
+static inline UNUSED void create_all_objects(struct model *m)
 {
         for (int i = 0; i < NAMES; i++)
-                change(m, i, false);
+                change_object(m, i, false);
 }

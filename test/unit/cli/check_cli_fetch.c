@@ -131,7 +131,7 @@ static pid_t serve(const char *objects, const char *denied, char url[static URL_
                 if (yaml_parse_all(&tree, objects, strlen(objects), NULL) < 0 || uv_loop_init(&loop) < 0)
                         _exit(1);
                 t.objects = tree;
-                (void)snprintf(url, URL_MAX, "%s", fake_url(fake_new(&loop, answer, &t)));
+                (void)snprintf(url, URL_MAX, "%s", fake_http_url(fake_http_new(&loop, answer, &t)));
                 if (write(ends[1], url, URL_MAX) == URL_MAX)
                         (void)uv_run(&loop, UV_RUN_DEFAULT);
                 _exit(1);

@@ -12,31 +12,31 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static unsigned n_assigned(const struct scene *s)
+static unsigned n_assigned(const struct controller_fixture *s)
 {
         unsigned n = 0;
         char name[32];
 
         for (int i = 0; i < 500; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                n += ip_of(s, name)[0] != '\0';
+                n += service_ip(s, name)[0] != '\0';
         }
         return n;
 }
 
 static bool are_assigned(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return fakecluster_requests(s->api, NULL, "services/status") + s->n_before >= s->want &&
+        return fake_cluster_requests(s->api, NULL, "services/status") + s->n_before >= s->want &&
                 n_assigned(s) >= s->want;
 }
 
 static bool has_ip(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return ip_of(s, s->want_name)[0] != '\0';
+        return service_ip(s, s->want_name)[0] != '\0';
 }
 
 static bool has_none(void *ctx)
@@ -44,19 +44,19 @@ static bool has_none(void *ctx)
         return !has_ip(ctx);
 }
 
-static void assign(struct scene *s, unsigned n)
+static void assign(struct controller_fixture *s, unsigned n)
 {
         s->want = n;
         ck_assert_msg(fake_run_until(&s->loop, are_assigned, s), "%u of %u assigned", n_assigned(s), n);
 }
 
-static void no_address_twice(const struct scene *s)
+static void no_address_twice(const struct controller_fixture *s)
 {
         char ips[200][64], name[32];
 
         for (int i = 0; i < 200; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                (void)snprintf(ips[i], sizeof(ips[i]), "%s", ip_of(s, name));
+                (void)snprintf(ips[i], sizeof(ips[i]), "%s", service_ip(s, name));
                 for (int j = 0; j < i && ips[i][0] != '\0'; j++)
                         ck_assert_msg(strcmp(ips[i], ips[j]) != 0, "%s twice", ips[i]);
         }
@@ -64,7 +64,7 @@ static void no_address_twice(const struct scene *s)
 
 /* ---- normal operation ---- */
 
-static void says(const struct scene *s, const char *line)
+static void says(const struct controller_fixture *s, const char *line)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
@@ -74,38 +74,38 @@ static void says(const struct scene *s, const char *line)
 
 START_TEST(one_write_for_each)
 {
-        struct scene s;
+        struct controller_fixture s;
         char name[32];
         unsigned pool_writes;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
         for (int i = 0; i < 200; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                scene_put_service(&s, name, "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
         }
-        scene_put_service(&s, "other", "ClusterIP", "{}");
-        scene_open(&s);
+        controller_fixture_put_service(&s, "other", "ClusterIP", "{}");
+        controller_fixture_start(&s);
         assign(&s, 200);
-        scene_settle(&s);
+        controller_fixture_wait_idle(&s);
         no_address_twice(&s);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), 200);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.0");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.2"); /* 10.0.0.1 belongs to a node. */
-        ck_assert_str_eq(condition_of(fakecluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 200);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.2"); /* 10.0.0.1 belongs to a node. */
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
                                  "status"),
                 "True");
         fake_run_for(&s.loop, 1500);
-        pool_writes = fakecluster_requests(s.api, "PATCH", "ipaddresspools/status");
+        pool_writes = fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status");
         ck_assert_msg(pool_writes >= 1 && pool_writes < 10, "%u pool writes", pool_writes);
         ck_assert_int_eq(
-                json_at(fakecluster_get(s.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
+                json_at(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
                 200);
-        ck_assert_int_eq(json_at(fakecluster_get(s.api, "ipaddresspools", "lb", "p"), "status.availableIPv4")
+        ck_assert_int_eq(json_at(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "status.availableIPv4")
                                  ->valueint,
                 55);
-        ck_assert_str_eq(condition_of(fakecluster_get(s.api, "ipaddresspools", "lb", "p"), "metallb.io/Valid",
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "metallb.io/Valid",
                                  "status"),
                 "True");
         says(&s, "\nmetallb_allocator_services_allocated_total{pool=\"p\"} 200\n");
@@ -117,100 +117,100 @@ START_TEST(one_write_for_each)
         says(&s, "\nmetallb_controller_queue_depth 0\n");
         says(&s, "\nmetallb_controller_reconcile_seconds_count ");
 
-        scene_restart(&s);
-        scene_settle(&s);
+        controller_fixture_restart(&s);
+        controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 1500);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), 200);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "ipaddresspools/status"), pool_writes);
-        scene_fini(&s);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 200);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status"), pool_writes);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(nothing_before_all_is_known)
 {
         static const char *const resources[] = { "services", "ipaddresspools", "namespaces", "nodes" };
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        s.fault = FAKECLUSTER_HOLD;
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         s.resource = resources[_i];
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 300);
-        ck_assert(!scene_is_settled(&s));
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 0);
-        fakecluster_release(s.api);
+        ck_assert(!controller_fixture_is_idle(&s));
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
+        fake_cluster_release(s.api);
         assign(&s, 1);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(claims_before_it_allocates)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.12");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
-        scene_put_service(
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.12");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
+        controller_fixture_put_service(
                 &s, "s1", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]}}");
-        scene_put_service(&s, "s2", "LoadBalancer", "{}");
-        scene_put_service(
+        controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
+        controller_fixture_put_service(
                 &s, "s3", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.12\"}]}}");
         s.n_before = 2;
-        scene_open(&s);
+        controller_fixture_start(&s);
         assign(&s, 3);
-        scene_settle(&s);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        ck_assert_str_eq(ip_of(&s, "s2"), "");
-        ck_assert_str_eq(ip_of(&s, "s3"), "10.0.0.12");
-        ck_assert_str_eq(condition_of(fakecluster_get(s.api, "services", "d", "s2"), "metallb.io/IPAllocated",
+        controller_fixture_wait_idle(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s2"), "");
+        ck_assert_str_eq(service_ip(&s, "s3"), "10.0.0.12");
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s2"), "metallb.io/IPAllocated",
                                  "status"),
                 "False");
         /* A released address goes to the waiting Service. */
-        fakecluster_delete(s.api, "services", "d", "s1");
+        fake_cluster_delete(s.api, "services", "d", "s1");
         s.want_name = "s2";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        ck_assert_str_eq(ip_of(&s, "s2"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s2"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(follows_type_and_pool_changes)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         assign(&s, 1);
-        scene_settle(&s);
-        scene_put_service(&s, "s0", "ClusterIP",
+        controller_fixture_wait_idle(&s);
+        controller_fixture_put_service(&s, "s0", "ClusterIP",
                 "{\"conditions\":[{\"type\":\"metallb.io/IPAllocated\",\"status\":\"True\"}],\"loadBalancer\":{\"ingress\":"
                 "[{\"ip\":\"10.0.0.10\"}]}}");
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, has_none, &s));
-        ck_assert_str_eq(condition_of(fakecluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
                                  "status"),
                 "");
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         s.want_name = "s1";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        fakecluster_put(s.api, "ipaddresspools",
+        fake_cluster_put(s.api, "ipaddresspools",
                 "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":2},\"spec\":{\"addresses\":"
                 "[\"10.0.9.0/30\"]}}");
-        ck_assert(fake_run_until(&s.loop, scene_is_settled, &s));
-        while (strcmp(ip_of(&s, "s1"), "10.0.9.0") != 0)
+        ck_assert(fake_run_until(&s.loop, controller_fixture_is_idle, &s));
+        while (strcmp(service_ip(&s, "s1"), "10.0.9.0") != 0)
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_wish(struct scene *s, const char *name, const char *wish, const char *has)
+static void put_wish(struct controller_fixture *s, const char *name, const char *wish, const char *has)
 {
         char text[640];
 
@@ -220,13 +220,13 @@ static void put_wish(struct scene *s, const char *name, const char *wish, const 
                 "\"10.96.0.1\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},\"status\":"
                 "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"%s\"}]}}}",
                 name, wish, has);
-        fakecluster_put(s->api, "services", text);
+        fake_cluster_put(s->api, "services", text);
 }
 
 static bool has_moved(void *ctx)
 {
-        struct scene *s = ctx;
-        const char *here = ip_of(s, "s0"), *there = ip_of(s, "s1");
+        struct controller_fixture *s = ctx;
+        const char *here = service_ip(s, "s0"), *there = service_ip(s, "s1");
 
         ck_assert_msg(here[0] == '\0' || strcmp(here, there) != 0, "%s is in both statuses", here);
         return strcmp(here, "10.0.0.11") == 0 && strcmp(there, "10.0.0.10") == 0;
@@ -236,22 +236,22 @@ static bool has_moved(void *ctx)
  * that takes. */
 START_TEST(a_freed_address_is_shown_elsewhere_only_once_it_is_gone)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_put_service(&s, "s2", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         assign(&s, 2);
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
-        scene_settle(&s);
-        fakecluster_delete(s.api, "services", "d", "s2");
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
+        controller_fixture_wait_idle(&s);
+        fake_cluster_delete(s.api, "services", "d", "s2");
         s.want_name = "s1";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        fakecluster_delete(s.api, "services", "d", "s1");
-        scene_settle(&s);
-        s.fault = _i == 0 ? 500 : FAKECLUSTER_CUT;
+        fake_cluster_delete(s.api, "services", "d", "s1");
+        controller_fixture_wait_idle(&s);
+        s.fault = _i == 0 ? 500 : FAKE_CLUSTER_RESET;
         s.faults_left = 2;
         s.method = "PATCH";
         s.resource = "services";
@@ -260,11 +260,11 @@ START_TEST(a_freed_address_is_shown_elsewhere_only_once_it_is_gone)
         put_wish(&s, "s1", "10.0.0.10", "");
         ck_assert(fake_run_until(&s.loop, has_moved, &s));
         ck_assert_int_eq(s.faults_left, 0);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_sharer(struct scene *s, const char *name, const char *key, int port, const char *has)
+static void put_sharer(struct controller_fixture *s, const char *name, const char *key, int port, const char *has)
 {
         char text[640];
 
@@ -273,16 +273,16 @@ static void put_sharer(struct scene *s, const char *name, const char *key, int p
                 "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIP\":\"10.96.0.1\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":"
                 "[{\"port\":%d,\"protocol\":\"TCP\"}]},\"status\":{\"loadBalancer\":{\"ingress\":[%s]}}}",
                 name, key, port, has);
-        fakecluster_put(s->api, "services", text);
+        fake_cluster_put(s->api, "services", text);
 }
 
 static bool has_joined(void *ctx)
 {
-        struct scene *s = ctx;
-        const char *joined = ip_of(s, "s1");
+        struct controller_fixture *s = ctx;
+        const char *joined = service_ip(s, "s1");
 
         ck_assert_msg(
-                joined[0] == '\0' || strcmp(ip_of(s, "s2"), joined) != 0, "%s is in both statuses", joined);
+                joined[0] == '\0' || strcmp(service_ip(s, "s2"), joined) != 0, "%s is in both statuses", joined);
         return strcmp(joined, "10.0.0.10") == 0;
 }
 
@@ -290,68 +290,68 @@ static bool has_joined(void *ctx)
  * older, has the key to share the address. */
 START_TEST(what_a_status_lost_while_nobody_looked_is_shown_elsewhere_only_once_it_is_gone)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
         put_sharer(&s, "s0", "one", 80, "{\"ip\":\"10.0.0.10\"}");
         put_sharer(&s, "s1", "one", 81, "");
         put_sharer(&s, "s2", "two", 81, "{\"ip\":\"10.0.0.10\"}");
-        s.fault = _i == 0 ? 500 : FAKECLUSTER_CUT;
+        s.fault = _i == 0 ? 500 : FAKE_CLUSTER_RESET;
         s.faults_left = 2;
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/s2/";
-        scene_open(&s);
+        controller_fixture_start(&s);
         ck_assert(fake_run_until(&s.loop, has_joined, &s));
         ck_assert_int_eq(s.faults_left, 0);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static bool is_held_back(void *ctx)
 {
-        return ((struct scene *)ctx)->faults_left == 0;
+        return ((struct controller_fixture *)ctx)->faults_left == 0;
 }
 
 static bool is_refused(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return strcmp(condition_of(fakecluster_get(s->api, "services", "d", s->want_name),
+        return strcmp(condition_field(fake_cluster_get(s->api, "services", "d", s->want_name),
                               "metallb.io/IPAllocated", "status"),
                        "False") == 0;
 }
 
 START_TEST(who_is_being_written_keeps_its_place)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         assign(&s, 1);
-        s.fault = FAKECLUSTER_HOLD;
+        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/s1/";
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         ck_assert(fake_run_until(&s.loop, is_held_back, &s));
         s.want_name = "s2";
-        scene_put_service(&s, "s2", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
         ck_assert(fake_run_until(&s.loop, is_refused, &s));
-        fakecluster_delete(s.api, "services", "d", "s0");
+        fake_cluster_delete(s.api, "services", "d", "s0");
         fake_run_for(&s.loop, 300);
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         s.want_name = "s1";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        ck_assert_str_eq(ip_of(&s, "s2"), "");
-        scene_settle(&s);
-        ck_assert_str_eq(ip_of(&s, "s2"), "");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s2"), "");
+        controller_fixture_wait_idle(&s);
+        ck_assert_str_eq(service_ip(&s, "s2"), "");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -365,8 +365,8 @@ END_TEST
 
 static bool has_passed_it_on(void *ctx)
 {
-        struct scene *s = ctx;
-        const char *here = ip_of(s, "s0"), *there = ip_of(s, "s1");
+        struct controller_fixture *s = ctx;
+        const char *here = service_ip(s, "s0"), *there = service_ip(s, "s1");
 
         ck_assert_msg(here[0] == '\0' || strcmp(here, there) != 0, "%s is in both statuses", here);
         return here[0] == '\0' && strcmp(there, "10.0.0.10") == 0;
@@ -375,26 +375,26 @@ static bool has_passed_it_on(void *ctx)
 /* While the address is being written to the status of s0, its pool is deleted and recreated for s1 only. */
 START_TEST(what_is_taken_during_its_write_is_shown_elsewhere_only_once_it_is_gone)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        s.fault = _i == 0 ? FAKECLUSTER_HOLD : FAKECLUSTER_WAIT;
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        s.fault = _i == 0 ? FAKE_CLUSTER_DELAY_RESPONSE : FAKE_CLUSTER_DELAY_REQUEST;
         s.faults_left = 1;
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/s0/";
-        scene_open(&s);
+        controller_fixture_start(&s);
         ck_assert(fake_run_until(&s.loop, is_held_back, &s));
-        fakecluster_delete(s.api, "ipaddresspools", "lb", "p");
-        fakecluster_put(s.api, "ipaddresspools", Q_FOR_S1);
-        fakecluster_put(s.api, "services", S1_WAITS);
+        fake_cluster_delete(s.api, "ipaddresspools", "lb", "p");
+        fake_cluster_put(s.api, "ipaddresspools", Q_FOR_S1);
+        fake_cluster_put(s.api, "services", S1_WAITS);
         fake_run_for(&s.loop, 300);
-        ck_assert_str_eq(ip_of(&s, "s1"), "");
-        fakecluster_release(s.api);
+        ck_assert_str_eq(service_ip(&s, "s1"), "");
+        fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, has_passed_it_on, &s));
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -424,40 +424,40 @@ static const struct {
 
 START_TEST(lets_it_have_its_address)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        fakecluster_put(s.api, "ipaddresspools", let_cases[_i].pool);
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
-        scene_settle(&s);
-        ck_assert_str_eq(ip_of(&s, "s0"), "");
-        fakecluster_put(s.api, let_cases[_i].resource, let_cases[_i].then);
+        controller_fixture_init(&s);
+        fake_cluster_put(s.api, "ipaddresspools", let_cases[_i].pool);
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "");
+        fake_cluster_put(s.api, let_cases[_i].resource, let_cases[_i].then);
         s.want_name = "s0";
         ck_assert_msg(fake_run_until(&s.loop, has_ip, &s), "%s", let_cases[_i].name);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_freed_address_rests)
 {
-        struct scene s;
+        struct controller_fixture s;
         uint64_t freed_ms;
 
-        scene_init(&s);
+        controller_fixture_init(&s);
         s.reuse_delay_ms = 700;
-        scene_put_pool(&s, "p", "10.0.5.0/32");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.5.0/32");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         assign(&s, 1);
-        scene_settle(&s);
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
-        fakecluster_delete(s.api, "services", "d", "s0");
+        controller_fixture_wait_idle(&s);
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
+        fake_cluster_delete(s.api, "services", "d", "s0");
         freed_ms = uv_now(&s.loop);
         s.want_name = "s1";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
         ck_assert_uint_ge(uv_now(&s.loop) - freed_ms, 700);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -469,9 +469,9 @@ static const struct {
         const char *method, *resource, *contains;
 } day_cases[] = {
         { "nothing", 0, 0, NULL, NULL, NULL },
-        { "first answers cut", FAKECLUSTER_CUT, 6, NULL, NULL, NULL },
-        { "writes cut", FAKECLUSTER_CUT, 4, "PATCH", "services", NULL },
-        { "answers to writes lost", FAKECLUSTER_LOSE, 4, "PATCH", "services", NULL },
+        { "first answers cut", FAKE_CLUSTER_RESET, 6, NULL, NULL, NULL },
+        { "writes cut", FAKE_CLUSTER_RESET, 4, "PATCH", "services", NULL },
+        { "answers to writes lost", FAKE_CLUSTER_LOSE_RESPONSE, 4, "PATCH", "services", NULL },
         { "overloaded", 429, 3, "PATCH", NULL, NULL },
         { "unavailable", 503, 6, NULL, NULL, NULL },
         { "internal errors", 500, 20, "PATCH", "services", NULL },
@@ -485,11 +485,11 @@ static const struct {
 
 static bool do_pools_count_40(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
         int n = 0;
 
         for (int i = 0; i < 2; i++) {
-                const cJSON *v = json_at(fakecluster_get(s->api, "ipaddresspools", "lb", i ? "q" : "p"),
+                const cJSON *v = json_at(fake_cluster_get(s->api, "ipaddresspools", "lb", i ? "q" : "p"),
                         "status.assignedIPv4");
 
                 n += v ? v->valueint : 0;
@@ -499,66 +499,66 @@ static bool do_pools_count_40(void *ctx)
 
 START_TEST(bad_days_end_well)
 {
-        struct scene s;
+        struct controller_fixture s;
         char name[32];
         unsigned writes;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/25");
-        scene_put_pool(&s, "q", "10.0.1.0/25");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/25");
+        controller_fixture_put_pool(&s, "q", "10.0.1.0/25");
         for (int i = 0; i < 40; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                scene_put_service(&s, name, "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
         }
         s.fault = day_cases[_i].fault;
         s.faults_left = day_cases[_i].n;
         s.method = day_cases[_i].method;
         s.resource = day_cases[_i].resource;
         s.contains = day_cases[_i].contains;
-        scene_open(&s);
+        controller_fixture_start(&s);
         assign(&s, 40);
-        scene_settle(&s);
+        controller_fixture_wait_idle(&s);
         no_address_twice(&s);
         /* Once everything is up to date, there must be no further writes. */
         ck_assert(fake_run_until(&s.loop, do_pools_count_40, &s));
         fake_run_for(&s.loop, 1300);
-        writes = fakecluster_requests(s.api, "PATCH", NULL) + fakecluster_requests(s.api, "PUT", NULL);
+        writes = fake_cluster_requests(s.api, "PATCH", NULL) + fake_cluster_requests(s.api, "PUT", NULL);
         fake_run_for(&s.loop, 200);
         ck_assert_uint_eq(
-                fakecluster_requests(s.api, "PATCH", NULL) + fakecluster_requests(s.api, "PUT", NULL),
+                fake_cluster_requests(s.api, "PATCH", NULL) + fake_cluster_requests(s.api, "PUT", NULL),
                 writes);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(watches_cut_in_the_middle)
 {
-        struct scene s;
+        struct controller_fixture s;
         char name[32];
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         for (int i = 0; i < 60; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                scene_put_service(&s, name, "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
                 if (i % 10 == 9)
-                        fakecluster_cut_watches(s.api, i % 20 == 19);
+                        fake_cluster_close_watches(s.api, i % 20 == 19);
                 fake_run_for(&s.loop, 5);
         }
         assign(&s, 60);
-        scene_settle(&s);
+        controller_fixture_wait_idle(&s);
         no_address_twice(&s);
-        ck_assert_uint_le(fakecluster_requests(s.api, "PATCH", "services/status"), 120);
-        scene_fini(&s);
+        ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "services/status"), 120);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Simulates a client that clears the status after every write. */
 static void wipe(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (strcmp(resource, "services") != 0)
                 return;
@@ -571,86 +571,86 @@ static void wipe(void *ctx, const char *resource, cJSON *object)
 
 static bool was_reverted_often(void *ctx)
 {
-        return ((struct scene *)ctx)->reverts >= 4;
+        return ((struct controller_fixture *)ctx)->reverts >= 4;
 }
 
 START_TEST(no_war_with_another_writer)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        fakecluster_set_mangle(s.api, wipe, &s);
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        fake_cluster_set_mutator(s.api, wipe, &s);
+        controller_fixture_start(&s);
         ck_assert(fake_run_until(&s.loop, was_reverted_often, &s));
         fake_run_for(&s.loop, 2500);
         ck_assert_msg(s.reverts <= 6, "%u writes", s.reverts);
-        ck_assert_uint_ge(fakecluster_count(s.api, "events"), 1);
-        fakecluster_set_mangle(s.api, NULL, NULL); /* The other client stops. */
+        ck_assert_uint_ge(fake_cluster_count(s.api, "events"), 1);
+        fake_cluster_set_mutator(s.api, NULL, NULL); /* The other client stops. */
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static bool has_two_events(void *ctx)
 {
-        return fakecluster_count(((struct scene *)ctx)->api, "events") == 2;
+        return fake_cluster_count(((struct controller_fixture *)ctx)->api, "events") == 2;
 }
 
 /* The write that replaces the address hits a conflict. The event about the disallowed old address must still
  * be recorded. */
 START_TEST(what_was_lost_is_said_after_a_conflict)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}");
         s.fault = 409;
         s.faults_left = 1;
         s.method = "PATCH";
         s.resource = "services";
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         ck_assert(fake_run_until(&s.loop, has_two_events, &s));
         ck_assert_int_eq(s.faults_left, 0);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Simulates a client that updates the Service just before each of the controller's writes. */
-static int rival(void *ctx, const struct fakecluster_request *q)
+static int rival(void *ctx, const struct fake_cluster_request *q)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
         char text[64];
 
         if (strcmp(q->method, "PATCH") != 0 || strcmp(q->resource, "services") != 0 || s->faults_left == 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         s->faults_left--;
         (void)snprintf(text, sizeof(text), "{\"n\":%d}", s->faults_left);
-        scene_put_service(s, "s0", "LoadBalancer", text);
-        return FAKECLUSTER_NONE;
+        controller_fixture_put_service(s, "s0", "LoadBalancer", text);
+        return FAKE_CLUSTER_NONE;
 }
 
 START_TEST(conflicts_slow_down_and_end)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.faults_left = 5;
-        fakecluster_set_fault(s.api, rival, &s);
-        scene_open(&s);
+        fake_cluster_set_fault(s.api, rival, &s);
+        controller_fixture_start(&s);
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        scene_settle(&s);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), 6);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.0");
-        scene_fini(&s);
+        controller_fixture_wait_idle(&s);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 6);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -658,14 +658,14 @@ END_TEST
 
 static bool pool_says_bad(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return strcmp(condition_of(fakecluster_get(s->api, "ipaddresspools", "lb", "bad"), "metallb.io/Valid",
+        return strcmp(condition_field(fake_cluster_get(s->api, "ipaddresspools", "lb", "bad"), "metallb.io/Valid",
                               "status"),
                        "False") == 0;
 }
 
-static struct series *gauge(const struct scene *s, const char *name)
+static struct series *gauge(const struct controller_fixture *s, const char *name)
 {
         return metrics_series(metrics_family(s->m, METRIC_GAUGE, name, "", NULL, NULL, 0), NULL);
 }
@@ -684,33 +684,33 @@ static bool is_fresh(void *ctx)
 
 START_TEST(a_bad_pool_hurts_only_itself)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "bad", "10.0.0.9-10.0.0.1");
-        scene_put_pool(&s, "good", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "bad", "10.0.0.9-10.0.0.1");
+        controller_fixture_put_pool(&s, "good", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         assign(&s, 1);
         ck_assert(fake_run_until(&s.loop, pool_says_bad, &s));
-        ck_assert_str_eq(condition_of(fakecluster_get(s.api, "ipaddresspools", "lb", "bad"),
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "ipaddresspools", "lb", "bad"),
                                  "metallb.io/Valid", "reason"),
                 "InvalidSpec");
         ck_assert(is_stale(&s));
         fake_run_for(&s.loop, 1500);
-        ck_assert_uint_le(fakecluster_requests(s.api, "PATCH", "ipaddresspools/status"), 4);
+        ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status"), 4);
 
         /* The gauge is 1 while any pool is invalid. Fix the pool, break it again, and finally delete it. */
-        scene_put_pool(&s, "bad", "10.0.1.1-10.0.1.9");
+        controller_fixture_put_pool(&s, "bad", "10.0.1.1-10.0.1.9");
         ck_assert(fake_run_until(&s.loop, is_fresh, &s));
-        scene_put_pool(&s, "bad", "10.0.0.9-10.0.0.1");
+        controller_fixture_put_pool(&s, "bad", "10.0.0.9-10.0.0.1");
         ck_assert(fake_run_until(&s.loop, is_stale, &s));
-        scene_restart(&s);
+        controller_fixture_restart(&s);
         ck_assert(is_fresh(&s)); /* A controller that is not leading does not report a stale configuration. */
         ck_assert(fake_run_until(&s.loop, is_stale, &s));
-        fakecluster_delete(s.api, "ipaddresspools", "lb", "bad");
+        fake_cluster_delete(s.api, "ipaddresspools", "lb", "bad");
         ck_assert(fake_run_until(&s.loop, is_fresh, &s));
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -718,30 +718,30 @@ END_TEST
  * are limited. */
 START_TEST(a_bad_service_hurts_only_itself)
 {
-        struct scene s;
+        struct controller_fixture s;
         char name[32];
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
         for (int i = 0; i < 20; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                scene_put_service(&s, name, "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
         }
-        scene_put_service(&s, "bad", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "bad", "LoadBalancer", "{}");
         s.fault = bad_service_faults[_i];
         s.faults_left = 1000;
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/bad/status";
-        scene_open(&s);
+        controller_fixture_start(&s);
         assign(&s, 20);
         fake_run_for(&s.loop, 1500);
-        ck_assert_uint_le(fakecluster_requests(s.api, "PATCH", "services/status"), 20 + 12);
+        ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "services/status"), 20 + 12);
         ck_assert(manager_is_ready(s.r, NULL));
         s.faults_left = 0;
         s.want_name = "bad";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -758,35 +758,35 @@ static void prune(void *ctx, const char *resource, cJSON *object)
         cJSON_DeleteItemFromObject(status, "withheldIPv6");
 }
 
-static const int old_crd_faults[] = { FAKECLUSTER_NONE, 422 };
+static const int old_crd_faults[] = { FAKE_CLUSTER_NONE, 422 };
 
 static bool has_counters(void *ctx)
 {
-        const struct scene *s = ctx;
-        const cJSON *n = json_at(fakecluster_get(s->api, "ipaddresspools", "lb", "p"), "status.assignedIPv4");
+        const struct controller_fixture *s = ctx;
+        const cJSON *n = json_at(fake_cluster_get(s->api, "ipaddresspools", "lb", "p"), "status.assignedIPv4");
 
         return n && n->valueint == 1;
 }
 
 START_TEST(an_old_definition_is_left_in_peace)
 {
-        struct scene s;
+        struct controller_fixture s;
         unsigned writes;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        fakecluster_set_mangle(s.api, prune, &s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        fake_cluster_set_mutator(s.api, prune, &s);
         s.fault = old_crd_faults[_i];
         s.faults_left = 1;
         s.method = "PATCH";
         s.resource = "ipaddresspools";
-        scene_open(&s);
+        controller_fixture_start(&s);
         ck_assert(fake_run_until(&s.loop, has_counters, &s));
         fake_run_for(&s.loop, 2500);
-        writes = fakecluster_requests(s.api, "PATCH", "ipaddresspools/status");
+        writes = fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status");
         ck_assert_msg(writes <= 2, "%u writes", writes);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -794,51 +794,51 @@ END_TEST
 
 START_TEST(closes_at_every_step)
 {
-        static const int faults[] = { FAKECLUSTER_NONE, FAKECLUSTER_HOLD, FAKECLUSTER_LOSE, 403 };
+        static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403 };
 
         for (int steps = 0; steps < 40; steps++) {
-                struct scene s;
+                struct controller_fixture s;
 
-                scene_init(&s);
-                scene_put_pool(&s, "p", "10.0.0.0/24");
-                scene_put_service(&s, "s0", "LoadBalancer", "{}");
-                scene_put_service(&s, "s1", "LoadBalancer", "{}");
+                controller_fixture_init(&s);
+                controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+                controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
                 s.fault = faults[_i];
                 s.faults_left = 2;
                 s.method = "PATCH";
-                scene_open(&s);
+                controller_fixture_start(&s);
                 for (int i = 0; i < steps; i++)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
                 if (steps % 3 == 0)
                         manager_stop(s.r);
-                scene_fini(&s);
+                controller_fixture_fini(&s);
         }
 }
 END_TEST
 
 static bool is_idle(void *ctx)
 {
-        return manager_is_idle(((struct scene *)ctx)->r);
+        return manager_is_idle(((struct controller_fixture *)ctx)->r);
 }
 
 START_TEST(stop_ends_what_was_begun)
 {
-        struct scene s;
+        struct controller_fixture s;
         char name[32];
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
         for (int i = 0; i < 100; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
-                scene_put_service(&s, name, "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
         }
-        scene_open(&s);
+        controller_fixture_start(&s);
         assign(&s, 20);
         manager_stop(s.r);
         ck_assert(fake_run_until(&s.loop, is_idle, &s));
-        ck_assert_uint_eq(n_assigned(&s), fakecluster_requests(s.api, "PATCH", "services/status"));
+        ck_assert_uint_eq(n_assigned(&s), fake_cluster_requests(s.api, "PATCH", "services/status"));
         ck_assert_uint_lt(n_assigned(&s), 100);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 

@@ -14,7 +14,7 @@ struct writes { /* Writes to Service statuses, as seen by the API server. */
         uint64_t last_ms, longest_ms;
 };
 
-static int count(void *ctx, const struct fakecluster_request *q)
+static int count(void *ctx, const struct fake_cluster_request *q)
 {
         struct writes *w = ctx;
 
@@ -25,27 +25,27 @@ static int count(void *ctx, const struct fakecluster_request *q)
                 w->longest_ms = MAX(w->longest_ms, pause_ms);
                 w->last_ms = uv_now(w->loop);
         }
-        return FAKECLUSTER_NONE;
+        return FAKE_CLUSTER_NONE;
 }
 
-static void open_counted(struct scene *s, struct writes *w)
+static void open_counted(struct controller_fixture *s, struct writes *w)
 {
-        scene_init(s);
+        controller_fixture_init(s);
         *w = (struct writes){ .loop = &s->loop };
-        fakecluster_set_fault(s->api, count, w);
-        scene_put_pool(s, "p", "10.1.0.0/16");
-        scene_open(s);
-        scene_settle(s);
+        fake_cluster_set_fault(s->api, count, w);
+        controller_fixture_put_pool(s, "p", "10.1.0.0/16");
+        controller_fixture_start(s);
+        controller_fixture_wait_idle(s);
         fake_run_for(&s->loop, 500);
 }
 
 /* Creates the Service number @i and returns its name, which is valid until the next call. */
-static const char *put_numbered(struct scene *s, unsigned i)
+static const char *put_numbered(struct controller_fixture *s, unsigned i)
 {
         static char name[16];
 
         (void)snprintf(name, sizeof(name), "s%u", i);
-        scene_put_service(s, name, "LoadBalancer", "{}");
+        controller_fixture_put_service(s, name, "LoadBalancer", "{}");
         return name;
 }
 
@@ -54,26 +54,26 @@ static const char *put_numbered(struct scene *s, unsigned i)
 START_TEST(pools_and_nodes_count_before_services)
 {
         struct writes w;
-        struct scene s;
+        struct controller_fixture s;
 
         open_counted(&s, &w);
-        scene_put_service(&s, "web", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "web", "LoadBalancer", "{}");
         if (_i == 0)
-                scene_put_pool(&s, "a", "10.2.0.0/24");
+                controller_fixture_put_pool(&s, "a", "10.2.0.0/24");
         else
-                fakecluster_put(s.api, "nodes",
+                fake_cluster_put(s.api, "nodes",
                         "{\"metadata\":{\"name\":\"n2\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.1.0.0\"}]}}");
         fake_run_for(&s.loop, 500);
-        ck_assert_str_eq(ip_of(&s, "web"), _i == 0 ? "10.2.0.0" : "10.1.0.1");
+        ck_assert_str_eq(service_ip(&s, "web"), _i == 0 ? "10.2.0.0" : "10.1.0.1");
         ck_assert_uint_eq(w.n, 1);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_flood_is_served_in_bunches)
 {
         struct writes w;
-        struct scene s;
+        struct controller_fixture s;
 
         open_counted(&s, &w);
         for (unsigned i = 0; i < 300; i++) {
@@ -89,17 +89,17 @@ START_TEST(a_flood_is_served_in_bunches)
                 const char *name = put_numbered(&s, i);
 
                 fake_run_for(&s.loop, 20);
-                ck_assert_str_ne(ip_of(&s, name), "");
+                ck_assert_str_ne(service_ip(&s, name), "");
                 fake_run_for(&s.loop, 20);
         }
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_backlog_does_not_pause)
 {
         struct writes w;
-        struct scene s;
+        struct controller_fixture s;
 
         open_counted(&s, &w);
         for (unsigned i = 0; i < 800; i++)
@@ -109,7 +109,7 @@ START_TEST(a_backlog_does_not_pause)
                 fake_run_for(&s.loop, 100);
         ck_assert_uint_eq(w.n, 800);
         ck_assert_uint_lt(w.longest_ms, 30);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 

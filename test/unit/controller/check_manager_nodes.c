@@ -11,9 +11,9 @@
 
 static bool has_ip(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return ip_of(s, s->want_name)[0] != '\0';
+        return service_ip(s, s->want_name)[0] != '\0';
 }
 
 /* 10.0.0.1 belongs to a node, and a temporary denial (case 0) must not cause it to be allocated. If the
@@ -21,17 +21,17 @@ static bool has_ip(void *ctx)
  * failed at first (case 2). */
 START_TEST(nodes_that_may_not_be_listed)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
-        scene_put_service(&s, "a", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
+        controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         s.fault = _i == 2 ? 500 : 403;
         s.method = "GET";
         s.resource = "nodes";
         s.faults_left = 10000;
         s.want_name = "a";
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 1000);
         s.fault = 403;
         fake_run_for(&s.loop, 24000);
@@ -39,17 +39,17 @@ START_TEST(nodes_that_may_not_be_listed)
         if (_i == 0)
                 s.faults_left = 0;
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
-        ck_assert_str_eq(ip_of(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
+        ck_assert_str_eq(service_ip(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
         if (_i == 0) {
-                scene_settle(&s);
+                controller_fixture_wait_idle(&s);
                 s.faults_left = 10000; /* Once listed, node addresses stay known even if the watch fails. */
-                fakecluster_cut_watches(s.api, false);
+                fake_cluster_close_watches(s.api, false);
                 fake_run_for(&s.loop, 120000);
-                scene_put_service(&s, "b", "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, "b", "LoadBalancer", "{}");
                 fake_run_for(&s.loop, 1000);
-                ck_assert_str_eq(ip_of(&s, "b"), "");
+                ck_assert_str_eq(service_ip(&s, "b"), "");
         }
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -57,22 +57,22 @@ END_TEST
  * granted (case 0), or everything except Nodes (case 1). */
 START_TEST(nothing_is_granted_at_first)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
-        scene_put_service(&s, "a", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
+        controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         s.fault = 403;
         s.faults_left = 1000000;
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 15 * 60000);
         if (_i == 0)
                 s.faults_left = 0;
         s.method = "GET";
         s.resource = "nodes";
         fake_run_for(&s.loop, 45000);
-        ck_assert_str_eq(ip_of(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -94,23 +94,23 @@ START_TEST(only_a_missing_right_is_said)
 {
         FILE *log = tmpfile();
         char line[1024];
-        struct scene s;
+        struct controller_fixture s;
         unsigned n = 0;
 
-        scene_init(&s);
+        controller_fixture_init(&s);
         log_set_fd(fileno(log));
         ck_assert_int_eq(log_set_level("warn"), 0);
-        scene_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
-        scene_put_service(&s, "a", "LoadBalancer", "{}");
+        controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
+        controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         s.method = "GET";
         s.resource = rights[_i].resource;
         s.fault = rights[_i].is_later ? 500 : 403;
         s.faults_left = rights[_i].is_later ? 0 : rights[_i].times;
-        scene_open(&s);
+        controller_fixture_start(&s);
         if (rights[_i].is_later) {
-                scene_settle(&s);
+                controller_fixture_wait_idle(&s);
                 s.faults_left = 100000;
-                fakecluster_cut_watches(s.api, false);
+                fake_cluster_close_watches(s.api, false);
                 fake_run_for(&s.loop, 1000);
                 s.fault = 403;
                 s.faults_left = rights[_i].times;
@@ -124,7 +124,7 @@ START_TEST(only_a_missing_right_is_said)
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -133,9 +133,9 @@ END_TEST
 START_TEST(nodes_that_may_not_be_watched)
 {
         FILE *log = tmpfile();
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
+        controller_fixture_init(&s);
         log_set_fd(fileno(log));
         ck_assert_int_eq(log_set_level("warn"), 0);
         s.fault = _i == 2 ? 500 : 403;
@@ -143,24 +143,24 @@ START_TEST(nodes_that_may_not_be_watched)
         s.resource = "nodes";
         s.contains = "watch=";
         s.faults_left = _i == 0 ? 4 : 100000;
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 1000);
         s.fault = 403;
         fake_run_for(&s.loop, 25000);
         ck_assert_uint_eq(unit_count_log_lines(log, "may not watch nodes"), 0);
         fake_run_for(&s.loop, 10 * 60000);
         ck_assert_uint_eq(unit_count_log_lines(log, "may not watch nodes"), _i > 0);
-        fakecluster_put(s.api, "nodes",
+        fake_cluster_put(s.api, "nodes",
                 "{\"metadata\":{\"name\":\"n2\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.0.0.2\"}]}}");
         fake_run_for(&s.loop, _i == 0 ? 100 : 61000);
-        scene_put_pool(&s, "p", "10.0.0.1-10.0.0.3");
-        scene_put_service(&s, "a", "LoadBalancer", "{}");
+        controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.3");
+        controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "a"), "10.0.0.3");
+        ck_assert_str_eq(service_ip(&s, "a"), "10.0.0.3");
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 

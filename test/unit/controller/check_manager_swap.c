@@ -11,18 +11,18 @@
 enum { N_MAX = 6 };
 
 struct ring {
-        struct scene s;
+        struct controller_fixture s;
         int n;
         const int *to; /* Service i requests the address that Service to[i] had initially. */
         bool has_pairs;
 };
 
-static const char *ip_at(const struct scene *s, int svc, int i)
+static const char *ip_at(const struct controller_fixture *s, int svc, int i)
 {
         char name[16];
 
         (void)snprintf(name, sizeof(name), "s%d", svc);
-        return json_str_at(cJSON_GetArrayItem(json_at(fakecluster_get(s->api, "services", "d", name),
+        return json_str_at(cJSON_GetArrayItem(json_at(fake_cluster_get(s->api, "services", "d", name),
                                                       "status.loadBalancer.ingress"),
                                    i),
                 "ip", "");
@@ -42,7 +42,7 @@ static void put(struct ring *r, int svc, int wish, int has)
                 r->has_pairs ? "RequireDualStack" : "SingleStack", r->has_pairs ? ",\"fd01::1\"" : "",
                 10 + has, r->has_pairs ? ",{\"ip\":\"fd00::" : "", r->has_pairs ? 10 + has : 0,
                 r->has_pairs ? "\"}" : "");
-        fakecluster_put(r->s.api, "services", text);
+        fake_cluster_put(r->s.api, "services", text);
 }
 
 static bool has_it(const struct ring *r, int svc, int which)
@@ -79,7 +79,7 @@ static const struct {
 } cases[] = {
         { 2, { 1, 0 }, false, 0, "" },
         { 2, { 1, 0 }, false, 500, "/s0/" },
-        { 2, { 1, 0 }, false, FAKECLUSTER_CUT, "/s1/" },
+        { 2, { 1, 0 }, false, FAKE_CLUSTER_RESET, "/s1/" },
         { 2, { 1, 0 }, false, 409, "/s1/" },
         { 3, { 1, 2, 0 }, false, 0, "" },
         { 3, { 2, 0, 1 }, false, 500, "/s2/" },
@@ -98,14 +98,14 @@ START_TEST(exchange)
         uint64_t start_ms;
         static const int stay[N_MAX] = { 0, 1, 2, 3, 4, 5 };
 
-        scene_init(&r.s);
-        fakecluster_put(r.s.api, "ipaddresspools",
+        controller_fixture_init(&r.s);
+        fake_cluster_put(r.s.api, "ipaddresspools",
                 "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{\"addresses\":"
                 "[\"10.0.0.10-10.0.0.15\",\"fd00::10-fd00::15\"]}}");
         for (int i = 0; i < r.n; i++)
                 put(&r, i, i, i);
-        scene_open(&r.s);
-        scene_settle(&r.s);
+        controller_fixture_start(&r.s);
+        controller_fixture_wait_idle(&r.s);
         r.to = stay;
         ck_assert(is_exchanged(&r));
         r.to = cases[c].to;
@@ -124,7 +124,7 @@ START_TEST(exchange)
                 ip_at(&r.s, 1, 0));
         ck_assert_int_eq(r.s.faults_left, 0);
         ck_assert_uint_lt(uv_now(&r.s.loop) - start_ms, cases[c].fault ? 8000 : 1000);
-        scene_fini(&r.s);
+        controller_fixture_fini(&r.s);
 }
 END_TEST
 

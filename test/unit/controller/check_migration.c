@@ -60,7 +60,7 @@ static const struct {
                 HAS("10.0.1.4") },
 };
 
-static void put(struct scene *s, const char *resource, const char *prefix, const char *text)
+static void put(struct controller_fixture *s, const char *resource, const char *prefix, const char *text)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -70,14 +70,14 @@ static void put(struct scene *s, const char *resource, const char *prefix, const
                 else
                         buf_addc(&b, *text == '\'' ? '"' : *text);
         ck_assert(buf_ok(&b));
-        fakecluster_put(s->api, resource, buf_str(&b));
+        fake_cluster_put(s->api, resource, buf_str(&b));
 }
 
 /* Returns the Service's ingress list as JSON with ' in place of ". The caller frees it. */
-static char *ingress_of(const struct scene *s, const char *name)
+static char *ingress_of(const struct controller_fixture *s, const char *name)
 {
         char *text = cJSON_PrintUnformatted(
-                json_at(fakecluster_get(s->api, "services", "d", name), "status.loadBalancer.ingress"));
+                json_at(fake_cluster_get(s->api, "services", "d", name), "status.loadBalancer.ingress"));
 
         for (char *p = text; p && *p; p++)
                 if (*p == '"')
@@ -85,9 +85,9 @@ static char *ingress_of(const struct scene *s, const char *name)
         return text;
 }
 
-static const char *note_of(const struct scene *s, const char *name, const char *key)
+static const char *note_of(const struct controller_fixture *s, const char *name, const char *key)
 {
-        const cJSON *notes = json_at(fakecluster_get(s->api, "services", "d", name), "metadata.annotations");
+        const cJSON *notes = json_at(fake_cluster_get(s->api, "services", "d", name), "metadata.annotations");
         const char *v = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(notes, key));
 
         return v ? v : "";
@@ -98,15 +98,15 @@ START_TEST(everybody_keeps_its_address)
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         CLEANUP(freep) char *first = NULL;
         unsigned writes;
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
+        controller_fixture_init(&s);
         for (size_t i = 0; i < ARRAY_LEN(pools); i++) {
                 buf_reset(&text);
                 buf_addf(&text, "%s%s}", pools[i], eras[_i].pool_status);
                 put(&s, "ipaddresspools", "", buf_str(&text));
         }
-        scene_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
+        controller_fixture_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
         for (size_t i = 0; i < ARRAY_LEN(services); i++) {
                 buf_reset(&text);
                 buf_addf(&text,
@@ -114,8 +114,8 @@ START_TEST(everybody_keeps_its_address)
                         services[i].name, services[i].text, services[i].ingress);
                 put(&s, "services", eras[_i].prefix, buf_str(&text));
         }
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         for (size_t i = 0; i < ARRAY_LEN(services); i++) {
                 CLEANUP(freep) char *now = ingress_of(&s, services[i].name);
 
@@ -130,12 +130,12 @@ START_TEST(everybody_keeps_its_address)
         }
         first = ingress_of(&s, "waits");
         ck_assert_msg(first && strstr(first, "'10.0.0.0'"), "%s", first);
-        writes = fakecluster_requests(s.api, "PATCH", "services/status");
+        writes = fake_cluster_requests(s.api, "PATCH", "services/status");
         ck_assert_uint_le(writes, ARRAY_LEN(services) + 1);
-        scene_restart(&s);
-        scene_settle(&s);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), writes);
-        scene_fini(&s);
+        controller_fixture_restart(&s);
+        controller_fixture_wait_idle(&s);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes);
+        controller_fixture_fini(&s);
 }
 END_TEST
 

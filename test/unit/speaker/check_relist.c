@@ -23,7 +23,7 @@
 
 struct world {
         uv_loop_t loop;
-        struct fake *api;
+        struct fake_http *api;
         struct kube *kube;
         struct metrics *reg;
         struct dataplane *wire;
@@ -157,8 +157,8 @@ static void open_world(void)
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
         ck_assert_int_eq(metrics_new(&w.reg), 0);
         w.version = 1;
-        w.api = fake_new(&w.loop, serve, NULL);
-        kube.server = strdup(fake_url(w.api));
+        w.api = fake_http_new(&w.loop, serve, NULL);
+        kube.server = strdup(fake_http_url(w.api));
         ck_assert_int_eq(kube_new(&w.kube, &w.loop, &kube, NULL, w.reg, NULL), 0);
         kube_conf_fini(&kube);
         ck_assert_msg(dataplane_new(&w.wire, &w.loop, &wire, &e) == 0, "%s", e.text);
@@ -187,8 +187,8 @@ static void close_world(void)
         dataplane_close(w.wire, on_closed, NULL);
         ck_assert(fake_run_until(&w.loop, two_closed, NULL));
         kube_close(w.kube, on_closed, NULL);
-        fake_close(w.api);
-        fake_finish(&w.loop);
+        fake_http_close(w.api);
+        fake_finish_loop(&w.loop);
         metrics_free(w.reg);
 }
 

@@ -19,7 +19,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct fakekube *api;
+        struct fake_kube *api;
         struct kube *kube;
         struct confstate *state;
         unsigned n_closed;
@@ -41,8 +41,8 @@ static void rig_init_with(struct rig *r, const struct confstate_conf *with)
         *r = (struct rig){ 0 };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        r->api = fakekube_new(&r->loop);
-        conf.server = strdup(fakekube_url(r->api));
+        r->api = fake_kube_new(&r->loop);
+        conf.server = strdup(fake_kube_url(r->api));
         ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
         state.kube = r->kube;
@@ -65,8 +65,8 @@ static void rig_fini(struct rig *r)
         confstate_close(r->state, on_closed, r);
         ck_assert(fake_run_until(&r->loop, state_closed, r));
         kube_close(r->kube, on_closed, r);
-        fakekube_close(r->api);
-        fake_finish(&r->loop);
+        fake_kube_close(r->api);
+        fake_finish_loop(&r->loop);
         ck_assert_uint_eq(r->n_closed, 2);
 }
 
@@ -74,27 +74,27 @@ static bool has_written(void *ctx)
 {
         struct rig *r = ctx;
 
-        return strcmp(fakekube_writes(r->api), r->want) == 0;
+        return strcmp(fake_kube_writes(r->api), r->want) == 0;
 }
 
 static void expect_writes(struct rig *r, const char *want)
 {
         r->want = want;
         ck_assert_msg(fake_run_until(&r->loop, has_written, r), "wrote \"%s\", not \"%s\"",
-                fakekube_writes(r->api), want);
+                fake_kube_writes(r->api), want);
         fake_run_for(&r->loop, 100); /* Check that no further write follows. */
-        ck_assert_str_eq(fakekube_writes(r->api), want);
-        fakekube_reset_writes(r->api);
+        ck_assert_str_eq(fake_kube_writes(r->api), want);
+        fake_kube_reset_writes(r->api);
 }
 
 static const char *field(struct rig *r, const char *name, const char *path)
 {
-        return json_str_at(fakekube_get(r->api, STATES, name), path, "(none)");
+        return json_str_at(fake_kube_get(r->api, STATES, name), path, "(none)");
 }
 
 static const cJSON *condition(struct rig *r, const char *name)
 {
-        return cJSON_GetArrayItem(json_at(fakekube_get(r->api, STATES, name), "status.conditions"), 0);
+        return cJSON_GetArrayItem(json_at(fake_kube_get(r->api, STATES, name), "status.conditions"), 0);
 }
 
 START_TEST(made_reported_and_left_alone)
@@ -106,13 +106,13 @@ START_TEST(made_reported_and_left_alone)
         confstate_set_owner(r.state, "speaker-x", "pod-uid");
         expect_writes(&r, "POST configurationstates; ");
         ck_assert_str_eq(cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
-                                 json_at(fakekube_get(r.api, STATES, "speaker-n1"), "metadata.labels"),
+                                 json_at(fake_kube_get(r.api, STATES, "speaker-n1"), "metadata.labels"),
                                  "metallb.io/node-name")),
                 "n1");
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(&r, "PATCH configurationstates/status; ");
         ck_assert_str_eq(field(&r, "speaker-n1", "status.result"), "Valid");
-        ck_assert_ptr_null(json_at(fakekube_get(r.api, STATES, "speaker-n1"), "status.errorSummary"));
+        ck_assert_ptr_null(json_at(fake_kube_get(r.api, STATES, "speaker-n1"), "status.errorSummary"));
         ck_assert_str_eq(json_str_at(condition(&r, "speaker-n1"), "type", ""), "configReconcilerValid");
         ck_assert_str_eq(json_str_at(condition(&r, "speaker-n1"), "status", ""), "True");
         ck_assert_str_eq(json_str_at(condition(&r, "speaker-n1"), "reason", ""), "Reconciled");
@@ -143,7 +143,7 @@ END_TEST
 
 static const char *annotation(struct rig *r)
 {
-        const cJSON *all = json_at(fakekube_get(r->api, STATES, "speaker-n1"), "metadata.annotations"), *a;
+        const cJSON *all = json_at(fake_kube_get(r->api, STATES, "speaker-n1"), "metadata.annotations"), *a;
 
         a = cJSON_GetObjectItemCaseSensitive(all, "metallb.io/node-report");
         return a ? a->valuestring : "(none)";
@@ -179,27 +179,27 @@ START_TEST(mended_when_touched)
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
         ck_assert_str_eq(json_str_at(condition(&r, "controller"), "type", ""), "poolReconcilerValid");
-        fakekube_remove(r.api, STATES, "lb", "controller");
+        fake_kube_remove(r.api, STATES, "lb", "controller");
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
-        fakekube_put(r.api, STATES, "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\"}}");
+        fake_kube_put(r.api, STATES, "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\"}}");
         expect_writes(&r, "PATCH configurationstates; PATCH configurationstates/status; ");
         confstate_set_owner(r.state, "p", "u");
         expect_writes(&r, "PATCH configurationstates; ");
-        ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(json_at(fakekube_get(r.api, STATES, "controller"),
+        ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(json_at(fake_kube_get(r.api, STATES, "controller"),
                                                                 "metadata.ownerReferences"),
                                              0),
                                  "uid", ""),
                 "u");
         /* Other Pods own the object too, for example a surge Pod or upstream MetalLB's Pod. Their owner
          * references must be kept. */
-        fakekube_put(r.api, STATES,
+        fake_kube_put(r.api, STATES,
                 "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/component-type\":"
                 "\"controller\"},\"ownerReferences\":[{\"kind\":\"Pod\",\"uid\":\"x\"},{\"kind\":\"Pod\",\"uid\":\"y\"}]},"
                 "\"status\":{\"result\":\"Valid\",\"errorSummary\":\"\",\"conditions\":[{\"type\":\"poolReconcilerValid\","
                 "\"status\":\"True\",\"reason\":\"Reconciled\",\"message\":\"\",\"lastTransitionTime\":"
                 "\"2020-01-01T00:00:00Z\"}]}}");
         expect_writes(&r, "PATCH configurationstates; ");
-        owners = json_at(fakekube_get(r.api, STATES, "controller"), "metadata.ownerReferences");
+        owners = json_at(fake_kube_get(r.api, STATES, "controller"), "metadata.ownerReferences");
         for (int i = 0; i < 3; i++)
                 ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(owners, i), "uid", ""), uids[i]);
         ck_assert_int_eq(cJSON_GetArraySize(owners), 3);
@@ -216,7 +216,7 @@ START_TEST(judges_nothing)
         rig_init_with(&r, &(struct confstate_conf){ .skips_validation = true });
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
         ck_assert_str_eq(field(&r, "controller", "status.result"), "Unknown");
-        fakekube_put(r.api, STATES,
+        fake_kube_put(r.api, STATES,
                 "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/component-type\":"
                 "\"controller\"}},\"status\":{\"result\":\"Valid\"}}");
         expect_writes(&r, "");
@@ -229,7 +229,7 @@ START_TEST(a_restart_writes_nothing)
         struct rig r;
 
         rig_init(&r, "n1");
-        fakekube_put(r.api, STATES,
+        fake_kube_put(r.api, STATES,
                 "{\"metadata\":{\"name\":\"speaker-n1\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/component-type\":"
                 "\"speaker\",\"metallb.io/node-name\":\"n1\"},\"ownerReferences\":[{\"uid\":\"u\"}]},\"status\":{"
                 "\"result\":\"Valid\",\"errorSummary\":\"\",\"conditions\":[{\"type\":\"configReconcilerValid\","
@@ -250,12 +250,12 @@ START_TEST(a_slow_watch)
 
         rig_init(&r, "n1");
         expect_writes(&r, "POST configurationstates; ");
-        fakekube_hold_watches(r.api, true);
+        fake_kube_pause_watches(r.api, true);
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(&r, "PATCH configurationstates/status; ");
         confstate_report(r.state, CONFSTATE_INVALID, "x");
         expect_writes(&r, "");
-        fakekube_hold_watches(r.api, false);
+        fake_kube_pause_watches(r.api, false);
         expect_writes(&r, "PATCH configurationstates/status; ");
         rig_fini(&r);
 }
@@ -297,7 +297,7 @@ START_TEST(tries_again)
         struct rig r;
 
         rig_init(&r, "n1");
-        fakekube_fail(r.api, "POST", "configurationstates", failures[_i], 1);
+        fake_kube_fail(r.api, "POST", "configurationstates", failures[_i], 1);
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(
                 &r, "POST configurationstates; POST configurationstates; PATCH configurationstates/status; ");
@@ -316,8 +316,8 @@ START_TEST(only_a_missing_right_is_said)
 
         rig_init(&r, "n1");
         log_set_fd(fileno(log));
-        fakekube_grant(r.kube);
-        fakekube_fail(r.api, methods[_i], "configurationstates", 403, _i == 0 ? 3 : 1000);
+        fake_kube_open_authorized_watch(r.kube);
+        fake_kube_fail(r.api, methods[_i], "configurationstates", 403, _i == 0 ? 3 : 1000);
         confstate_report(r.state, CONFSTATE_VALID, "");
         fake_run_for(&r.loop, 10 * 60000);
         rewind(log);
@@ -334,7 +334,7 @@ static unsigned n_patches(struct rig *r)
 {
         unsigned n = 0;
 
-        for (const char *p = fakekube_writes(r->api); (p = strstr(p, "PATCH")); p++)
+        for (const char *p = fake_kube_writes(r->api); (p = strstr(p, "PATCH")); p++)
                 n++;
         return n;
 }
@@ -347,7 +347,7 @@ START_TEST(what_is_undone_is_written_less_and_less)
         rig_init(&r, "n1");
         confstate_annotate(r.state, "metallb.io/node-report", "{\"v\":1}");
         expect_writes(&r, "POST configurationstates; ");
-        fakekube_fail(r.api, "PATCH", _i ? "status" : "speaker-n1", 200, 1000);
+        fake_kube_fail(r.api, "PATCH", _i ? "status" : "speaker-n1", 200, 1000);
         if (_i)
                 confstate_report(r.state, CONFSTATE_VALID, "");
         else
@@ -355,13 +355,13 @@ START_TEST(what_is_undone_is_written_less_and_less)
         fake_run_for(&r.loop, 60000);
         ck_assert_uint_ge(n_patches(&r), 5);
         ck_assert_uint_le(n_patches(&r), 9);
-        fakekube_reset_writes(r.api);
+        fake_kube_reset_writes(r.api);
         /* Reporting the same state does not end the backoff, but a new desired state does. */
         if (_i)
                 confstate_report(r.state, CONFSTATE_VALID, "");
         fake_run_for(&r.loop, 100);
-        ck_assert_str_eq(fakekube_writes(r.api), "");
-        fakekube_fail(r.api, "PATCH", "", 0, 0);
+        ck_assert_str_eq(fake_kube_writes(r.api), "");
+        fake_kube_fail(r.api, "PATCH", "", 0, 0);
         confstate_annotate(r.state, "metallb.io/node-report", "{\"v\":3}");
         expect_writes(&r,
                 _i ? "PATCH configurationstates; PATCH configurationstates/status; "

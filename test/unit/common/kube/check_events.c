@@ -454,7 +454,7 @@ END_TEST
 
 struct world {
         uv_loop_t loop;
-        struct fake *f;
+        struct fake_http *f;
         struct kube *k;
         struct events *ev;
         struct metrics *reg;
@@ -485,7 +485,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
                 fake_reset(c);
                 return;
         }
-        fake_reply(c, w->status, "", w->status == 403 ? "{\"message\":\"" FAKE_NO_RIGHT "\"}" : "{}");
+        fake_reply(c, w->status, "", w->status == 403 ? "{\"message\":\"" FAKE_RBAC_DENIAL "\"}" : "{}");
 }
 
 static void world_open(struct world *w, int status)
@@ -494,8 +494,8 @@ static void world_open(struct world *w, int status)
 
         w->status = status;
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
-        w->f = fake_new(&w->loop, on_request, w);
-        conf.server = strdup(fake_url(w->f));
+        w->f = fake_http_new(&w->loop, on_request, w);
+        conf.server = strdup(fake_http_url(w->f));
         ck_assert_int_eq(metrics_new(&w->reg), 0);
         ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, NULL, w->reg, NULL), 0);
         ck_assert_int_eq(events_new(&w->ev, w->k, "speaker", "n1", w->reg), 0);
@@ -508,8 +508,8 @@ static void world_close(struct world *w)
                 events_close(w->ev, on_closed, &w->n_closed);
         if (w->n_kube_closed == 0)
                 kube_close(w->k, on_closed, &w->n_kube_closed);
-        fake_close(w->f);
-        fake_finish(&w->loop);
+        fake_http_close(w->f);
+        fake_finish_loop(&w->loop);
         ck_assert_uint_eq(w->n_closed, 1);
         ck_assert_uint_eq(w->n_kube_closed, 1);
         buf_fini(&w->log);
@@ -551,14 +551,14 @@ START_TEST(events_are_written)
         ck_assert(counted(&w, "written") == shell[_i].written);
         ck_assert(counted(&w, "failed") == shell[_i].failed);
         fake_run_for(&w.loop, 100); /* Check that no further request follows. */
-        ck_assert_uint_eq(fake_requests(w.f), 3);
+        ck_assert_uint_eq(fake_http_requests(w.f), 3);
         world_close(&w);
 }
 END_TEST
 
 static bool has_retried(void *ctx)
 {
-        return fake_requests(((struct world *)ctx)->f) >= 2;
+        return fake_http_requests(((struct world *)ctx)->f) >= 2;
 }
 
 START_TEST(a_busy_server_is_asked_again)

@@ -23,20 +23,20 @@ START_TEST(lists_in_pages_then_watches)
         struct model m = { .rng = { 1 } };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.n_changes, NAMES);
-        ck_assert_uint_eq(count_lines(&m, "limit=3"), 4);
-        ck_assert_uint_eq(count_lines(&m, "&fieldSelector=metadata.name%21%3Dx\n"), 5);
+        ck_assert_uint_eq(count_in_targets(&m, "limit=3"), 4);
+        ck_assert_uint_eq(count_in_targets(&m, "&fieldSelector=metadata.name%21%3Dx\n"), 5);
         ck_assert_ptr_nonnull(strstr(buf_str(&m.targets), "&continue=3.112&"));
         ck_assert_ptr_null(strstr(buf_str(&m.targets), "limit=3&resourceVersion"));
         ck_assert_ptr_nonnull(strstr(buf_str(&m.targets), "&resourceVersion=112&"));
-        change(&m, 3, false);
-        change(&m, 4, true);
-        change(&m, 4, false);
-        change(&m, 5, true);
-        wait_for(&m, is_true_copy);
+        change_object(&m, 3, false);
+        change_object(&m, 4, true);
+        change_object(&m, 4, false);
+        change_object(&m, 5, true);
+        wait_for(&m, cache_matches_server);
         ck_assert_uint_eq(m.n_changes, NAMES + 4);
         ck_assert_uint_eq(m.n_synced, 1);
         ck_assert_uint_eq(m.n_states, 0); /* No failure was reported. */
@@ -53,8 +53,8 @@ START_TEST(an_empty_collection_is_synced)
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.n_synced, 1);
         ck_assert_uint_eq(informer_count(m.inf), 0);
-        change(&m, 1, false);
-        wait_for(&m, is_true_copy);
+        change_object(&m, 1, false);
+        wait_for(&m, cache_matches_server);
         finish(&m);
 }
 END_TEST
@@ -62,10 +62,10 @@ END_TEST
 /* The request for the second page fails in each possible way, and all later requests succeed. */
 START_TEST(any_failure_of_the_list_is_survived)
 {
-        struct model m = { .rng = { 1 }, .script = { FINE, (enum fault)_i }, .script_len = 2 };
+        struct model m = { .rng = { 1 }, .script = { NO_FAULT, (enum fault)_i }, .script_len = 2 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.n_changes, NAMES);
@@ -79,27 +79,27 @@ static bool is_watching_again(void *ctx)
 {
         struct model *m = ctx;
 
-        return m->script_at == m->script_len && m->n_watches > 0 && is_true_copy(m);
+        return m->script_at == m->script_len && m->n_watches > 0 && cache_matches_server(m);
 }
 
 START_TEST(any_failure_of_the_watch_is_survived)
 {
         struct model m = {
-                .rng = { 1 }, .script = { FINE, FINE, FINE, FINE, FINE, (enum fault)_i }, .script_len = 6
+                .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, (enum fault)_i }, .script_len = 6
         };
-        bool relists = _i == REFUSE_410 || _i == ERROR_410 || _i == REFUSE_400;
+        bool relists = _i == STATUS_410 || _i == ERROR_410 || _i == STATUS_400;
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
-        change(&m, 2, false);
-        wait_for(&m, is_true_copy);
+        change_object(&m, 2, false);
+        wait_for(&m, cache_matches_server);
         end_watches(&m, _i % 2);
-        change(&m, 2, false); /* These changes happen while no watch is open. */
-        change(&m, 7, true);
+        change_object(&m, 2, false); /* These changes happen while no watch is open. */
+        change_object(&m, 7, true);
         wait_for(&m, is_watching_again);
-        ck_assert_uint_eq(lists(&m), relists ? 2 : 1);
+        ck_assert_uint_eq(count_lists(&m), relists ? 2 : 1);
         ck_assert_uint_eq(m.n_synced, 1);
         finish(&m);
 }
@@ -107,14 +107,14 @@ END_TEST
 
 START_TEST(a_list_that_stalls_is_asked_again)
 {
-        struct model m = { .rng = { 1 }, .script = { FINE, STALL }, .script_len = 2 };
+        struct model m = { .rng = { 1 }, .script = { NO_FAULT, STALL }, .script_len = 2 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.n_changes, NAMES);
-        ck_assert_uint_eq(count_lines(&m, "continue=3.112"), 2); /* The same page was requested twice. */
+        ck_assert_uint_eq(count_in_targets(&m, "continue=3.112"), 2); /* The same page was requested twice. */
         ck_assert_uint_eq(m.n_states, 2);
         ck_assert_int_eq(m.state_code, 0);
         finish(&m);
@@ -125,16 +125,16 @@ END_TEST
  * and reopens the watch. */
 START_TEST(a_watch_that_stalls_within_an_event_is_opened_again)
 {
-        struct model m = { .rng = { 1 }, .script = { FINE, FINE, FINE, FINE, FINE, STALL }, .script_len = 6 };
+        struct model m = { .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, STALL }, .script_len = 6 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         end_watches(&m, false);
-        change(&m, 2, false);
+        change_object(&m, 2, false);
         wait_for(&m, is_watching_again);
-        ck_assert_uint_eq(lists(&m), 1);
+        ck_assert_uint_eq(count_lists(&m), 1);
         ck_assert_uint_eq(m.n_states, 2); /* One failure and one recovery. */
         finish(&m);
 }
@@ -144,19 +144,19 @@ END_TEST
 START_TEST(a_silent_watch_is_opened_again)
 {
         struct model m = { .rng = { 1 },
-                .quiet_ms = 300,
-                .script = { FINE, FINE, FINE, FINE, FINE, SILENT, SILENT },
+                .idle_timeout_ms = 300,
+                .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, SILENT, SILENT },
                 .script_len = 7 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         end_watches(&m, false);
-        change(&m, 2, false);
-        change(&m, 7, true);
+        change_object(&m, 2, false);
+        change_object(&m, 7, true);
         wait_for(&m, is_watching_again);
-        ck_assert_uint_eq(lists(&m), 1);
+        ck_assert_uint_eq(count_lists(&m), 1);
         ck_assert_uint_eq(m.n_states, 0);
         finish(&m);
 }
@@ -165,19 +165,19 @@ END_TEST
 /* Without bookmarks or changes, the informer reopens the watch less and less often. */
 START_TEST(quiet_watches_are_opened_ever_more_rarely)
 {
-        struct model m = { .rng = { 1 }, .quiet_ms = 20 };
+        struct model m = { .rng = { 1 }, .idle_timeout_ms = 20 };
         unsigned n;
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         fake_run_for(&m.loop, 1000);
-        n = count_lines(&m, "watch=1");
+        n = count_in_targets(&m, "watch=1");
         ck_assert_uint_ge(n, 2);
         ck_assert_uint_le(n, 8); /* Reopened after about 20, 60, 140, 300 and 620 ms, plus jitter. */
-        change(&m, 3, false);
-        wait_for(&m, is_true_copy);
+        change_object(&m, 3, false);
+        wait_for(&m, cache_matches_server);
         finish(&m);
 }
 END_TEST
@@ -202,7 +202,7 @@ static bool is_denied(void *ctx)
 START_TEST(a_refusal_is_told_after_an_outage)
 {
         struct model m = {
-                .rng = { 1 }, .script = { REFUSE_500, REFUSE_403, REFUSE_500, REFUSE_403 }, .script_len = 4
+                .rng = { 1 }, .script = { STATUS_500, STATUS_403, STATUS_500, STATUS_403 }, .script_len = 4
         };
 
         open_client(&m);
@@ -223,7 +223,7 @@ static bool has_failed(void *ctx)
  * single outage. */
 START_TEST(a_refusal_after_an_outage_is_no_news_to_who_has_a_list)
 {
-        struct model m = { .rng = { 1 }, .script = { FINE, REFUSE_500, REFUSE_403 }, .script_len = 3 };
+        struct model m = { .rng = { 1 }, .script = { NO_FAULT, STATUS_500, STATUS_403 }, .script_len = 3 };
 
         open_client(&m);
         start(&m);
@@ -244,10 +244,10 @@ static void watch_another(struct model *m, bool *answered)
                 .on_done = ignore_answer,
                 .ctx = answered };
 
-        m->watches_get = SILENT;
+        m->watch_fault = SILENT;
         ck_assert_int_eq(kube_send(m->k, NULL, &call), 0);
         fake_run_for(&m->loop, 100);
-        m->watches_get = FINE;
+        m->watch_fault = NO_FAULT;
 }
 
 static const struct {
@@ -266,14 +266,14 @@ static const struct {
 
 START_TEST(who_is_patient_hears_of_a_right_that_is_missing)
 {
-        struct model m = { .rng = { 1 }, .is_patient = true };
+        struct model m = { .rng = { 1 }, .debounce_denials = true };
         bool answered;
 
         open_client(&m);
         if (patient_cases[_i].others)
                 watch_another(&m, &answered);
         for (unsigned i = 0; i < patient_cases[_i].times; i++)
-                m.script[m.script_len++] = REFUSE_403;
+                m.script[m.script_len++] = STATUS_403;
         start(&m);
         while (m.script_at < m.script_len)
                 fake_run_for(&m.loop, 10);
@@ -330,15 +330,15 @@ END_TEST
  * longer to be reported as missing. */
 START_TEST(a_right_that_was_taken_away_is_told)
 {
-        struct model m = { .rng = { 1 }, .is_patient = true };
+        struct model m = { .rng = { 1 }, .debounce_denials = true };
         bool answered;
 
         open_client(&m);
         watch_another(&m, &answered);
         start(&m);
         wait_for(&m, is_watching);
-        m.script[m.script_len++] = REFUSE_500;
-        m.watches_get = REFUSE_403;
+        m.script[m.script_len++] = STATUS_500;
+        m.watch_fault = STATUS_403;
         end_watches(&m, true);
         fake_run_for(&m.loop, 9 * 60000);
         ck_assert_uint_eq(m.n_states, 1); /* Only the outage has been reported. */
@@ -374,7 +374,7 @@ START_TEST(an_outage_ends_for_all_at_once)
         };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         ck_assert(fake_run_until(&m.loop, has_failed_often, &m));
         /* Let the last failure be processed. The next retry is more than a second away. */
@@ -383,7 +383,7 @@ START_TEST(an_outage_ends_for_all_at_once)
         ck_assert_int_eq(kube_send(m.k, NULL, &call), 0);
         ck_assert(fake_run_until(&m.loop, is_set, &answered));
         fake_run_for(&m.loop, 300);
-        ck_assert_uint_gt(count_lines(&m, "limit="), 6);
+        ck_assert_uint_gt(count_in_targets(&m, "limit="), 6);
         wait_for(&m, is_watching);
         finish(&m);
 }
@@ -391,7 +391,7 @@ END_TEST
 
 START_TEST(retry_after_is_honoured)
 {
-        struct model m = { .rng = { 1 }, .script = { REFUSE_429 }, .script_len = 1 };
+        struct model m = { .rng = { 1 }, .script = { STATUS_429 }, .script_len = 1 };
         uint64_t begun = uv_hrtime();
 
         open_client(&m);
@@ -412,16 +412,16 @@ static bool has_one_page(void *ctx)
 
 START_TEST(an_expired_page_starts_over)
 {
-        struct model m = { .rng = { 1 }, .script = { FINE, REFUSE_500 }, .script_len = 2 };
+        struct model m = { .rng = { 1 }, .script = { NO_FAULT, STATUS_500 }, .script_len = 2 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, has_one_page);
-        change(&m, 0, true); /* This object was on the first page. */
-        change(&m, 11, true); /* This object would have been on the last page. */
-        change(&m, 1, false);
-        m.oldest = m.rv;
+        change_object(&m, 0, true); /* This object was on the first page. */
+        change_object(&m, 11, true); /* This object would have been on the last page. */
+        change_object(&m, 1, false);
+        m.oldest_rv = m.rv;
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.last_list_limit, 0);
         ck_assert_uint_eq(m.n_synced, 1);
@@ -441,13 +441,13 @@ START_TEST(a_list_cut_in_its_middle_starts_over)
         struct model m = { .rng = { 1 }, .script = { END_IN_MIDDLE }, .script_len = 1 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, has_an_object);
-        ck_assert_str_ne(m.told[0], "");
-        change(&m, 0, true);
+        ck_assert_str_ne(m.reported_rv[0], "");
+        change_object(&m, 0, true);
         wait_for(&m, is_watching);
-        ck_assert_uint_eq(lists(&m), 1);
+        ck_assert_uint_eq(count_lists(&m), 1);
         finish(&m);
 }
 END_TEST
@@ -455,22 +455,22 @@ END_TEST
 START_TEST(a_relist_tells_only_what_changed)
 {
         struct model m = {
-                .rng = { 1 }, .script = { FINE, FINE, FINE, FINE, FINE, ERROR_410 }, .script_len = 6
+                .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410 }, .script_len = 6
         };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         end_watches(&m, false);
-        change(&m, 0, true);
-        change(&m, 1, false);
-        change(&m, 2, true);
-        change(&m, 2, false);
-        m.oldest = m.rv;
+        change_object(&m, 0, true);
+        change_object(&m, 1, false);
+        change_object(&m, 2, true);
+        change_object(&m, 2, false);
+        m.oldest_rv = m.rv;
         wait_for(&m, is_watching_again);
         ck_assert_uint_eq(m.n_changes, NAMES + 3);
-        ck_assert_uint_eq(lists(&m), 2);
+        ck_assert_uint_eq(count_lists(&m), 2);
         ck_assert_uint_eq(m.n_states, 0); /* A 410 is normal and is not reported as a failure. */
         finish(&m);
 }
@@ -482,14 +482,14 @@ static const struct {
         enum fault how;
         bool again;
 } relists[] = {
-        { FINE, false },
-        { REFUSE_500, true },
-        { REFUSE_429, true }, /* The server is still filling its watch cache. */
-        { REFUSE_403, true },
+        { NO_FAULT, false },
+        { STATUS_500, true },
+        { STATUS_429, true }, /* The server is still filling its watch cache. */
+        { STATUS_403, true },
         { RESET_NOW, true },
-        { REFUSE_410, false },
-        { REFUSE_400, false },
-        { REFUSE_504, false },
+        { STATUS_410, false },
+        { STATUS_400, false },
+        { STATUS_504, false },
         /* The objects already received may be newer than another server's watch cache. */
         { END_IN_MIDDLE, false },
         { GARBAGE, false },
@@ -500,31 +500,31 @@ START_TEST(a_relist_spares_the_store)
 {
         enum fault how = relists[_i].how;
         struct model m = {
-                .rng = { 1 }, .script = { FINE, FINE, FINE, FINE, FINE, ERROR_410, how }, .script_len = 7
+                .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, how }, .script_len = 7
         };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         /* The first list has no resourceVersion to compare with. */
-        ck_assert_uint_eq(count_lines(&m, "NotOlderThan"), 0);
-        ck_assert_uint_eq(count_lines(&m, "limit="), 4);
+        ck_assert_uint_eq(count_in_targets(&m, "NotOlderThan"), 0);
+        ck_assert_uint_eq(count_in_targets(&m, "limit="), 4);
         end_watches(&m, false);
-        change(&m, 0, true);
-        change(&m, 1, false);
+        change_object(&m, 0, true);
+        change_object(&m, 1, false);
         wait_for(&m, is_watching_again);
-        ck_assert_uint_eq(count_lines(&m, "?resourceVersionMatch=NotOlderThan&resourceVersion=112&"),
+        ck_assert_uint_eq(count_in_targets(&m, "?resourceVersionMatch=NotOlderThan&resourceVersion=112&"),
                 relists[_i].again ? 2 : 1);
-        ck_assert_uint_eq(count_lines(&m, "limit="), relists[_i].again || how == FINE ? 4 : 8);
-        ck_assert_uint_eq(lists(&m), 2);
+        ck_assert_uint_eq(count_in_targets(&m, "limit="), relists[_i].again || how == NO_FAULT ? 4 : 8);
+        ck_assert_uint_eq(count_lists(&m), 2);
         finish(&m);
 }
 END_TEST
 
 static bool has_changed(void *ctx)
 {
-        return strcmp(((struct model *)ctx)->told[0], "113") == 0;
+        return strcmp(((struct model *)ctx)->reported_rv[0], "113") == 0;
 }
 
 /* A truncated list delivered objects newer than the watch cache of the server that responds next. on_change()
@@ -532,17 +532,17 @@ static bool has_changed(void *ctx)
 START_TEST(a_relist_takes_nothing_back)
 {
         struct model m = { .rng = { 1 },
-                .script = { FINE, FINE, FINE, FINE, FINE, ERROR_410, END_IN_MIDDLE },
+                .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, END_IN_MIDDLE },
                 .script_len = 7 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         end_watches(&m, false);
-        change(&m, 0, false);
+        change_object(&m, 0, false);
         wait_for(&m, has_changed);
-        m.cached = 112;
+        m.watch_cache_rv = 112;
         wait_for(&m, is_watching_again);
         ck_assert_uint_eq(m.n_changes, NAMES + 1);
         finish(&m);
@@ -555,19 +555,19 @@ START_TEST(a_server_restarted_again_and_again)
         struct model m = { .rng = { 1 } };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         for (int i = 0; i < 20; i++) {
                 end_watches(&m, true);
-                change(&m, i % NAMES, i % 3 == 0);
-                m.oldest = m.rv;
+                change_object(&m, i % NAMES, i % 3 == 0);
+                m.oldest_rv = m.rv;
                 fake_run_for(&m.loop, 3000);
-                ck_assert(is_true_copy(&m));
+                ck_assert(cache_matches_server(&m));
         }
         /* Only the four pages of the first list were paginated. */
-        ck_assert_uint_eq(count_lines(&m, "limit="), 4);
-        ck_assert_uint_le(count_lines(&m, "\n"), 5 + 20 * 5);
+        ck_assert_uint_eq(count_in_targets(&m, "limit="), 4);
+        ck_assert_uint_le(count_in_targets(&m, "\n"), 5 + 20 * 5);
         finish(&m);
 }
 END_TEST
@@ -578,16 +578,16 @@ START_TEST(a_bookmark_moves_the_version)
         struct model m = { .rng = { 1 }, .bookmarks = true };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
-        m.rv = m.oldest = 500;
+        m.rv = m.oldest_rv = 500;
         end_watches(&m, false);
         fake_run_for(&m.loop, 20);
-        m.oldest = 1;
+        m.oldest_rv = 1;
         wait_for(&m, is_watching_again); /* This watch receives a bookmark with resourceVersion 500. */
         fake_run_for(&m.loop, 50);
-        m.oldest = 500;
+        m.oldest_rv = 500;
         end_watches(&m, true);
         wait_for(&m, is_watching_again);
         ck_assert_ptr_nonnull(strstr(buf_str(&m.targets), "resourceVersion=500"));
@@ -600,7 +600,7 @@ static bool has_bad(void *ctx)
 {
         struct model *m = ctx;
 
-        pump(m);
+        flush_watches(m);
         return m->n_bad > 0;
 }
 
@@ -611,24 +611,24 @@ START_TEST(a_bad_object_keeps_its_old_state)
         struct model m = { .rng = { 1 }, .padding = _i ? 2000 : 10 };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         m.broken_name = "n4";
-        change(&m, 4, false);
+        change_object(&m, 4, false);
         wait_for(&m, has_bad);
         ck_assert_str_eq(m.bad_name, "n4");
-        m.oldest = m.rv + 1; /* Force a relist. */
+        m.oldest_rv = m.rv + 1; /* Force a relist. */
         end_watches(&m, true);
-        change(&m, 5, false);
-        change(&m, 6, true);
+        change_object(&m, 5, false);
+        change_object(&m, 6, true);
         /* The cache is expected to keep the previous version. */
-        m.now[4] = (unsigned)strtoul(m.told[4], NULL, 10);
+        m.current_rv[4] = (unsigned)strtoul(m.reported_rv[4], NULL, 10);
         wait_for(&m, is_watching_again);
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n4"));
         ck_assert_uint_eq(m.n_bad, 1); /* Each bad version is reported only once. */
-        change(&m, 4, true); /* The bad object can still be deleted. */
-        wait_for(&m, is_true_copy);
+        change_object(&m, 4, true); /* The bad object can still be deleted. */
+        wait_for(&m, cache_matches_server);
         ck_assert_ptr_null(informer_get(m.inf, "ns", "n4"));
         finish(&m);
 }
@@ -636,7 +636,7 @@ END_TEST
 
 static bool has_relisted(void *ctx)
 {
-        return lists(ctx) >= 2 && ((struct model *)ctx)->n_watches > 0;
+        return count_lists(ctx) >= 2 && ((struct model *)ctx)->n_watches > 0;
 }
 
 /* A list contains an object whose name cannot be read. That could be any cached object, so none may be
@@ -646,16 +646,16 @@ START_TEST(a_nameless_object_stops_deletes)
         struct model m = { .rng = { 1 }, .padding = 2000, .padding_first = true };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         m.broken_name = "n4";
-        m.oldest = m.rv + 1;
+        m.oldest_rv = m.rv + 1;
         end_watches(&m, true);
-        change(&m, 4, false);
-        change(&m, 5, false);
-        change(&m, 6, true);
-        m.oldest = m.rv;
+        change_object(&m, 4, false);
+        change_object(&m, 5, false);
+        change_object(&m, 6, true);
+        m.oldest_rv = m.rv;
         wait_for(&m, has_relisted);
         ck_assert_uint_eq(m.n_bad, 1);
         ck_assert_str_eq(m.bad_name, "");
@@ -663,9 +663,9 @@ START_TEST(a_nameless_object_stops_deletes)
         /* The deletion of n6 is delayed, which is the price for never wrongly deleting n4. */
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n6"));
         m.broken_name = NULL;
-        m.oldest = m.rv + 1;
+        m.oldest_rv = m.rv + 1;
         end_watches(&m, true);
-        change(&m, 7, false);
+        change_object(&m, 7, false);
         wait_for(&m, is_watching_again);
         ck_assert_ptr_null(informer_get(m.inf, "ns", "n6"));
         finish(&m);
@@ -683,7 +683,7 @@ START_TEST(odd_events_are_passed_over)
         struct model m = { .rng = { 1 } };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         wait_for(&m, is_watching);
         fake_run_for(&m.loop, 20);
@@ -694,9 +694,9 @@ START_TEST(odd_events_are_passed_over)
         watch_line(&m, "{\"type\":\"DELETED\"}\n{\"object\":{}}\n{}\n{\"type\":5,\"object\":7}\n\n \n");
         watch_line(&m, "{\"type\":\"BOOKMARK\",\"object\":{}}\n");
         watch_line(&m, "{\"type\":\"ADDED\",\"object\":{\"metadata\":{}}}\n{\"x\":}\n");
-        change(&m, 3, false);
-        wait_for(&m, is_true_copy);
-        ck_assert_uint_eq(lists(&m), 1);
+        change_object(&m, 3, false);
+        wait_for(&m, cache_matches_server);
+        ck_assert_uint_eq(count_lists(&m), 1);
         ck_assert_uint_eq(m.n_watches, 1);
         ck_assert_uint_eq(m.n_changes, NAMES + 1);
         /* Both bad events lack a name and a resourceVersion, so they are reported as one. */
@@ -717,8 +717,8 @@ START_TEST(short_watches_slow_down)
         start(&m);
         fake_run_for(&m.loop, 1500);
         /* The retries are 50-100, 100-200, 200-400, ... ms apart. */
-        ck_assert_uint_le(count_lines(&m, "watch=1"), 6);
-        ck_assert_uint_ge(count_lines(&m, "watch=1"), 3);
+        ck_assert_uint_le(count_in_targets(&m, "watch=1"), 6);
+        ck_assert_uint_ge(count_in_targets(&m, "watch=1"), 3);
         ck_assert_uint_eq(m.n_states, 0);
         finish(&m);
 }
@@ -726,31 +726,31 @@ END_TEST
 
 /* Ways in which watches fail while lists work, caused by a role without the watch permission or by an
  * intermediary. */
-static const enum fault refusals[] = { REFUSE_403, REFUSE_400, REFUSE_429, REFUSE_500, REFUSE_504 };
+static const enum fault refusals[] = { STATUS_403, STATUS_400, STATUS_429, STATUS_500, STATUS_504 };
 
 START_TEST(lists_do_where_watches_are_refused)
 {
-        struct model m = { .rng = { 1 }, .watches_get = refusals[_i] };
+        struct model m = { .rng = { 1 }, .watch_fault = refusals[_i] };
         unsigned tries;
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         start(&m);
         fake_run_for(&m.loop, 60000);
         ck_assert_uint_eq(m.n_synced, 1);
-        ck_assert_uint_le(lists(&m), 2);
-        change(&m, 1, false);
-        change(&m, 2, true);
+        ck_assert_uint_le(count_lists(&m), 2);
+        change_object(&m, 1, false);
+        change_object(&m, 2, true);
         fake_run_for(&m.loop, 5 * 60000);
-        ck_assert(is_true_copy(&m));
+        ck_assert(cache_matches_server(&m));
         fake_run_for(&m.loop, 14 * 60000);
-        tries = count_lines(&m, "watch=1");
-        ck_assert_uint_le(lists(&m), 5); /* Within 20 minutes. */
+        tries = count_in_targets(&m, "watch=1");
+        ck_assert_uint_le(count_lists(&m), 5); /* Within 20 minutes. */
         ck_assert_uint_le(tries, 20 * 60 / 2 + 10);
         ck_assert_uint_eq(m.n_states, 1); /* The failure is reported only once. */
-        m.watches_get = FINE;
+        m.watch_fault = NO_FAULT;
         wait_for(&m, is_watching);
-        ck_assert_uint_le(count_lines(&m, "watch=1"), tries + 1);
+        ck_assert_uint_le(count_in_targets(&m, "watch=1"), tries + 1);
         ck_assert_uint_eq(m.n_states, 2);
         finish(&m);
 }
@@ -766,16 +766,16 @@ START_TEST(random_faults)
         m.random_faults = true;
         start(&m);
         for (unsigned i = 0; i < 60; i++) {
-                change(&m, (int)rng_below(&m.rng, NAMES), rng_below(&m.rng, 3) == 0);
+                change_object(&m, (int)rng_below(&m.rng, NAMES), rng_below(&m.rng, 3) == 0);
                 if (rng_below(&m.rng, 8) == 0)
-                        m.oldest = m.rv - (unsigned)rng_below(&m.rng, 4);
+                        m.oldest_rv = m.rv - (unsigned)rng_below(&m.rng, 4);
                 if (rng_below(&m.rng, 6) == 0)
                         end_watches(&m, rng_below(&m.rng, 2));
-                pump(&m);
+                flush_watches(&m);
                 fake_run_for(&m.loop, (unsigned)rng_below(&m.rng, 20));
         }
         m.random_faults = false;
-        wait_for(&m, is_true_copy);
+        wait_for(&m, cache_matches_server);
         ck_assert_uint_eq(m.n_synced, 1);
         finish(&m);
 }

@@ -20,12 +20,12 @@ START_TEST(close_at_any_time)
 {
         for (unsigned turns = 0; turns < 120; turns++) {
                 struct model m = { .rng = { turns },
-                        .script = { FINE, turns % 3 ? FINE : RESET_NOW, FINE, FINE, FINE,
+                        .script = { NO_FAULT, turns % 3 ? NO_FAULT : RESET_NOW, NO_FAULT, NO_FAULT, NO_FAULT,
                                 (enum fault)(turns % N_FAULTS) },
                         .script_len = 6 };
 
                 open_client(&m);
-                fill(&m);
+                create_all_objects(&m);
                 start(&m);
                 for (unsigned i = 0; i < turns; i++) {
                         (void)uv_run(&m.loop, UV_RUN_NOWAIT);
@@ -43,11 +43,11 @@ START_TEST(close_from_a_callback)
         struct model m = { .rng = { 1 }, .close_when = CLOSE_IN_CHANGE + _i };
 
         open_client(&m);
-        fill(&m);
+        create_all_objects(&m);
         if (m.close_when == CLOSE_IN_BAD)
                 m.broken_name = "n2";
         if (m.close_when == CLOSE_IN_STATE) {
-                m.script[0] = REFUSE_500;
+                m.script[0] = STATUS_500;
                 m.script_len = 1;
         }
         start(&m);
@@ -69,7 +69,7 @@ START_TEST(any_allocation_may_fail)
                 int r;
 
                 open_client(&m);
-                fill(&m);
+                create_all_objects(&m);
                 conf = informer_conf(&m);
                 alloc_fault_arm(n);
                 r = informer_new(&m.inf, m.k, &conf);
@@ -89,7 +89,7 @@ START_TEST(any_allocation_may_fail)
 
                 cJSON_InitHooks(&set);
                 open_client(&m);
-                fill(&m);
+                create_all_objects(&m);
                 start(&m);
                 alloc_fault_arm(n);
                 for (unsigned i = 0; i < 100 && !m.n_synced; i++) {

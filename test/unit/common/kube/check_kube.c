@@ -42,40 +42,40 @@ static const struct {
 
 START_TEST(answers_get_a_code_and_words)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         struct kube_response res;
 
-        world_open(&w, answer, NULL);
+        client_fixture_open(&w, handler_reply, NULL);
         w.status = answers[_i].status;
         w.headers = answers[_i].headers;
         w.body = answers[_i].body;
         get(&w, 0, "/x");
-        ck_assert_uint_eq(w.seen[0].n_done, 0);
+        ck_assert_uint_eq(w.results[0].n_done, 0);
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, 0);
-        ck_assert_int_eq(w.seen[0].status, answers[_i].status);
-        res = (struct kube_response){ .status = w.seen[0].status };
+        ck_assert_int_eq(w.results[0].code, 0);
+        ck_assert_int_eq(w.results[0].status, answers[_i].status);
+        res = (struct kube_response){ .status = w.results[0].status };
         ck_assert_int_eq(kube_response_code(&res), answers[_i].code);
-        ck_assert_str_eq(buf_str(&w.seen[0].body), answers[_i].body);
-        ck_assert_str_eq(buf_str(&w.seen[0].error), answers[_i].error);
-        ck_assert_uint_eq(w.seen[0].retry_after_s, answers[_i].retry_after_s);
+        ck_assert_str_eq(buf_str(&w.results[0].body), answers[_i].body);
+        ck_assert_str_eq(buf_str(&w.results[0].error), answers[_i].error);
+        ck_assert_uint_eq(w.results[0].retry_after_s, answers[_i].retry_after_s);
         ck_assert(kube_reachable(w.k));
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
 /* A loopback server is reached directly, just as kubectl reaches kind or minikube when HTTPS_PROXY is set. */
 START_TEST(the_own_machine_needs_no_proxy)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
         ck_assert_int_eq(setenv("http_proxy", "http://127.0.0.1:1", 1), 0);
-        world_open(&w, answer, NULL);
+        client_fixture_open(&w, handler_reply, NULL);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(unsetenv("http_proxy"), 0);
-        ck_assert_msg(w.seen[0].status == 200, "%s", buf_str(&w.seen[0].error));
-        world_close(&w);
+        ck_assert_msg(w.results[0].status == 200, "%s", buf_str(&w.results[0].error));
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -99,23 +99,23 @@ START_TEST(an_encrypted_key_is_refused)
 {
         struct kube_conf conf = { .cert_data = (char[]){ CERTIFICATE },
                 .key_data = (char[]){ ENCRYPTED_KEY } };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         struct kube *plain;
         unsigned n_closed = 0;
         char url[64];
 
-        world_open(&w, answer, NULL);
-        (void)snprintf(url, sizeof(url), "https%s", strchr(fake_url(w.f), ':'));
+        client_fixture_open(&w, handler_reply, NULL);
+        (void)snprintf(url, sizeof(url), "https%s", strchr(fake_http_url(w.f), ':'));
         conf.server = url;
         plain = w.k;
         ck_assert_int_eq(kube_new(&w.k, &w.loop, &conf, NULL, NULL, NULL), 0);
         get(&w, 0, "/x");
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, -EPROTO);
-        ck_assert_ptr_nonnull(strstr(buf_str(&w.seen[0].error), "or encrypted"));
+        ck_assert_int_eq(w.results[0].code, -EPROTO);
+        ck_assert_ptr_nonnull(strstr(buf_str(&w.results[0].error), "or encrypted"));
         kube_close(w.k, on_closed, &n_closed);
         w.k = plain;
-        world_close(&w);
+        client_fixture_close(&w);
         ck_assert_uint_eq(n_closed, 1);
 }
 END_TEST
@@ -136,10 +136,10 @@ START_TEST(requests_go_out_as_called)
 {
         const struct kube_conf conf = { .token = (char[]){ "s3cret" },
                 .impersonate_headers = (char[]){ "Impersonate-User: me\nImpersonate-Group: a b" } };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         char line[128];
 
-        world_open_conf(&w, answer, NULL, &conf);
+        client_fixture_open_conf(&w, handler_reply, NULL, &conf);
         ck_assert_int_eq(send_call(&w, 0,
                                  (struct kube_call){ .method = sends[_i].method,
                                          .path = "/api/v1/namespaces/a/services?x=%2F..",
@@ -148,7 +148,7 @@ START_TEST(requests_go_out_as_called)
                                          .body_len = sends[_i].body ? strlen(sends[_i].body) : 0 }),
                 0);
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, 0);
+        ck_assert_int_eq(w.results[0].code, 0);
         (void)snprintf(line, sizeof(line), "%s /api/v1/namespaces/a/services?x=%%2F..\n", sends[_i].method);
         ck_assert_str_eq(buf_str(&w.log), line);
         ck_assert_str_eq(buf_str(&w.last_body), sends[_i].body ? sends[_i].body : "");
@@ -162,7 +162,7 @@ START_TEST(requests_go_out_as_called)
         (void)snprintf(line, sizeof(line), "\r\nContent-Type: %s\r\n",
                 sends[_i].want_type ? sends[_i].want_type : "");
         ck_assert_int_eq(strstr(buf_str(&w.last_headers), line) != NULL, sends[_i].want_type != NULL);
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -170,14 +170,14 @@ END_TEST
  * earlier request may remain. */
 START_TEST(nothing_is_left_of_an_earlier_request)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         unsigned n = 0;
 
-        world_open(&w, answer, NULL);
+        client_fixture_open(&w, handler_reply, NULL);
         for (size_t i = 0; i < 2 * ARRAY_LEN(answers); i++) {
                 size_t a = i < ARRAY_LEN(answers) ? i : 2 * ARRAY_LEN(answers) - 1 - i,
                        b = i % ARRAY_LEN(sends);
-                struct seen *s = &w.seen[n++];
+                struct request_result *s = &w.results[n++];
 
                 w.status = answers[a].status;
                 w.headers = answers[a].headers;
@@ -201,30 +201,30 @@ START_TEST(nothing_is_left_of_an_earlier_request)
                 ck_assert_int_eq(strstr(buf_str(&w.last_headers), "\r\nContent-Type: ") != NULL,
                         sends[b].want_type != NULL);
         }
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(a_large_body_arrives_whole)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         size_t len = 300000;
         char *body = malloc(len);
 
         ck_assert_ptr_nonnull(body);
         memset(body, 'x', len);
-        world_open(&w, answer, NULL);
+        client_fixture_open(&w, handler_reply, NULL);
         ck_assert_int_eq(
                 send_call(&w, 0,
                         (struct kube_call){ .method = "POST", .path = "/", .body = body, .body_len = len }),
                 0);
         memset(body, 'y', len); /* Overwriting the buffer proves that kube_send() copied the body. */
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].status, 200);
+        ck_assert_int_eq(w.results[0].status, 200);
         ck_assert_uint_eq(w.last_body.len, len);
         ck_assert(w.last_body.p[0] == 'x' && w.last_body.p[len - 1] == 'x');
         free(body);
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -232,12 +232,12 @@ END_TEST
 
 static bool all_done(void *ctx)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
 
-        while (w->n_held > 0)
-                fake_reply(w->held[--w->n_held], 200, "", "");
+        while (w->n_pending > 0)
+                fake_reply(w->pending[--w->n_pending], 200, "", "");
         for (unsigned i = 0; i < 40; i++)
-                if (w->seen[i].n_done == 0)
+                if (w->results[i].n_done == 0)
                         return false;
         return true;
 }
@@ -245,55 +245,55 @@ static bool all_done(void *ctx)
 START_TEST(at_most_so_many_at_once)
 {
         const struct kube_limits limits = { .max_in_flight = 4 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, hold, &limits);
+        client_fixture_open(&w, handler_defer, &limits);
         for (unsigned i = 0; i < 40; i++)
                 get(&w, i, "/x");
         fake_run_for(&w.loop, 300);
-        ck_assert_uint_eq(w.n_held, 4);
+        ck_assert_uint_eq(w.n_pending, 4);
         ck_assert(fake_run_until(&w.loop, all_done, &w));
-        ck_assert_uint_eq(w.most_held, 4);
-        ck_assert_uint_le(fake_connections(w.f), 4); /* Connections are reused. */
+        ck_assert_uint_eq(w.max_pending, 4);
+        ck_assert_uint_le(fake_http_connections(w.f), 4); /* Connections are reused. */
         for (unsigned i = 0; i < 40; i++)
-                ck_assert(w.seen[i].n_done == 1 && w.seen[i].code == 0);
-        world_close(&w);
+                ck_assert(w.results[i].n_done == 1 && w.results[i].code == 0);
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(streams_do_not_count)
 {
         const struct kube_limits limits = { .max_in_flight = 1 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, hold, &limits);
+        client_fixture_open(&w, handler_defer, &limits);
         get(&w, 0, "/held");
         get(&w, 1, "/waits");
         for (unsigned i = 2; i < 6; i++)
                 watch(&w, i, "/stream");
         fake_run_for(&w.loop, 300);
-        ck_assert_uint_eq(w.n_held, 5);
+        ck_assert_uint_eq(w.n_pending, 5);
         ck_assert_ptr_null(strstr(buf_str(&w.log), "waits"));
-        world_close(&w);
+        client_fixture_close(&w);
         for (unsigned i = 0; i < 6; i++)
-                ck_assert(w.seen[i].n_done == 1 && w.seen[i].code == -ECANCELED);
+                ck_assert(w.results[i].n_done == 1 && w.results[i].code == -ECANCELED);
 }
 END_TEST
 
 START_TEST(the_queue_is_bounded)
 {
         const struct kube_limits limits = { .max_in_flight = 1, .max_queued = 3 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, hold, &limits);
+        client_fixture_open(&w, handler_defer, &limits);
         for (unsigned i = 0; i < 3; i++)
                 get(&w, i, "/x");
         ck_assert_int_eq(send_call(&w, 3, (struct kube_call){ .method = "GET", .path = "/x" }), -ENOBUFS);
         watch(&w, 4, "/stream"); /* Streams do not count towards the queue limit. */
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
         get(&w, 5, "/x"); /* One request has left the queue, so there is room again. */
-        world_close(&w);
-        ck_assert_uint_eq(w.seen[3].n_done, 0);
+        client_fixture_close(&w);
+        ck_assert_uint_eq(w.results[3].n_done, 0);
 }
 END_TEST
 
@@ -315,7 +315,7 @@ static enum way way;
 
 static void misbehave(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
 
         buf_addf(&w->log, "%s\n", req->target);
         switch (way) {
@@ -359,41 +359,41 @@ static const struct {
 START_TEST(failures_are_told_once)
 {
         const struct kube_limits limits = { .request_ms = 500 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
         way = failures[_i].way;
-        world_open(&w, misbehave, &limits);
+        client_fixture_open(&w, misbehave, &limits);
         get(&w, 0, "/x");
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, failures[_i].code);
-        ck_assert_int_eq(w.seen[0].status, 0);
-        ck_assert_str_eq(buf_str(&w.seen[0].body), "");
-        ck_assert_str_ne(buf_str(&w.seen[0].error), "");
-        world_close(&w);
+        ck_assert_int_eq(w.results[0].code, failures[_i].code);
+        ck_assert_int_eq(w.results[0].status, 0);
+        ck_assert_str_eq(buf_str(&w.results[0].body), "");
+        ck_assert_str_ne(buf_str(&w.results[0].error), "");
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(nobody_listens)
 {
         const struct kube_conf conf = { .server = (char[]){ "http://127.0.0.1:1/" } };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         struct err e;
 
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
-        w.f = fake_new(&w.loop, hold, &w);
+        w.f = fake_http_new(&w.loop, handler_defer, &w);
         ck_assert_int_eq(kube_new(&w.k, &w.loop, &conf, NULL, NULL, &e), 0);
         get(&w, 0, "/x");
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, -ECONNREFUSED);
-        ck_assert_str_ne(buf_str(&w.seen[0].error), "");
+        ck_assert_int_eq(w.results[0].code, -ECONNREFUSED);
+        ck_assert_str_ne(buf_str(&w.results[0].error), "");
         ck_assert(!kube_reachable(w.k));
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
 static void big(void *ctx, struct fake_conn *c, const struct fake_request *req UNUSED)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
         char body[3001];
 
         memset(body, 'x', 3000);
@@ -404,24 +404,24 @@ static void big(void *ctx, struct fake_conn *c, const struct fake_request *req U
 START_TEST(answers_are_bounded)
 {
         const struct kube_limits limits = { .max_response = 2999 }, enough = { .max_response = 3000 };
-        struct world w = { .status = 0 }, v = { .status = 0 };
+        struct client_fixture w = { .status = 0 }, v = { .status = 0 };
 
-        world_open(&w, big, &limits);
+        client_fixture_open(&w, big, &limits);
         get(&w, 0, "/x");
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, ERR_TOO_BIG);
+        ck_assert_int_eq(w.results[0].code, ERR_TOO_BIG);
         w.status = 500; /* An oversized error body is truncated instead of failing the request. */
         get(&w, 1, "/x");
         wait_done(&w, 1);
-        ck_assert_int_eq(w.seen[1].status, 500);
-        ck_assert_uint_eq(w.seen[1].body.len, 2999);
-        world_close(&w);
-        world_open(&v, big, &enough);
+        ck_assert_int_eq(w.results[1].status, 500);
+        ck_assert_uint_eq(w.results[1].body.len, 2999);
+        client_fixture_close(&w);
+        client_fixture_open(&v, big, &enough);
         get(&v, 0, "/x");
         wait_done(&v, 0);
-        ck_assert_int_eq(v.seen[0].code, 0);
-        ck_assert_uint_eq(v.seen[0].body.len, 3000);
-        world_close(&v);
+        ck_assert_int_eq(v.results[0].code, 0);
+        ck_assert_uint_eq(v.results[0].body.len, 3000);
+        client_fixture_close(&v);
 }
 END_TEST
 
@@ -429,151 +429,151 @@ END_TEST
 
 static bool has_data(void *ctx)
 {
-        return ((struct seen *)ctx)->data.len >= 3;
+        return ((struct request_result *)ctx)->data.len >= 3;
 }
 
 START_TEST(a_stream_gives_bytes_as_they_come)
 {
         const struct kube_limits limits = { .request_ms = 100 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, hold, &limits);
+        client_fixture_open(&w, handler_defer, &limits);
         watch(&w, 0, "/s");
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
-        ck_assert_uint_eq(w.seen[0].n_opened, 0);
-        fake_begin(w.held[0], 200, "");
-        ck_assert(fake_run_until(&w.loop, has_opened, &w.seen[0]));
-        fake_chunk(w.held[0], "abc");
-        ck_assert(fake_run_until(&w.loop, has_data, &w.seen[0]));
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
+        ck_assert_uint_eq(w.results[0].n_opened, 0);
+        fake_begin(w.pending[0], 200, "");
+        ck_assert(fake_run_until(&w.loop, has_opened, &w.results[0]));
+        fake_chunk(w.pending[0], "abc");
+        ck_assert(fake_run_until(&w.loop, has_data, &w.results[0]));
         fake_run_for(&w.loop, 300); /* Longer than the request timeout, which does not apply to streams. */
-        ck_assert_uint_eq(w.seen[0].n_done, 0);
-        fake_chunk(w.held[0], "def");
-        fake_end(w.held[0]);
+        ck_assert_uint_eq(w.results[0].n_done, 0);
+        fake_chunk(w.pending[0], "def");
+        fake_end(w.pending[0]);
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, 0);
-        ck_assert_int_eq(w.seen[0].status, 200);
-        ck_assert_str_eq(buf_str(&w.seen[0].data), "abcdef");
-        ck_assert_str_eq(buf_str(&w.seen[0].body), "");
-        ck_assert_uint_eq(w.seen[0].n_opened, 1);
-        world_close(&w);
+        ck_assert_int_eq(w.results[0].code, 0);
+        ck_assert_int_eq(w.results[0].status, 200);
+        ck_assert_str_eq(buf_str(&w.results[0].data), "abcdef");
+        ck_assert_str_eq(buf_str(&w.results[0].body), "");
+        ck_assert_uint_eq(w.results[0].n_opened, 1);
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(a_refused_stream_gives_no_data)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, answer, NULL);
+        client_fixture_open(&w, handler_reply, NULL);
         w.status = 410;
         w.body = "{\"message\":\"too old\"}";
         watch(&w, 0, "/s");
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].status, 410);
-        ck_assert_str_eq(buf_str(&w.seen[0].error), "too old");
-        ck_assert_str_eq(buf_str(&w.seen[0].body), w.body);
-        ck_assert_uint_eq(w.seen[0].n_opened, 0);
-        world_close(&w);
+        ck_assert_int_eq(w.results[0].status, 410);
+        ck_assert_str_eq(buf_str(&w.results[0].error), "too old");
+        ck_assert_str_eq(buf_str(&w.results[0].body), w.body);
+        ck_assert_uint_eq(w.results[0].n_opened, 0);
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(a_stream_can_be_ended_by_its_reader)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, hold, NULL);
+        client_fixture_open(&w, handler_defer, NULL);
         watch(&w, 0, "/s");
         watch(&w, 1, "/s");
-        w.seen[0].stop_with = -EINTR;
-        w.seen[1].cancel_in_data = true;
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
+        w.results[0].stop_with = -EINTR;
+        w.results[1].cancel_in_data = true;
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
         fake_run_for(&w.loop, 50);
-        for (unsigned i = 0; i < w.n_held; i++) {
-                fake_begin(w.held[i], 200, "");
-                fake_chunk(w.held[i], "abc");
-                fake_chunk(w.held[i], "def");
+        for (unsigned i = 0; i < w.n_pending; i++) {
+                fake_begin(w.pending[i], 200, "");
+                fake_chunk(w.pending[i], "abc");
+                fake_chunk(w.pending[i], "def");
         }
         wait_done(&w, 0);
         wait_done(&w, 1);
-        ck_assert_int_eq(w.seen[0].code, -EINTR);
-        ck_assert_int_eq(w.seen[1].code, -ECANCELED);
-        world_close(&w);
+        ck_assert_int_eq(w.results[0].code, -EINTR);
+        ck_assert_int_eq(w.results[1].code, -ECANCELED);
+        client_fixture_close(&w);
 }
 END_TEST
 
 /* Sends @n bytes, one every 2 ms. Returns in how many separate reads the client received data. */
-static unsigned trickle(struct world *w, unsigned n)
+static unsigned trickle(struct client_fixture *w, unsigned n)
 {
         unsigned reads = 0;
 
         for (unsigned i = 0; i < n; i++) {
-                size_t had = w->seen[0].data.len;
+                size_t had = w->results[0].data.len;
 
-                fake_chunk(w->held[0], "x");
+                fake_chunk(w->pending[0], "x");
                 fake_run_for(&w->loop, 2);
-                reads += w->seen[0].data.len != had;
+                reads += w->results[0].data.len != had;
         }
         return reads;
 }
 
 START_TEST(a_flood_is_read_together)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         unsigned reads;
 
-        world_open(&w, hold, NULL);
+        client_fixture_open(&w, handler_defer, NULL);
         kube_set_read_batching(w.k, _i);
         watch(&w, 0, "/s");
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
-        fake_begin(w.held[0], 200, "");
-        ck_assert(fake_run_until(&w.loop, has_opened, &w.seen[0]));
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
+        fake_begin(w.pending[0], 200, "");
+        ck_assert(fake_run_until(&w.loop, has_opened, &w.results[0]));
         fake_run_for(&w.loop, 200);
         ck_assert_uint_eq(trickle(&w, 1), 1); /* An isolated event is read immediately. */
         fake_run_for(&w.loop, 200);
         reads = trickle(&w, 200);
         ck_assert_msg(_i ? reads <= 20 : reads >= 190, "%u reads", reads);
         fake_run_for(&w.loop, 40);
-        ck_assert_uint_eq(w.seen[0].data.len, 201);
-        fake_end(w.held[0]);
+        ck_assert_uint_eq(w.results[0].data.len, 201);
+        fake_end(w.pending[0]);
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, 0);
-        world_close(&w);
+        ck_assert_int_eq(w.results[0].code, 0);
+        client_fixture_close(&w);
 }
 END_TEST
 
 static bool are_held(void *ctx)
 {
-        return ((struct world *)ctx)->n_held == 2;
+        return ((struct client_fixture *)ctx)->n_pending == 2;
 }
 
 /* With HTTP/1.1, each stream has its own connection. */
 START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         unsigned quiet = (unsigned)_i;
 
-        world_open(&w, hold, NULL);
+        client_fixture_open(&w, handler_defer, NULL);
         kube_set_read_batching(w.k, true);
         watch(&w, 0, "/s");
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
         watch(&w, 1, "/s");
         ck_assert(fake_run_until(&w.loop, are_held, &w));
         for (unsigned i = 0; i < 2; i++) {
-                fake_begin(w.held[i], 200, "");
-                ck_assert(fake_run_until(&w.loop, has_opened, &w.seen[i]));
+                fake_begin(w.pending[i], 200, "");
+                ck_assert(fake_run_until(&w.loop, has_opened, &w.results[i]));
         }
         for (unsigned i = 0; i < 300; i++) {
-                fake_chunk(w.held[!quiet], "x");
+                fake_chunk(w.pending[!quiet], "x");
                 if (i % 100 == 0)
-                        fake_chunk(w.held[quiet], "y");
+                        fake_chunk(w.pending[quiet], "y");
                 fake_run_for(&w.loop, 2);
                 if (i % 100 == 99)
-                        ck_assert_uint_eq(w.seen[quiet].data.len, i / 100 + 1);
+                        ck_assert_uint_eq(w.results[quiet].data.len, i / 100 + 1);
         }
         for (unsigned i = 0; i < 2; i++) {
-                fake_end(w.held[i]);
+                fake_end(w.pending[i]);
                 wait_done(&w, i);
         }
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -581,17 +581,17 @@ static const enum way silences[] = { STALL, STALL_IN_ERROR };
 
 START_TEST(a_stream_must_be_answered)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
         way = silences[_i];
-        world_open(&w, misbehave, NULL);
+        client_fixture_open(&w, misbehave, NULL);
         ck_assert_int_eq(send_call(&w, 0,
                                  (struct kube_call){
                                          .method = "GET", .path = "/s", .stream = true, .timeout_ms = 200 }),
                 0);
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].code, -ETIMEDOUT);
-        world_close(&w);
+        ck_assert_int_eq(w.results[0].code, -ETIMEDOUT);
+        client_fixture_close(&w);
 }
 END_TEST
 int main(void)

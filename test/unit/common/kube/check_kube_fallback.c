@@ -11,7 +11,7 @@
 /* The fake server on 127.0.0.1 plays the API server. The Service is a bound port that is not listening
  * yet. */
 struct scene {
-        struct world w;
+        struct client_fixture w;
         int service;
         uint16_t service_port;
 };
@@ -29,7 +29,7 @@ static void scene_open(struct scene *s, fake_handler handler, bool is_service)
         s->service_port = ntohs(at.sin_port);
         (void)snprintf(url, sizeof(url), "http://127.0.0.1:%u", s->service_port);
         ck_assert_int_eq(uv_loop_init(&s->w.loop), 0);
-        s->w.f = fake_new(&s->w.loop, handler, &s->w);
+        s->w.f = fake_http_new(&s->w.loop, handler, &s->w);
         ck_assert_int_eq(
                 kube_new(&s->w.k, &s->w.loop, &(struct kube_conf){ .server = url, .is_service = is_service },
                         &(struct kube_limits){ .silence_ms = 1000 }, NULL, NULL),
@@ -38,7 +38,7 @@ static void scene_open(struct scene *s, fake_handler handler, bool is_service)
 
 static void scene_close(struct scene *s)
 {
-        world_close(&s->w);
+        client_fixture_close(&s->w);
         (void)close(s->service);
 }
 
@@ -50,7 +50,7 @@ static void behind(struct scene *s, const char *hosts)
 
         for (; hosts[n]; n++)
                 ips[n] = (struct ip){ IP_V4, { 127, 0, 0, (uint8_t)(hosts[n] - '0') } };
-        kube_set_fallback_servers(s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_url(s->w.f), ':') + 1, NULL, 10));
+        kube_set_fallback_servers(s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_http_url(s->w.f), ':') + 1, NULL, 10));
 }
 
 static bool service_is_asked(void *ctx)
@@ -75,13 +75,13 @@ START_TEST(what_is_refused_goes_to_the_servers_in_turn)
 {
         struct scene s;
 
-        scene_open(&s, answer, ways[_i].is_service);
+        scene_open(&s, handler_reply, ways[_i].is_service);
         behind(&s, ways[_i].before);
         behind(&s, ways[_i].hosts);
         for (unsigned i = 0; ways[_i].outcomes[i]; i++) {
                 get(&s.w, i, "/x");
                 wait_done(&s.w, i);
-                ck_assert_int_eq(s.w.seen[i].code, ways[_i].outcomes[i] == '+' ? 0 : -ECONNREFUSED);
+                ck_assert_int_eq(s.w.results[i].code, ways[_i].outcomes[i] == '+' ? 0 : -ECONNREFUSED);
                 ck_assert(kube_reachable(s.w.k) == (ways[_i].outcomes[i] == '+'));
         }
         scene_close(&s);
@@ -95,7 +95,7 @@ START_TEST(each_is_sent_once_under_the_name_of_the_service)
         char host[64];
 
         log_set_fd(fileno(log));
-        scene_open(&s, answer, true);
+        scene_open(&s, handler_reply, true);
         behind(&s, "12");
         for (unsigned i = 0; i < 20; i++)
                 ck_assert_int_eq(
@@ -105,9 +105,9 @@ START_TEST(each_is_sent_once_under_the_name_of_the_service)
                         0);
         for (unsigned i = 0; i < 20; i++) {
                 wait_done(&s.w, i);
-                ck_assert_int_eq(s.w.seen[i].status, 200);
+                ck_assert_int_eq(s.w.results[i].status, 200);
         }
-        ck_assert_uint_eq(fake_requests(s.w.f), 20);
+        ck_assert_uint_eq(fake_http_requests(s.w.f), 20);
         ck_assert_str_eq(buf_str(&s.w.last_body), "{}");
         (void)snprintf(host, sizeof(host), "Host: 127.0.0.1:%u\r\n", s.service_port);
         ck_assert_ptr_nonnull(strstr(buf_str(&s.w.last_headers), host));
@@ -124,26 +124,26 @@ START_TEST(the_service_is_asked_again_when_the_server_fails)
 {
         struct scene s;
 
-        scene_open(&s, hold, true);
+        scene_open(&s, handler_defer, true);
         behind(&s, "1");
         watch(&s.w, 0, "/s");
-        ck_assert(fake_run_until(&s.w.loop, is_held, &s.w));
-        fake_begin(s.w.held[0], 200, "");
-        ck_assert(fake_run_until(&s.w.loop, has_opened, &s.w.seen[0]));
+        ck_assert(fake_run_until(&s.w.loop, has_pending, &s.w));
+        fake_begin(s.w.pending[0], 200, "");
+        ck_assert(fake_run_until(&s.w.loop, has_opened, &s.w.results[0]));
         ck_assert_int_eq(listen(s.service, 8), 0);
-        s.w.seen[0].cancel_in_data = true;
+        s.w.results[0].cancel_in_data = true;
         if (_i == RESET)
-                fake_reset(s.w.held[0]);
+                fake_reset(s.w.pending[0]);
         else if (_i == FROZEN)
-                fake_freeze(s.w.f, true);
+                fake_http_freeze(s.w.f, true);
         else
-                fake_chunk(s.w.held[0], "x");
+                fake_chunk(s.w.pending[0], "x");
         wait_done(&s.w, 0);
         ck_assert(!service_is_asked(&s));
-        s.w.n_held = 0;
+        s.w.n_pending = 0;
         get(&s.w, 1, "/next");
         if (_i == CANCELLED) /* A cancellation is not a server failure, so the fallback stays in use. */
-                ck_assert(fake_run_until(&s.w.loop, is_held, &s.w));
+                ck_assert(fake_run_until(&s.w.loop, has_pending, &s.w));
         else
                 ck_assert(fake_run_until(&s.w.loop, service_is_asked, &s));
         ck_assert(service_is_asked(&s) == (_i != CANCELLED));

@@ -18,79 +18,79 @@
 START_TEST(silence_is_noticed_and_healed)
 {
         const struct kube_limits limits = { .silence_ms = 300 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, hold, &limits);
+        client_fixture_open(&w, handler_defer, &limits);
         watch(&w, 0, "/s");
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
-        fake_begin(w.held[0], 200, "");
-        ck_assert(fake_run_until(&w.loop, has_opened, &w.seen[0]));
-        fake_freeze(w.f, true);
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
+        fake_begin(w.pending[0], 200, "");
+        ck_assert(fake_run_until(&w.loop, has_opened, &w.results[0]));
+        fake_http_freeze(w.f, true);
         get(&w, 1, "/lost");
         wait_done(&w, 0);
         wait_done(&w, 1);
-        ck_assert_int_eq(w.seen[0].code, -ETIMEDOUT);
-        ck_assert_int_eq(w.seen[1].code, -ETIMEDOUT);
+        ck_assert_int_eq(w.results[0].code, -ETIMEDOUT);
+        ck_assert_int_eq(w.results[1].code, -ETIMEDOUT);
         ck_assert(!kube_reachable(w.k));
-        fake_freeze(w.f, false);
+        fake_http_freeze(w.f, false);
         fake_run_for(&w.loop, 50); /* Let the server read the requests from the old connections. */
-        w.n_held = 0;
+        w.n_pending = 0;
         buf_reset(&w.log);
         get(&w, 2, "/again");
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
         ck_assert_str_eq(buf_str(&w.log), "GET /again\n");
-        fake_reply(w.held[0], 200, "", "");
+        fake_reply(w.pending[0], 200, "", "");
         wait_done(&w, 2);
-        ck_assert_int_eq(w.seen[2].status, 200);
+        ck_assert_int_eq(w.results[2].status, 200);
         ck_assert(kube_reachable(w.k));
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
 /* Simulates an overloaded server, which responds to /livez while all other requests wait in its queues. */
 static void answer_probes(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
 
         if (strcmp(req->target, "/livez") == 0)
                 fake_reply(c, w->status, "", "{}");
-        hold(ctx, c, req);
+        handler_defer(ctx, c, req);
 }
 
 START_TEST(a_quiet_but_living_server_is_kept)
 {
         const struct kube_limits limits = { .silence_ms = 100 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
-        world_open(&w, answer_probes, &limits);
+        client_fixture_open(&w, answer_probes, &limits);
         w.status = 403; /* Any response to the probe proves that the server is alive. */
         watch(&w, 0, "/s");
-        ck_assert(fake_run_until(&w.loop, is_held, &w));
-        fake_begin(w.held[0], 200, "");
+        ck_assert(fake_run_until(&w.loop, has_pending, &w));
+        fake_begin(w.pending[0], 200, "");
         fake_run_for(&w.loop, 1000);
-        ck_assert_uint_eq(w.seen[0].n_done, 0);
-        ck_assert_uint_ge(fake_requests(w.f), 3);
-        ck_assert_uint_le(fake_requests(w.f), 12);
-        world_close(&w);
+        ck_assert_uint_eq(w.results[0].n_done, 0);
+        ck_assert_uint_ge(fake_http_requests(w.f), 3);
+        ck_assert_uint_le(fake_http_requests(w.f), 12);
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(nothing_open_nothing_asked)
 {
         const struct kube_limits limits = { .silence_ms = 50 };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         unsigned asked;
 
-        world_open(&w, answer, &limits);
+        client_fixture_open(&w, handler_reply, &limits);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         /* On a slow machine, the request may have been open long enough to trigger a probe; let that probe
          * finish. */
         fake_run_for(&w.loop, 100);
-        asked = fake_requests(w.f);
+        asked = fake_http_requests(w.f);
         fake_run_for(&w.loop, 400);
-        ck_assert_uint_eq(fake_requests(w.f), asked);
-        world_close(&w);
+        ck_assert_uint_eq(fake_http_requests(w.f), asked);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -111,14 +111,14 @@ static void put_file(const char *path, const char *text)
 
 static void check_token(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct world *w = ctx;
+        struct client_fixture *w = ctx;
         char line[128];
 
         (void)snprintf(line, sizeof(line), "\r\nAuthorization: Bearer %s\r\n", w->want_token);
         fake_reply(c, strstr(req->headers, line) ? 200 : 401, "", "{\"message\":\"Unauthorized\"}");
 }
 
-static void token_world(struct world *w, char *path)
+static void token_world(struct client_fixture *w, char *path)
 {
         const struct kube_conf conf = { .token = (char[]){ "not used" }, .token_file = path };
         int fd = mkstemp(path);
@@ -127,16 +127,16 @@ static void token_world(struct world *w, char *path)
         (void)close(fd);
         put_file(path, "one\n");
         (void)snprintf(w->want_token, sizeof(w->want_token), "one");
-        world_open_conf(w, check_token, NULL, &conf);
+        client_fixture_open_conf(w, check_token, NULL, &conf);
         get(w, 0, "/x");
         wait_done(w, 0);
-        ck_assert_int_eq(w->seen[0].status, 200);
+        ck_assert_int_eq(w->results[0].status, 200);
 }
 
 START_TEST(a_401_reads_the_token_again)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
 
         token_world(&w, path);
         put_file(path, "two");
@@ -147,35 +147,35 @@ START_TEST(a_401_reads_the_token_again)
         for (unsigned i = 1; i <= 20; i++)
                 wait_done(&w, i);
         for (unsigned i = 1; i <= 20; i++)
-                ck_assert_int_eq(w.seen[i].status, 200);
+                ck_assert_int_eq(w.results[i].status, 200);
         (void)unlink(path);
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
 START_TEST(a_401_with_the_same_token_is_told)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         unsigned before;
 
         token_world(&w, path);
         (void)snprintf(w.want_token, sizeof(w.want_token), "unknown");
-        before = fake_requests(w.f);
+        before = fake_http_requests(w.f);
         get(&w, 1, "/x");
         wait_done(&w, 1);
-        ck_assert_int_eq(w.seen[1].status, 401);
-        ck_assert_str_eq(buf_str(&w.seen[1].error), "Unauthorized");
-        ck_assert_uint_eq(fake_requests(w.f), before + 1);
+        ck_assert_int_eq(w.results[1].status, 401);
+        ck_assert_str_eq(buf_str(&w.results[1].error), "Unauthorized");
+        ck_assert_uint_eq(fake_http_requests(w.f), before + 1);
         (void)unlink(path); /* If the token file disappears, the client keeps the last token. */
         get(&w, 2, "/x");
         wait_done(&w, 2);
-        ck_assert_int_eq(w.seen[2].status, 401);
+        ck_assert_int_eq(w.results[2].status, 401);
         (void)snprintf(w.want_token, sizeof(w.want_token), "one");
         get(&w, 3, "/x");
         wait_done(&w, 3);
-        ck_assert_int_eq(w.seen[3].status, 200);
-        world_close(&w);
+        ck_assert_int_eq(w.results[3].status, 200);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -195,19 +195,19 @@ START_TEST(a_401_is_tried_again_only_once)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         int fd = mkstemp(path);
 
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
         changing_file = path;
-        world_open_conf(&w, never_content, NULL, &conf);
+        client_fixture_open_conf(&w, never_content, NULL, &conf);
         get(&w, 0, "/x");
         wait_done(&w, 0);
-        ck_assert_int_eq(w.seen[0].status, 401);
-        ck_assert_uint_eq(fake_requests(w.f), 2);
+        ck_assert_int_eq(w.results[0].status, 401);
+        ck_assert_uint_eq(fake_http_requests(w.f), 2);
         (void)unlink(path);
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -215,13 +215,13 @@ START_TEST(a_new_token_is_found_without_a_401)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         int fd = mkstemp(path);
 
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
         put_file(path, "one\n");
-        world_open_conf(&w, answer, NULL, &conf);
+        client_fixture_open_conf(&w, handler_reply, NULL, &conf);
         get(&w, 1, "/x");
         wait_done(&w, 1);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer one\r\n"));
@@ -230,14 +230,14 @@ START_TEST(a_new_token_is_found_without_a_401)
                 /* The first request after one second triggers a check of the file, and the next request uses
                  * the new token. */
                 fake_run_for(&w.loop, 1000);
-                w.seen[1].n_done = 0;
+                w.results[1].n_done = 0;
                 get(&w, 1, "/x");
                 wait_done(&w, 1);
         }
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer two\r\n"));
-        ck_assert_uint_eq(fake_requests(w.f), 3);
+        ck_assert_uint_eq(fake_http_requests(w.f), 3);
         (void)unlink(path);
-        world_close(&w);
+        client_fixture_close(&w);
 }
 END_TEST
 
@@ -247,28 +247,28 @@ END_TEST
 START_TEST(cancel_at_any_time)
 {
         for (unsigned turns = 0; turns < 40; turns++) {
-                struct world w = { .status = 0 };
+                struct client_fixture w = { .status = 0 };
 
-                world_open(&w, answer, NULL);
+                client_fixture_open(&w, handler_reply, NULL);
                 w.body = "{}";
                 get(&w, 0, "/x");
                 watch(&w, 1, "/s");
                 for (unsigned i = 0; i < turns; i++)
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                 for (unsigned i = 0; i < 2; i++) {
-                        if (!w.seen[i].req)
+                        if (!w.results[i].req)
                                 continue;
-                        kube_cancel(w.seen[i].req);
-                        kube_cancel(w.seen[i].req); /* Cancelling twice must be harmless. */
-                        ck_assert_uint_eq(w.seen[i].n_done, 0);
+                        kube_cancel(w.results[i].req);
+                        kube_cancel(w.results[i].req); /* Cancelling twice must be harmless. */
+                        ck_assert_uint_eq(w.results[i].n_done, 0);
                         wait_done(&w, i);
-                        ck_assert_int_eq(w.seen[i].code, -ECANCELED);
-                        ck_assert_int_eq(w.seen[i].status, 0);
+                        ck_assert_int_eq(w.results[i].code, -ECANCELED);
+                        ck_assert_int_eq(w.results[i].status, 0);
                 }
                 get(&w, 2, "/next"); /* The client still works afterwards. */
                 wait_done(&w, 2);
-                ck_assert_int_eq(w.seen[2].status, 200);
-                world_close(&w);
+                ck_assert_int_eq(w.results[2].status, 200);
+                client_fixture_close(&w);
         }
 }
 END_TEST
@@ -277,9 +277,9 @@ START_TEST(close_at_any_time)
 {
         for (unsigned turns = 0; turns < 80; turns++) {
                 const struct kube_limits limits = { .max_in_flight = 2, .silence_ms = 1 };
-                struct world w = { .status = 0 };
+                struct client_fixture w = { .status = 0 };
 
-                world_open(&w, turns % 2 ? answer : hold, &limits);
+                client_fixture_open(&w, turns % 2 ? handler_reply : handler_defer, &limits);
                 for (unsigned i = 0; i < 5; i++)
                         get(&w, i, "/x");
                 watch(&w, 5, "/s");
@@ -293,15 +293,15 @@ START_TEST(close_at_any_time)
                 ck_assert_uint_eq(w.n_closed, 0);
                 ck_assert_int_eq(
                         send_call(&w, 7, (struct kube_call){ .method = "GET", .path = "/x" }), -ECANCELED);
-                world_close(&w);
+                client_fixture_close(&w);
                 for (unsigned i = 0; i < 7; i++)
-                        ck_assert_uint_eq(w.seen[i].n_done, 1);
-                ck_assert_uint_eq(w.seen[7].n_done, 0);
+                        ck_assert_uint_eq(w.results[i].n_done, 1);
+                ck_assert_uint_eq(w.results[7].n_done, 0);
         }
 }
 END_TEST
 
-static struct world *closer;
+static struct client_fixture *closer;
 
 static void on_done_close(void *ctx, const struct kube_response *res)
 {
@@ -311,28 +311,28 @@ static void on_done_close(void *ctx, const struct kube_response *res)
 
 static void hold_some(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        (strcmp(req->target, "/held") == 0 ? hold : answer)(ctx, c, req);
+        (strcmp(req->target, "/held") == 0 ? handler_defer : handler_reply)(ctx, c, req);
 }
 
 /* Closing from a callback also completes all other requests before the client is freed. */
 START_TEST(close_from_a_callback)
 {
-        struct world w = { .status = 0 };
+        struct client_fixture w = { .status = 0 };
         const struct kube_call call = {
-                .method = "GET", .path = "/x", .on_done = on_done_close, .ctx = &w.seen[0]
+                .method = "GET", .path = "/x", .on_done = on_done_close, .ctx = &w.results[0]
         };
 
         closer = &w;
-        world_open(&w, hold_some, NULL);
+        client_fixture_open(&w, hold_some, NULL);
         get(&w, 1, "/held");
-        while (w.n_held == 0)
+        while (w.n_pending == 0)
                 (void)uv_run(&w.loop, UV_RUN_ONCE);
         ck_assert_int_eq(kube_send(w.k, NULL, &call), 0);
         get(&w, 2, "/x");
         wait_done(&w, 0);
-        world_close(&w);
-        ck_assert_uint_eq(w.seen[1].n_done, 1);
-        ck_assert_uint_eq(w.seen[2].n_done, 1);
+        client_fixture_close(&w);
+        ck_assert_uint_eq(w.results[1].n_done, 1);
+        ck_assert_uint_eq(w.results[2].n_done, 1);
 }
 END_TEST
 
@@ -366,7 +366,7 @@ START_TEST(any_allocation_of_new_may_fail)
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         kube_close(k, on_closed, &closed);
-                        fake_finish(&loop);
+                        fake_finish_loop(&loop);
                         ck_assert_uint_eq(closed, 1);
                         return;
                 }
@@ -376,7 +376,7 @@ START_TEST(any_allocation_of_new_may_fail)
                         ck_assert_int_eq(r, -ENOMEM);
                         ck_assert_ptr_null(k);
                 }
-                fake_finish(&loop);
+                fake_finish_loop(&loop);
         }
 }
 END_TEST
@@ -397,27 +397,27 @@ START_TEST(any_allocation_of_a_request_may_fail)
                         .content_type = KUBE_MERGE_PATCH,
                         .body = "{}",
                         .body_len = 2 };
-                struct world w = { .status = 0 };
+                struct client_fixture w = { .status = 0 };
                 bool hit;
                 int r;
 
-                world_open(&w, answer, &limits);
+                client_fixture_open(&w, handler_reply, &limits);
                 w.body = "{\"a\":1}";
                 alloc_fault_arm(n);
                 r = send_call(&w, 0, call);
                 if (r == 0)
-                        (void)fake_run_until(&w.loop, is_done, &w.seen[0]);
+                        (void)fake_run_until(&w.loop, is_done, &w.results[0]);
                 hit = alloc_fault_disarm();
-                ck_assert_uint_eq(w.seen[0].n_done, r == 0);
+                ck_assert_uint_eq(w.results[0].n_done, r == 0);
                 ck_assert(r == 0 || r == -ENOMEM);
-                n_failed += r < 0 || w.seen[0].code < 0;
+                n_failed += r < 0 || w.results[0].code < 0;
                 if (!hit)
-                        ck_assert_int_eq(w.seen[0].status, 200);
+                        ck_assert_int_eq(w.results[0].status, 200);
                 get(&w, 1, "/next");
                 wait_done(&w, 1);
-                ck_assert_msg(w.seen[1].status == 200, "after %u: %d %s", n, w.seen[1].code,
-                        buf_str(&w.seen[1].error));
-                world_close(&w);
+                ck_assert_msg(w.results[1].status == 200, "after %u: %d %s", n, w.results[1].code,
+                        buf_str(&w.results[1].error));
+                client_fixture_close(&w);
                 if (!hit)
                         break;
         }

@@ -14,18 +14,18 @@
 
 struct world {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *k;
         int refuses; /* Number of further requests for the Pod that get a 403. */
         unsigned n_without, n_uids, n_closed;
 };
 
-static int fault(void *ctx, const struct fakecluster_request *q)
+static int fault(void *ctx, const struct fake_cluster_request *q)
 {
         struct world *w = ctx;
 
         if (strcmp(q->resource, "pods") != 0 || w->refuses == 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         w->refuses--;
         return 403;
 }
@@ -54,7 +54,7 @@ static void on_closed(void *ctx)
         if (++w->n_closed == 1)
                 kube_close(w->k, on_closed, w);
         else
-                fakecluster_close(w->api);
+                fake_cluster_close(w->api);
 }
 
 /* The read is denied for a few seconds, as by a newly started API server (case 0), or permanently (case 1).
@@ -76,10 +76,10 @@ START_TEST(only_a_missing_right_is_said)
         log_set_fd(fileno(log));
         ck_assert_int_eq(log_set_level("warn"), 0);
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
-        w.api = fakecluster_new(&w.loop);
-        fakecluster_set_fault(w.api, fault, &w);
-        fakecluster_put(w.api, "pods", "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\"}}");
-        kube.server = strdup(fakecluster_url(w.api));
+        w.api = fake_cluster_new(&w.loop);
+        fake_cluster_set_fault(w.api, fault, &w);
+        fake_cluster_put(w.api, "pods", "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\"}}");
+        kube.server = strdup(fake_cluster_url(w.api));
         ck_assert_int_eq(kube_new(&w.k, &w.loop, &kube, NULL, NULL, NULL), 0);
         kube_conf_fini(&kube);
         ck_assert_int_eq(kube_send(w.k, NULL, &granted), 0);
@@ -94,7 +94,7 @@ START_TEST(only_a_missing_right_is_said)
         ck_assert_uint_eq(w.n_uids, _i == 0);
         ck_assert_uint_eq(w.n_without, 1);
         ownpod_close(pod, on_closed, &w);
-        fake_finish(&w.loop);
+        fake_finish_loop(&w.loop);
         ck_assert_uint_eq(w.n_closed, 2);
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);

@@ -19,7 +19,7 @@
 
 struct scene {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *k;
         struct elector *a, *b;
         struct memberlist_secret *secret;
@@ -31,13 +31,13 @@ struct scene {
         unsigned slow_ms;
 };
 
-static int fault(void *ctx, const struct fakecluster_request *q)
+static int fault(void *ctx, const struct fake_cluster_request *q)
 {
         struct scene *s = ctx;
 
         if (s->faults_left == 0 || (s->fault_method && strcmp(q->method, s->fault_method) != 0) ||
                 (s->fault_resource && strcmp(q->resource, s->fault_resource) != 0))
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         s->faults_left--;
         return s->fault;
 }
@@ -49,9 +49,9 @@ static void scene_init(struct scene *s)
         ck_assert_int_eq(log_set_level("none"), 0);
         *s = (struct scene){ .n_open = 0 };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
-        s->api = fakecluster_new(&s->loop);
-        fakecluster_set_fault(s->api, fault, s);
-        conf.server = strdup(fakecluster_url(s->api));
+        s->api = fake_cluster_new(&s->loop);
+        fake_cluster_set_fault(s->api, fault, s);
+        conf.server = strdup(fake_cluster_url(s->api));
         ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
 }
@@ -90,7 +90,7 @@ static void on_kube_closed(void *ctx)
 {
         struct scene *s = ctx;
 
-        fakecluster_close(s->api);
+        fake_cluster_close(s->api);
 }
 
 static void on_part_closed(void *ctx)
@@ -111,7 +111,7 @@ static void scene_fini(struct scene *s)
                 memberlist_secret_close(s->secret, on_part_closed, s);
         s->a = s->b = NULL;
         s->secret = NULL;
-        fake_finish(&s->loop);
+        fake_finish_loop(&s->loop);
         ck_assert_uint_eq(s->n_open, 0);
 }
 
@@ -156,7 +156,7 @@ START_TEST(leads_then_hands_over)
         ck_assert_str_eq(elector_status_text(s.a), "leading");
         ck_assert(elector_may_write(s.a, 5000) && !elector_may_write(s.a, 12000));
         ck_assert_str_eq(
-                json_str_at(fakecluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME), "spec.holderIdentity", ""),
+                json_str_at(fake_cluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME), "spec.holderIdentity", ""),
                 "pod-a");
         s.b = lead(&s, "pod-b", on_b);
         ck_assert(fake_run_until(&s.loop, b_knows, &s));
@@ -186,16 +186,16 @@ START_TEST(a_standby_that_ends_leaves_the_lease)
         struct scene s;
 
         scene_init(&s);
-        fakecluster_put(s.api, "leases", LEASE_OF_A);
+        fake_cluster_put(s.api, "leases", LEASE_OF_A);
         s.b = lead(&s, "pod-b", on_b);
         ck_assert(fake_run_until(&s.loop, b_knows, &s));
-        s.fault = FAKECLUSTER_HOLD;
+        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
         elector_release(s.b, on_released, &s); /* Release while a read of the Lease is in flight. */
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         scene_fini(&s);
 }
 END_TEST
@@ -206,7 +206,7 @@ START_TEST(same_identity_leads_at_once)
         uint64_t began;
 
         scene_init(&s);
-        fakecluster_put(s.api, "leases", LEASE_OF_A);
+        fake_cluster_put(s.api, "leases", LEASE_OF_A);
         began = uv_now(&s.loop);
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
@@ -225,7 +225,7 @@ static const struct role {
         { "MetalLB's, with kinds of 0.14", NULL, 404 },
 };
 
-static int role_fault(void *ctx, const struct fakecluster_request *q)
+static int role_fault(void *ctx, const struct fake_cluster_request *q)
 {
         const struct role *r = ctx;
 
@@ -233,13 +233,13 @@ static int role_fault(void *ctx, const struct fakecluster_request *q)
                 return r->states;
         return strcmp(q->resource, "leases") == 0 && (!r->method || strcmp(q->method, r->method) == 0)
                 ? 403
-                : FAKECLUSTER_NONE;
+                : FAKE_CLUSTER_NONE;
 }
 
 static const char *record(const struct scene *s)
 {
         const cJSON *all = json_at(
-                fakecluster_get(s->api, "configurationstates", "lb", "controller"), "metadata.annotations");
+                fake_cluster_get(s->api, "configurationstates", "lb", "controller"), "metadata.annotations");
         const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(all, LEADER_LOCK_ANNOTATION));
 
         return text ? text : "";
@@ -252,7 +252,7 @@ START_TEST(leads_without_the_right_to_leases)
         struct scene s;
 
         scene_init(&s);
-        fakecluster_set_fault(s.api, role_fault, &role);
+        fake_cluster_set_fault(s.api, role_fault, &role);
         s.a = lead(&s, "pod-a", on_a);
         fake_run_for(&s.loop, 4000);
         ck_assert(!s.a_leads);
@@ -269,7 +269,7 @@ START_TEST(leads_without_the_right_to_leases)
         }
         elector_release(s.a, on_released, &s);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         if (by_record) {
                 fake_run_for(&s.loop, 2000);
                 ck_assert(s.b_leads);
@@ -288,7 +288,7 @@ static const struct {
         const char *said, *unsaid;
 } causes[] = {
         { 403, "may not use Leases", "denied request" },
-        { FAKECLUSTER_POLICY, "denied request", "may not use Leases" },
+        { FAKE_CLUSTER_POLICY_403, "denied request", "may not use Leases" },
         /* As from an admission policy that sets no reason. */
         { 422, "refuses the Lease", "may not use Leases" },
 };
@@ -328,14 +328,14 @@ START_TEST(a_passing_denial_makes_no_unguarded_leader)
         struct scene s;
 
         scene_init(&s);
-        fakecluster_put(s.api, "leases", LEASE_OF_A);
+        fake_cluster_put(s.api, "leases", LEASE_OF_A);
         s.fault = 403;
         s.fault_method = passing_methods[_i];
         s.b = lead(&s, "pod-b", on_b);
         for (int i = 0; i < 2; i++) {
                 s.faults_left = 1;
                 ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
-                fakecluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
+                fake_cluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
                 fake_run_for(&s.loop, 7000);
                 ck_assert(!s.b_leads);
         }
@@ -352,8 +352,8 @@ START_TEST(a_long_denial_makes_no_second_leader)
         struct scene s;
 
         scene_init(&s);
-        fakecluster_put(s.api, "leases", LEASE_OF_A);
-        fakecluster_put(s.api, "configurationstates",
+        fake_cluster_put(s.api, "leases", LEASE_OF_A);
+        fake_cluster_put(s.api, "configurationstates",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"controller\","
                 "\"annotations\":{\"" LEADER_LOCK_ANNOTATION "\":\"" LEADER_LOCK_LEASE_MARKER "\"}}}");
         s.fault = 403;
@@ -363,7 +363,7 @@ START_TEST(a_long_denial_makes_no_second_leader)
         s.b = lead(&s, "pod-b", on_b);
         fake_run_for(&s.loop, _i == 0 ? 25000 : 35000);
         ck_assert(!s.b_leads);
-        fakecluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
+        fake_cluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
         s.faults_left = 0;
         fake_run_for(&s.loop, 10000);
         ck_assert(!s.b_leads);
@@ -416,7 +416,7 @@ START_TEST(a_refused_standby_says_so_once)
 
         scene_init(&s);
         ck_assert_ptr_nonnull(log);
-        fakecluster_put(s.api, "leases", LEASE_OF_A);
+        fake_cluster_put(s.api, "leases", LEASE_OF_A);
         s.b = lead(&s, "pod-b", on_b);
         ck_assert(fake_run_until(&s.loop, b_knows, &s));
         ck_assert_int_eq(log_set_level("warn"), 0);
@@ -450,7 +450,7 @@ START_TEST(an_unwell_server_makes_no_leader)
         struct scene s;
 
         scene_init(&s);
-        s.fault = _i == 0 ? 503 : FAKECLUSTER_CUT;
+        s.fault = _i == 0 ? 503 : FAKE_CLUSTER_RESET;
         s.faults_left = 1000;
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, asked_often, &s));
@@ -466,17 +466,17 @@ static const unsigned slow_ms[] = { 3500, 4400, 5000 }; /* Delay of each write. 
 
 static void on_slow(uv_timer_t *t)
 {
-        fakecluster_release(((struct scene *)t->data)->api);
+        fake_cluster_release(((struct scene *)t->data)->api);
 }
 
-static int slow_fault(void *ctx, const struct fakecluster_request *q)
+static int slow_fault(void *ctx, const struct fake_cluster_request *q)
 {
         struct scene *s = ctx;
 
         if (strcmp(q->method, "GET") == 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         uv_timer_start(&s->slow, on_slow, s->slow_ms, 0);
-        return FAKECLUSTER_WAIT;
+        return FAKE_CLUSTER_DELAY_REQUEST;
 }
 
 START_TEST(a_slow_server_has_a_leader)
@@ -487,7 +487,7 @@ START_TEST(a_slow_server_has_a_leader)
         s.slow_ms = slow_ms[_i];
         s.slow.data = &s;
         ck_assert_int_eq(uv_timer_init(&s.loop, &s.slow), 0);
-        fakecluster_set_fault(s.api, slow_fault, &s);
+        fake_cluster_set_fault(s.api, slow_fault, &s);
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         fake_run_for(&s.loop, 300000);
@@ -504,7 +504,7 @@ START_TEST(a_deleted_lease_is_noticed)
         scene_init(&s);
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        fakecluster_delete(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME);
+        fake_cluster_delete(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME);
         while (s.a_leads)
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
@@ -515,7 +515,7 @@ END_TEST
 
 START_TEST(leader_closes_at_every_step)
 {
-        static const int faults[] = { FAKECLUSTER_NONE, FAKECLUSTER_HOLD, FAKECLUSTER_LOSE, 403 };
+        static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403 };
 
         for (int steps = 0; steps < 25; steps++) {
                 struct scene s;
@@ -572,8 +572,8 @@ static const struct {
         { "deployment not to be read", "controller", 403, 1000, "GET", "deployments", "" },
         { "deployment refused for a moment", "controller", 403, 4, "GET", "deployments", "dep-uid" },
         { "a bad start", "controller", 503, 2, NULL, NULL, "dep-uid" },
-        { "cut while creating", "controller", FAKECLUSTER_CUT, 1, "POST", "secrets", "dep-uid" },
-        { "made, but the answer was lost", "controller", FAKECLUSTER_LOSE, 1, "POST", "secrets", "dep-uid" },
+        { "cut while creating", "controller", FAKE_CLUSTER_RESET, 1, "POST", "secrets", "dep-uid" },
+        { "made, but the answer was lost", "controller", FAKE_CLUSTER_LOSE_RESPONSE, 1, "POST", "secrets", "dep-uid" },
 };
 
 START_TEST(makes_the_secret)
@@ -583,7 +583,7 @@ START_TEST(makes_the_secret)
         const char *value;
 
         scene_init(&s);
-        fakecluster_put(s.api, "deployments",
+        fake_cluster_put(s.api, "deployments",
                 "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\",\"uid\":\"dep-uid\"}}");
         s.fault = secret_cases[_i].fault;
         s.faults_left = secret_cases[_i].n_faults;
@@ -593,13 +593,13 @@ START_TEST(makes_the_secret)
         if (s.faults_left == 1000)
                 fake_run_for(&s.loop, 30000);
         ck_assert_msg(fake_run_until(&s.loop, secret_done, &s), "%s", secret_cases[_i].name);
-        o = fakecluster_get(s.api, "secrets", "lb", "memberlist");
+        o = fake_cluster_get(s.api, "secrets", "lb", "memberlist");
         ck_assert_ptr_nonnull(o);
         ck_assert_str_eq(owner_uid(o), secret_cases[_i].owner);
         value = json_str_at(o, "data.secretkey", "");
         ck_assert_uint_eq(strlen(value), 32); /* The base64 encoding of 22 characters. */
         ck_assert_str_eq(value + 30, "==");
-        ck_assert_uint_eq(fakecluster_count(s.api, "secrets"), 1);
+        ck_assert_uint_eq(fake_cluster_count(s.api, "secrets"), 1);
         scene_fini(&s);
 }
 END_TEST
@@ -609,14 +609,14 @@ START_TEST(leaves_a_secret_alone)
         struct scene s;
 
         scene_init(&s);
-        fakecluster_put(s.api, "secrets",
+        fake_cluster_put(s.api, "secrets",
                 "{\"metadata\":{\"name\":\"memberlist\",\"namespace\":\"lb\"},\"data\":{\"secretkey\":\"b2xk\"}}");
         make_secret(&s, "controller");
         ck_assert(fake_run_until(&s.loop, secret_done, &s));
         ck_assert_str_eq(
-                json_str_at(fakecluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", ""),
+                json_str_at(fake_cluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", ""),
                 "b2xk");
-        ck_assert_uint_eq(fakecluster_requests(s.api, "POST", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "POST", NULL), 0);
         scene_fini(&s);
 }
 END_TEST
@@ -633,7 +633,7 @@ START_TEST(secrets_differ)
                 make_secret(&s, "");
                 ck_assert(fake_run_until(&s.loop, secret_done, &s));
                 value = json_str_at(
-                        fakecluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", "");
+                        fake_cluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", "");
                 ck_assert_str_ne(value, first);
                 (void)snprintf(first, sizeof(first), "%s", value);
                 scene_fini(&s);
@@ -647,7 +647,7 @@ START_TEST(secret_closes_at_every_step)
                 struct scene s;
 
                 scene_init(&s);
-                s.fault = FAKECLUSTER_HOLD;
+                s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
                 s.faults_left = steps % 4 == 3 ? 1 : 0;
                 make_secret(&s, "controller");
                 for (int i = 0; i < steps; i++)

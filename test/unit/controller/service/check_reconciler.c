@@ -19,51 +19,51 @@
  * order. In the last case, the namespace never arrives. */
 START_TEST(a_service_may_come_before_its_namespace)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        fakecluster_delete(s.api, "namespaces", "", "d");
-        fakecluster_put(s.api, "ipaddresspools", FOR_TEAM_Y);
-        scene_put_pool(&s, "q", "10.0.6.0/32");
+        controller_fixture_init(&s);
+        fake_cluster_delete(s.api, "namespaces", "", "d");
+        fake_cluster_put(s.api, "ipaddresspools", FOR_TEAM_Y);
+        controller_fixture_put_pool(&s, "q", "10.0.6.0/32");
         if (_i == 0)
-                scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
-        scene_settle(&s);
+                controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         if (_i > 0)
-                scene_put_service(&s, "s0", "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_run_for(&s.loop, 500);
-        ck_assert_str_eq(ip_of(&s, "s0"), "");
+        ck_assert_str_eq(service_ip(&s, "s0"), "");
         if (_i < 2)
-                fakecluster_put(
+                fake_cluster_put(
                         s.api, "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"y\"}}}");
         fake_run_for(&s.loop, _i < 2 ? 200 : 5000);
-        ck_assert_str_eq(ip_of(&s, "s0"), _i < 2 ? "10.0.5.0" : "10.0.6.0");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), _i < 2 ? "10.0.5.0" : "10.0.6.0");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* The write of an address is rejected. The Service is then deleted, or changed to another type. */
 START_TEST(what_never_came_true_is_not_said)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = 422;
         s.faults_left = 1;
         s.method = "PATCH";
         s.resource = "services";
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         ck_assert_int_eq(s.faults_left, 0);
         if (_i == 0)
-                fakecluster_delete(s.api, "services", "d", "s0");
+                fake_cluster_delete(s.api, "services", "d", "s0");
         else
-                scene_put_service(&s, "s0", "ClusterIP", "{}");
+                controller_fixture_put_service(&s, "s0", "ClusterIP", "{}");
         fake_run_for(&s.loop, 3000);
-        ck_assert_uint_eq(fakecluster_count(s.api, "events"), 0);
-        scene_fini(&s);
+        ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 0);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -72,12 +72,12 @@ struct refusal {
         const char *words;
 };
 
-static const struct refusal refusals[] = { { FAKECLUSTER_POLICY, "ValidatingAdmissionPolicy 'p'" },
+static const struct refusal refusals[] = { { FAKE_CLUSTER_POLICY_403, "ValidatingAdmissionPolicy 'p'" },
         { 403, "cannot" } };
 
 static void count_refusals(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (strcmp(resource, "events") == 0 &&
                 strcmp(json_str_at(object, "reason", ""), "StatusRefused") == 0 &&
@@ -90,17 +90,17 @@ static void count_refusals(void *ctx, const char *resource, cJSON *object)
  * the API server keeps events. */
 START_TEST(a_lasting_refusal_is_said_to_the_owner)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = refusals[_i].fault;
         s.want_name = refusals[_i].words;
         s.faults_left = 100000;
         s.contains = "/services/s0/status";
-        fakecluster_set_mangle(s.api, count_refusals, &s);
-        scene_open(&s);
+        fake_cluster_set_mutator(s.api, count_refusals, &s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 25000);
         ck_assert_uint_eq(s.reverts, 0);
         fake_run_for(&s.loop, 50 * 60000);
@@ -109,49 +109,49 @@ START_TEST(a_lasting_refusal_is_said_to_the_owner)
         ck_assert_uint_eq(s.reverts, 2);
         s.faults_left = 0;
         fake_run_for(&s.loop, 400000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.0");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
         ck_assert_uint_eq(s.reverts, 2);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Deletes the Service just before the controller's write, and delays the response to that write. */
-static int deletes_it(void *ctx, const struct fakecluster_request *q)
+static int deletes_it(void *ctx, const struct fake_cluster_request *q)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (strcmp(q->method, "PATCH") != 0 || strcmp(q->resource, "services") != 0 || s->faults_left == 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         s->faults_left--;
-        fakecluster_delete(s->api, "services", "d", "s0");
-        return FAKECLUSTER_HOLD;
+        fake_cluster_delete(s->api, "services", "d", "s0");
+        return FAKE_CLUSTER_DELAY_RESPONSE;
 }
 
 START_TEST(a_service_made_again_during_its_write_gets_its_address_at_once)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.faults_left = 1;
-        fakecluster_set_fault(s.api, deletes_it, &s);
-        scene_open(&s);
+        fake_cluster_set_fault(s.api, deletes_it, &s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 500);
         ck_assert_int_eq(s.faults_left, 0);
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_run_for(&s.loop, 500);
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         fake_run_for(&s.loop, 500);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.0");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Simulates a client that clears the status after every write. */
 static void wipe(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (strcmp(resource, "services") != 0)
                 return;
@@ -162,30 +162,30 @@ static void wipe(void *ctx, const char *resource, cJSON *object)
 
 START_TEST(a_fight_does_not_delay_what_the_owner_asks_for)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        fakecluster_set_mangle(s.api, wipe, &s);
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        fake_cluster_set_mutator(s.api, wipe, &s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 80000);
-        fakecluster_set_mangle(s.api, NULL, NULL);
+        fake_cluster_set_mutator(s.api, NULL, NULL);
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), ""); /* The next write is at least half a minute away. */
-        fakecluster_put(s.api, "services",
+        ck_assert_str_eq(service_ip(&s, "s0"), ""); /* The next write is at least half a minute away. */
+        fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\",\"annotations\":{\"metallb.io/loadBalancerIPs\":"
                 "\"10.0.0.9\"}},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.1\"]},\"status\":{}}");
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.9");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.9");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Simulates ServiceLB of k3s, which writes the node's address after every write by the controller. */
 static void write_node(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (strcmp(resource, "services") == 0) {
                 wipe(s, resource, object);
@@ -199,22 +199,22 @@ static void write_node(void *ctx, const char *resource, cJSON *object)
 
 START_TEST(a_fight_is_said_with_what_the_other_one_writes)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.8/29");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        fakecluster_set_mangle(s.api, write_node, &s);
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.8/29");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        fake_cluster_set_mutator(s.api, write_node, &s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 20000);
         ck_assert_uint_eq(s.want, 1);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
-static const char *pool_of_s0(const struct scene *s)
+static const char *pool_of_s0(const struct controller_fixture *s)
 {
-        const cJSON *notes = json_at(fakecluster_get(s->api, "services", "d", "s0"), "metadata.annotations");
+        const cJSON *notes = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations");
 
         return cJSON_GetStringValue(
                 cJSON_GetObjectItemCaseSensitive(notes, "metallb.io/ip-allocated-from-pool"));
@@ -224,22 +224,22 @@ START_TEST(a_pool_that_is_renamed_again_and_again_is_no_fight)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         static const char *const names[] = { "p", "q" };
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_put_pool(&s, "q", "10.0.0.8/32");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_put_pool(&s, "q", "10.0.0.8/32");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         for (int i = 0; i < 12; i++) {
-                fakecluster_delete(s.api, "ipaddresspools", "lb", names[(i + 1) % 2]);
-                scene_put_pool(&s, names[i % 2], "10.0.0.8/32");
+                fake_cluster_delete(s.api, "ipaddresspools", "lb", names[(i + 1) % 2]);
+                controller_fixture_put_pool(&s, names[i % 2], "10.0.0.8/32");
                 fake_run_for(&s.loop, 1000);
                 ck_assert_str_eq(pool_of_s0(&s), names[i % 2]);
         }
         metrics_print(s.m, &text);
         ck_assert_ptr_nonnull(strstr(buf_str(&text), "\nmetallb_controller_writes_held_total 0\n"));
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -252,41 +252,41 @@ static void keeps_its_address(void *ctx, const char *resource, cJSON *object)
                 ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(list, 0), "ip", ""), "10.0.0.8");
 }
 
-static const char *validity_of(const struct scene *s, const char *pool, const char *field)
+static const char *validity_of(const struct controller_fixture *s, const char *pool, const char *field)
 {
-        return condition_of(fakecluster_get(s->api, "ipaddresspools", "lb", pool), "metallb.io/Valid", field);
+        return condition_field(fake_cluster_get(s->api, "ipaddresspools", "lb", pool), "metallb.io/Valid", field);
 }
 
 /* Renames a pool as `helm upgrade` does: the new pool is created before the old one is deleted. */
 START_TEST(a_pool_may_have_its_new_name_beside_the_old_one)
 {
         const char *old = _i == 0 ? "a" : "z";
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_put_pool(&s, old, "10.0.0.8/31");
-        scene_open(&s);
-        scene_settle(&s);
-        fakecluster_set_mangle(s.api, keeps_its_address, NULL);
-        scene_put_pool(&s, "new", "10.0.0.8/31");
+        controller_fixture_init(&s);
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_put_pool(&s, old, "10.0.0.8/31");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        fake_cluster_set_mutator(s.api, keeps_its_address, NULL);
+        controller_fixture_put_pool(&s, "new", "10.0.0.8/31");
         fake_run_for(&s.loop, 10000);
-        scene_restart(&s);
+        controller_fixture_restart(&s);
         fake_run_for(&s.loop, 10000);
         ck_assert_str_eq(pool_of_s0(&s), old);
         ck_assert_str_eq(validity_of(&s, old, "status"), "True");
         ck_assert_str_eq(validity_of(&s, "new", "reason"), "Overlap");
         ck_assert_ptr_nonnull(strstr(validity_of(&s, "new", "message"), "of the older pool"));
-        fakecluster_delete(s.api, "ipaddresspools", "lb", old);
+        fake_cluster_delete(s.api, "ipaddresspools", "lb", old);
         fake_run_for(&s.loop, 10000);
         ck_assert_str_eq(pool_of_s0(&s), "new");
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.8");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.8");
         ck_assert_str_eq(validity_of(&s, "new", "status"), "True");
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_one(struct scene *s, const char *name, const char *type, const char *wish, const char *has)
+static void put_one(struct controller_fixture *s, const char *name, const char *type, const char *wish, const char *has)
 {
         char text[640];
 
@@ -295,13 +295,13 @@ static void put_one(struct scene *s, const char *name, const char *type, const c
                 "\"%s\"}},\"spec\":{\"type\":\"%s\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":[{\"port\":80}]},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"%s\"}]}}}",
                 name, wish, type, has);
-        fakecluster_put(s->api, "services", text);
+        fake_cluster_put(s->api, "services", text);
 }
 
-static const char *words_of(const struct scene *s, const char *name)
+static const char *words_of(const struct controller_fixture *s, const char *name)
 {
-        return condition_of(
-                fakecluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
+        return condition_field(
+                fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
 }
 
 /* s0 must give up its address, but all updates to its status are rejected, for example by an admission
@@ -310,15 +310,15 @@ static const char *words_of(const struct scene *s, const char *name)
 START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
 {
         bool moves = _i % 2 == 0, goes = _i > 1;
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", moves ? "10.0.0.10-10.0.0.11" : "10.0.0.10/32");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", moves ? "10.0.0.10-10.0.0.11" : "10.0.0.10/32");
         put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.10");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         put_one(&s, "s1", "LoadBalancer", moves ? "10.0.0.10" : "", "");
-        scene_settle(&s);
+        controller_fixture_wait_idle(&s);
         s.fault = 422;
         s.faults_left = 1000;
         s.method = "PATCH";
@@ -326,19 +326,19 @@ START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
         s.contains = "/s0/";
         put_one(&s, "s0", moves ? "LoadBalancer" : "ClusterIP", "10.0.0.11", "10.0.0.10");
         fake_run_for(&s.loop, 60000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
-        ck_assert_str_eq(ip_of(&s, "s1"), "");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s1"), "");
         ck_assert_msg(
                 strstr(words_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0") != NULL,
                 "s1: %s", words_of(&s, "s1"));
         s.faults_left = 0;
         if (goes)
-                fakecluster_delete(s.api, "services", "d", "s0");
+                fake_cluster_delete(s.api, "services", "d", "s0");
         fake_run_for(&s.loop, goes ? 500 : 400000);
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         if (!goes)
-                ck_assert_str_eq(ip_of(&s, "s0"), moves ? "10.0.0.11" : "");
-        scene_fini(&s);
+                ck_assert_str_eq(service_ip(&s, "s0"), moves ? "10.0.0.11" : "");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -358,27 +358,27 @@ START_TEST(counted_by_the_names_of_metallbs_libraries)
                 "rest_client_requests_total{code=\"422\",host=\"127.0.0.1:",
         };
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.0/24");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = 422;
         s.faults_left = 1;
         s.contains = "/s0/status";
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 1500);
         metrics_print(s.m, &text);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
                 ck_assert_msg(strstr(buf_str(&text), lines[i]) != NULL, "%s", lines[i]);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
-        const cJSON *old = fakecluster_get(s->api, "services", "d", "s0");
+        struct controller_fixture *s = ctx;
+        const cJSON *old = fake_cluster_get(s->api, "services", "d", "s0");
 
         count_refusals(ctx, resource, object);
         if (strcmp(resource, "services") == 0 && strcmp(json_str_at(object, "metadata.name", ""), "s0") == 0)
@@ -386,60 +386,60 @@ static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
 }
 
 /* Starts the manager with a pool of @range, and with 10.0.0.11 assigned to s0. */
-static void settled(struct scene *s, const char *range)
+static void settled(struct controller_fixture *s, const char *range)
 {
-        scene_init(s);
-        scene_put_pool(s, "p", range);
+        controller_fixture_init(s);
+        controller_fixture_put_pool(s, "p", range);
         put_one(s, "s0", "LoadBalancer", "", "10.0.0.11");
-        scene_open(s);
+        controller_fixture_start(s);
         fake_run_for(&s->loop, 1000);
 }
 
 /* The API server responds with 200 but stores nothing. */
 START_TEST(a_write_that_a_policy_undoes_frees_nothing)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         settled(&s, "10.0.0.10/31");
         s.want_name = "accepted but not stored";
-        fakecluster_set_mangle(s.api, undo_status_of_s0, &s);
+        fake_cluster_set_mutator(s.api, undo_status_of_s0, &s);
         put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.11");
         fake_run_for(&s.loop, 1000);
         put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "");
         fake_run_for(&s.loop, 90000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        ck_assert_str_eq(ip_of(&s, "s1"), "");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s1"), "");
         ck_assert_uint_eq(s.reverts, 1);
-        fakecluster_set_mangle(s.api, NULL, NULL);
+        fake_cluster_set_mutator(s.api, NULL, NULL);
         fake_run_for(&s.loop, 400000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.11");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.11");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* The annotation with the new pool is stored, but the new address is not. */
 START_TEST(nor_does_one_that_is_undone_in_part)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         settled(&s, "10.0.0.11/32");
-        scene_put_pool(&s, "q", "10.0.0.20/32");
+        controller_fixture_put_pool(&s, "q", "10.0.0.20/32");
         put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "");
         fake_run_for(&s.loop, 1000);
         s.want_name = "";
-        fakecluster_set_mangle(s.api, undo_status_of_s0, &s);
+        fake_cluster_set_mutator(s.api, undo_status_of_s0, &s);
         put_one(&s, "s0", "LoadBalancer", "10.0.0.20", "10.0.0.11");
         fake_run_for(&s.loop, 20000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        ck_assert_str_eq(ip_of(&s, "s1"), "");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s1"), "");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_status_that_is_changed_twice_is_put_back)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         settled(&s, "10.0.0.8/29");
         s.fault = 409;
@@ -449,8 +449,8 @@ START_TEST(a_status_that_is_changed_twice_is_put_back)
         fake_run_for(&s.loop, 100);
         put_one(&s, "s0", "LoadBalancer", "", "10.0.0.13");
         fake_run_for(&s.loop, 5000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -458,83 +458,83 @@ END_TEST
 START_TEST(old_refusals_are_forgotten)
 {
         CLEANUP(freep) char *right = NULL;
-        struct scene s;
+        struct controller_fixture s;
 
         settled(&s, "10.0.0.8/29");
         /* Wait until the condition reports that no node announces the address. */
         fake_run_for(&s.loop, 10000);
-        right = cJSON_PrintUnformatted(fakecluster_get(s.api, "services", "d", "s0"));
+        right = cJSON_PrintUnformatted(fake_cluster_get(s.api, "services", "d", "s0"));
         s.fault = 422;
         s.faults_left = 1000;
         s.contains = "/s0/status";
         put_one(&s, "s0", "LoadBalancer", "", "");
         fake_run_for(&s.loop, 60000);
-        fakecluster_put(s.api, "services", right);
+        fake_cluster_put(s.api, "services", right);
         fake_run_for(&s.loop, 2000);
         s.faults_left = 1;
         put_one(&s, "s0", "LoadBalancer", "", "");
         fake_run_for(&s.loop, 2000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* s0 has been written, but the watch has not delivered that write yet, and its pool stops allowing s0. */
 START_TEST(what_was_just_written_has_to_leave_too)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.5.0/32");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        fakecluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"e\",\"labels\":{\"team\":\"y\"}}}");
-        fakecluster_put(s.api, "services",
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.5.0/32");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        fake_cluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"e\",\"labels\":{\"team\":\"y\"}}}");
+        fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"s1\",\"namespace\":\"e\"},"
                 "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.2\"]},\"status\":{}}");
-        s.fault = FAKECLUSTER_WAIT;
+        s.fault = FAKE_CLUSTER_DELAY_REQUEST;
         s.faults_left = 1;
         s.contains = "/s0/status";
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 500);
         s.fault = 503;
         s.faults_left = 1000;
         s.contains = "/services?watch";
-        fakecluster_cut_watches(s.api, false);
-        fakecluster_release(s.api);
+        fake_cluster_close_watches(s.api, false);
+        fake_cluster_release(s.api);
         fake_run_for(&s.loop, 1000);
-        fakecluster_delete(s.api, "ipaddresspools", "lb", "p");
-        fakecluster_put(s.api, "ipaddresspools", FOR_TEAM_Y);
+        fake_cluster_delete(s.api, "ipaddresspools", "lb", "p");
+        fake_cluster_put(s.api, "ipaddresspools", FOR_TEAM_Y);
         fake_run_for(&s.loop, 8000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.5.0");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.5.0");
         ck_assert_ptr_null(
-                json_at(fakecluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
+                json_at(fake_cluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
         s.faults_left = 0;
         fake_run_for(&s.loop, 10000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "");
+        ck_assert_str_eq(service_ip(&s, "s0"), "");
         ck_assert_ptr_nonnull(
-                json_at(fakecluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
-        scene_fini(&s);
+                json_at(fake_cluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_long_fight_never_starts_over)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         settled(&s, "10.0.0.8/29");
-        fakecluster_set_mangle(s.api, wipe, &s);
+        fake_cluster_set_mutator(s.api, wipe, &s);
         put_one(&s, "s0", "LoadBalancer", "", "");
         fake_run_for(&s.loop, 120000);
         s.reverts = 0;
         fake_run_for(&s.loop, 10 * 60000);
         ck_assert_msg(s.reverts >= 8 && s.reverts <= 13, "%u writes in ten minutes", s.reverts);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static void count_words(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         s->want +=
                 strcmp(resource, "events") == 0 && strstr(json_str_at(object, "message", ""), s->want_name);
@@ -543,18 +543,18 @@ static void count_words(void *ctx, const char *resource, cJSON *object)
 /* The pool is renamed so often that the writes are throttled. */
 START_TEST(nobody_is_blamed_for_our_own_changes)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         settled(&s, "10.0.0.11/32");
         s.want_name = "keeps changing";
-        fakecluster_set_mangle(s.api, count_words, &s);
+        fake_cluster_set_mutator(s.api, count_words, &s);
         for (int i = 0; i < 40; i++) {
-                fakecluster_delete(s.api, "ipaddresspools", "lb", i % 2 ? "q" : "p");
-                scene_put_pool(&s, i % 2 ? "p" : "q", "10.0.0.11/32");
+                fake_cluster_delete(s.api, "ipaddresspools", "lb", i % 2 ? "q" : "p");
+                controller_fixture_put_pool(&s, i % 2 ? "p" : "q", "10.0.0.11/32");
                 fake_run_for(&s.loop, 500);
         }
         ck_assert_uint_eq(s.want, 0);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -562,10 +562,10 @@ END_TEST
  * Service (case 1). */
 START_TEST(who_wrote_a_foreign_address_is_named)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        fakecluster_put(s.api, "services",
+        controller_fixture_init(&s);
+        fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\",\"managedFields\":["
                 "{\"manager\":\"helm\",\"fieldsV1\":{\"f:spec\":{}}},"
                 "{\"manager\":\"cilium-lb-ipam\",\"fieldsV1\":{\"f:status\":{\"f:loadBalancer\":{\"f:ingress\":{}}}}},"
@@ -574,19 +574,19 @@ START_TEST(who_wrote_a_foreign_address_is_named)
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]},"
                 "\"conditions\":[{\"type\":\"metallb.io/IPAllocated\",\"status\":\"False\"}]}}");
         s.want_name = "192.0.2.1 was written by cilium-lb-ipam. ";
-        fakecluster_set_mangle(s.api, count_words, &s);
-        s.fault = FAKECLUSTER_WAIT;
+        fake_cluster_set_mutator(s.api, count_words, &s);
+        s.fault = FAKE_CLUSTER_DELAY_REQUEST;
         s.faults_left = _i;
         s.contains = "/s0/status";
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 500);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
         fake_run_for(&s.loop, 500);
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         fake_run_for(&s.loop, 2000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_uint_eq(s.want, 1);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -594,15 +594,15 @@ END_TEST
  * address in its status and gets an event. */
 START_TEST(an_exchange_with_one_that_cannot_be_written)
 {
-        struct scene s;
+        struct controller_fixture s;
         size_t n_events;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
         put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.10");
         put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "10.0.0.11");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         s.fault = 422;
         s.faults_left = 1000;
         s.method = "PATCH";
@@ -610,25 +610,25 @@ START_TEST(an_exchange_with_one_that_cannot_be_written)
         s.contains = "/s1/";
         put_one(&s, "s0", "LoadBalancer", "10.0.0.11", "10.0.0.10");
         fake_run_for(&s.loop, 1000);
-        n_events = fakecluster_count(s.api, "events");
+        n_events = fake_cluster_count(s.api, "events");
         put_one(&s, "s1", "LoadBalancer", "10.0.0.10", "10.0.0.11");
         fake_run_for(&s.loop, 300000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.11");
         /* One event for s0 and one for s1. */
-        ck_assert_uint_eq(fakecluster_count(s.api, "events"), n_events + 2);
+        ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events + 2);
         s.faults_left = 0;
         fake_run_for(&s.loop, 400000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static bool is_back(void *ctx)
 {
-        struct scene *s = ctx;
-        const char *here = ip_of(s, "s0"), *there = ip_of(s, "s1");
+        struct controller_fixture *s = ctx;
+        const char *here = service_ip(s, "s0"), *there = service_ip(s, "s1");
 
         ck_assert_msg(here[0] == '\0' || strcmp(here, there) != 0, "%s is in both statuses", here);
         return strcmp(here, "10.0.0.10") == 0 && strcmp(there, "10.0.0.11") == 0;
@@ -637,14 +637,14 @@ static bool is_back(void *ctx)
 /* The first write fails with a conflict, so each Service waits for the other's status update. */
 START_TEST(statuses_that_somebody_swapped)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
         put_one(&s, "s0", "LoadBalancer", "", "10.0.0.10");
         put_one(&s, "s1", "LoadBalancer", "", "10.0.0.11");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         ck_assert(is_back(&s));
         s.fault = 409;
         s.faults_left = 1;
@@ -655,9 +655,9 @@ START_TEST(statuses_that_somebody_swapped)
         put_one(&s, "s1", "LoadBalancer", "", "10.0.0.10");
         ck_assert(fake_run_until(&s.loop, is_back, &s));
         ck_assert_int_eq(s.faults_left, 0);
-        scene_settle(&s);
+        controller_fixture_wait_idle(&s);
         ck_assert(is_back(&s));
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -670,49 +670,49 @@ END_TEST
  * event. */
 START_TEST(an_external_ip_is_given_to_nobody_else)
 {
-        struct scene s;
+        struct controller_fixture s;
         size_t n_events;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
-        fakecluster_put(s.api, "services", EXTERNAL("e0", "10.0.0.10"));
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        fake_cluster_put(s.api, "services", EXTERNAL("e0", "10.0.0.10"));
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        n_events = fakecluster_count(s.api, "events");
-        fakecluster_put(s.api, "services", EXTERNAL("e1", "10.0.0.11"));
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        n_events = fake_cluster_count(s.api, "events");
+        fake_cluster_put(s.api, "services", EXTERNAL("e1", "10.0.0.11"));
         fake_run_for(&s.loop, 1000);
-        ck_assert_uint_eq(fakecluster_count(s.api, "events"), n_events + 1);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
+        ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events + 1);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s1"), "");
-        fakecluster_delete(s.api, "services", "d", "e0");
+        ck_assert_str_eq(service_ip(&s, "s1"), "");
+        fake_cluster_delete(s.api, "services", "d", "e0");
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_pool_that_was_gone_for_a_minute)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
         put_one(&s, "s0", "LoadBalancer", "", "10.0.0.11");
-        scene_open(&s);
-        scene_settle(&s);
-        fakecluster_delete(s.api, "ipaddresspools", "lb", "p");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        fake_cluster_delete(s.api, "ipaddresspools", "lb", "p");
         fake_run_for(&s.loop, 60000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "");
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s0"), "");
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -723,39 +723,39 @@ END_TEST
 
 START_TEST(another_load_balancer_is_left_alone_until_a_pool_serves)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        fakecluster_put(s.api, "ipaddresspools", FOR_WHO_ASKS("1", "false"));
-        scene_put_service(
+        controller_fixture_init(&s);
+        fake_cluster_put(s.api, "ipaddresspools", FOR_WHO_ASKS("1", "false"));
+        controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}");
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 60000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "192.0.2.1");
+        ck_assert_str_eq(service_ip(&s, "s0"), "192.0.2.1");
         ck_assert_str_eq(words_of(&s, "s0"), "");
-        ck_assert_uint_eq(fakecluster_count(s.api, "events"), 0);
-        fakecluster_put(s.api, "ipaddresspools", FOR_WHO_ASKS("2", "true"));
+        ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 0);
+        fake_cluster_put(s.api, "ipaddresspools", FOR_WHO_ASKS("2", "true"));
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
-        ck_assert_uint_eq(fakecluster_count(s.api, "events"), 2);
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+        ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 2);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(who_has_none_comes_before_who_has_another_load_balancers)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
-        scene_put_service(
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}");
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "192.0.2.1");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "192.0.2.1");
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -768,26 +768,26 @@ END_TEST
  * reserved before the pending Service is planned. */
 START_TEST(what_another_class_shows_is_given_to_nobody)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10/32");
-        fakecluster_put(s.api, "services", OF_ANOTHER_CLASS("10.0.0.10"));
-        scene_put_service(&s, "s1", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        fake_cluster_put(s.api, "services", OF_ANOTHER_CLASS("10.0.0.10"));
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         for (int i = 0; i < 2; i++) {
                 fake_run_for(&s.loop, 60000);
-                ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
-                ck_assert_str_eq(ip_of(&s, "s1"), "");
+                ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+                ck_assert_str_eq(service_ip(&s, "s1"), "");
                 ck_assert_ptr_nonnull(
                         strstr(words_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0"));
-                scene_restart(&s);
+                controller_fixture_restart(&s);
         }
         fake_run_for(&s.loop, 1000);
-        fakecluster_put(s.api, "services", OF_ANOTHER_CLASS("192.0.2.1"));
+        fake_cluster_put(s.api, "services", OF_ANOTHER_CLASS("192.0.2.1"));
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 

@@ -11,17 +11,17 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static const char *words_of(const struct scene *s, const char *name)
+static const char *words_of(const struct controller_fixture *s, const char *name)
 {
-        return condition_of(
-                fakecluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
+        return condition_field(
+                fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
 }
 
 /* Updates the Service as a user would, keeping its status. */
 static void put(
-        struct scene *s, const char *name, const char *annotation, const char *value, const char *spec)
+        struct controller_fixture *s, const char *name, const char *annotation, const char *value, const char *spec)
 {
-        const cJSON *status = json_at(fakecluster_get(s->api, "services", "d", name), "status");
+        const cJSON *status = json_at(fake_cluster_get(s->api, "services", "d", name), "status");
         char *kept = status ? cJSON_PrintUnformatted(status) : NULL, text[2048];
 
         (void)snprintf(text, sizeof(text),
@@ -30,15 +30,15 @@ static void put(
                 "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.1\"],%s},\"status\":%s}",
                 name, annotation, value, spec, kept ? kept : "{}");
         free(kept);
-        fakecluster_put(s->api, "services", text);
+        fake_cluster_put(s->api, "services", text);
 }
 
-static void put_wish(struct scene *s, const char *name, const char *ip)
+static void put_wish(struct controller_fixture *s, const char *name, const char *ip)
 {
         put(s, name, "loadBalancerIPs", ip, "\"ports\":[{\"port\":80}]");
 }
 
-static double plans(const struct scene *s)
+static double plans(const struct controller_fixture *s)
 {
         static const char name[] = "\nmetallb_k8s_client_updates_total ";
         CLEANUP(buf_fini) struct buf page = BUF_INIT;
@@ -51,15 +51,15 @@ static double plans(const struct scene *s)
 }
 
 /* s0 requests the address of s1, and then s1 requests the address of s0. */
-static void begin_exchange(struct scene *s, unsigned n_refused)
+static void begin_exchange(struct controller_fixture *s, unsigned n_refused)
 {
-        scene_init(s);
-        scene_put_pool(s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init(s);
+        controller_fixture_put_pool(s, "p", "10.0.0.10-10.0.0.20");
         put_wish(s, "s0", "10.0.0.10");
         put_wish(s, "s1", "10.0.0.11");
-        scene_open(s);
-        scene_settle(s);
-        ck_assert_str_eq(ip_of(s, "s0"), "10.0.0.10");
+        controller_fixture_start(s);
+        controller_fixture_wait_idle(s);
+        ck_assert_str_eq(service_ip(s, "s0"), "10.0.0.10");
         put_wish(s, "s0", "10.0.0.11");
         fake_run_for(&s->loop, 1000);
         s->fault = n_refused > 1 ? 422 : 409;
@@ -79,87 +79,87 @@ static const struct {
 
 START_TEST(a_wish_that_cannot_be_met_ends_an_exchange)
 {
-        struct scene s;
+        struct controller_fixture s;
         double before;
 
         begin_exchange(&s, edits[_i].n_refused);
         fake_run_for(&s.loop, edits[_i].after_ms);
         before = plans(&s);
         put_wish(&s, "s1", edits[_i].wish);
-        scene_put_service(&s, "new", "LoadBalancer", "{}");
+        controller_fixture_put_service(&s, "new", "LoadBalancer", "{}");
         fake_run_for(&s.loop, 5000);
-        ck_assert_str_ne(ip_of(&s, "new"), "");
+        ck_assert_str_ne(service_ip(&s, "new"), "");
         fake_run_for(&s.loop, 10000);
         ck_assert_double_lt(plans(&s) - before, 50);
-        ck_assert_str_ne(ip_of(&s, "s0"), ip_of(&s, "s1"));
-        scene_fini(&s);
+        ck_assert_str_ne(service_ip(&s, "s0"), service_ip(&s, "s1"));
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(who_waits_for_a_status_still_listens_to_its_owner)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin_exchange(&s, 1000);
         fake_run_for(&s.loop, 60000);
-        ck_assert_str_ne(ip_of(&s, "s0"), "10.0.0.11");
+        ck_assert_str_ne(service_ip(&s, "s0"), "10.0.0.11");
         put_wish(&s, "s0", "10.0.0.12");
         fake_run_for(&s.loop, 15000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.12");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.12");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(one_takes_the_place_of_another_at_a_shared_address)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
         put(&s, "s0", "allow-shared-ip", "k", "\"ports\":[{\"port\":80}]");
         put(&s, "s1", "allow-shared-ip", "k", "\"ports\":[{\"port\":443}]");
-        scene_open(&s);
-        scene_settle(&s);
-        ck_assert_str_eq(ip_of(&s, "s0"), ip_of(&s, "s1"));
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), service_ip(&s, "s1"));
         put(&s, "s0", "allow-shared-ip", "other", "\"ports\":[{\"port\":80}]");
         put(&s, "s2", "allow-shared-ip", "k", "\"ports\":[{\"port\":80}]");
         fake_run_for(&s.loop, 5000);
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-        ck_assert_str_eq(ip_of(&s, "s2"), "10.0.0.10");
-        ck_assert_str_ne(ip_of(&s, "s0"), "10.0.0.10");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+        ck_assert_str_eq(service_ip(&s, "s2"), "10.0.0.10");
+        ck_assert_str_ne(service_ip(&s, "s0"), "10.0.0.10");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(external_ips_given_twice)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
         put(&s, "s0", "loadBalancerIPs", "10.0.0.11",
                 "\"externalIPs\":[\"10.0.0.10\",\"10.0.0.10\"],\"ports\":[{\"port\":80}]");
         put(&s, "s1", "loadBalancerIPs", "10.0.0.10",
                 "\"externalIPs\":[\"10.0.0.11\",\"10.0.0.11\"],\"ports\":[{\"port\":80}]");
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 5000);
         ck_assert_double_lt(plans(&s), 20);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(its_own_external_ip_comes_first)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         put(&s, "s0", "description", "", "\"externalIPs\":[\"10.0.0.12\"],\"ports\":[{\"port\":80}]");
         fake_run_for(&s.loop, 5000);
-        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.12");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.12");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -174,15 +174,15 @@ static const struct {
 /* s0 gives up its address, and s1 is created to take it at the same time. */
 START_TEST(an_address_that_is_about_to_leave_a_status_is_no_refusal)
 {
-        struct scene s;
+        struct controller_fixture s;
         size_t n_events;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", passing[_i].by_name ? "10.0.0.10-10.0.0.20" : "10.0.0.10/32");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", passing[_i].by_name ? "10.0.0.10-10.0.0.20" : "10.0.0.10/32");
         put_wish(&s, "s0", "10.0.0.10");
-        scene_open(&s);
-        scene_settle(&s);
-        n_events = fakecluster_count(s.api, "events");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        n_events = fake_cluster_count(s.api, "events");
         s.fault = passing[_i].fault;
         s.faults_left = s.fault ? 1000 : 0;
         s.method = "PATCH";
@@ -191,29 +191,29 @@ START_TEST(an_address_that_is_about_to_leave_a_status_is_no_refusal)
         if (passing[_i].by_name)
                 put_wish(&s, "s0", "10.0.0.11");
         else
-                scene_put_service(
+                controller_fixture_put_service(
                         &s, "s0", "ClusterIP", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]}}");
         put_wish(&s, "s1", passing[_i].by_name ? "10.0.0.10" : "");
         fake_run_for(&s.loop, s.fault ? passing[_i].silent_ms : 1000);
         if (!s.fault) {
-                ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
-                ck_assert_uint_eq(fakecluster_count(s.api, "events"), n_events + 1 + passing[_i].by_name);
+                ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
+                ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events + 1 + passing[_i].by_name);
         } else {
-                ck_assert_uint_eq(fakecluster_count(s.api, "events"), n_events);
+                ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events);
                 fake_run_for(&s.loop, 2000);
                 ck_assert_ptr_nonnull(
                         strstr(words_of(&s, "s1"), "still stands in the status of Service d/s0"));
                 s.faults_left = 0;
                 fake_run_for(&s.loop, 400000);
-                ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.10");
+                ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         }
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
 {
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
 
         if (strcmp(resource, "events") == 0)
                 s->want += strstr(json_str_at(object, "message", ""), "10.0.0.11") != NULL;
@@ -223,14 +223,14 @@ static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
  * again. No event may mention the address that it never had. */
 START_TEST(what_was_refused_is_not_said_with_the_next_write)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
         put_wish(&s, "s0", "10.0.0.10");
-        fakecluster_set_mangle(s.api, count_assigned_11, &s);
-        scene_open(&s);
-        scene_settle(&s);
+        fake_cluster_set_mutator(s.api, count_assigned_11, &s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         s.fault = 422;
         s.faults_left = 1000;
         s.method = "PATCH";
@@ -241,47 +241,47 @@ START_TEST(what_was_refused_is_not_said_with_the_next_write)
         put_wish(&s, "s0", "10.0.0.10");
         fake_run_for(&s.loop, 50000);
         ck_assert_uint_eq(s.want, 0);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Simulates a status update that a killed controller had sent, and that the API server stores only now. */
-static int late(void *ctx, const struct fakecluster_request *q)
+static int late(void *ctx, const struct fake_cluster_request *q)
 {
         static const char status[] = "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.15\"}]}}";
-        struct scene *s = ctx;
+        struct controller_fixture *s = ctx;
         bool has_wish;
 
         if (s->faults_left == 0 || strcmp(q->method, "PATCH") != 0 || strcmp(q->resource, "services") != 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         s->faults_left = 0;
-        has_wish = json_at(fakecluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
-        scene_put_service(s, "s0", "LoadBalancer", status);
+        has_wish = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
+        controller_fixture_put_service(s, "s0", "LoadBalancer", status);
         if (has_wish)
                 put_wish(s, "s0", "10.0.0.12"); /* This keeps the status. */
-        return FAKECLUSTER_NONE;
+        return FAKE_CLUSTER_NONE;
 }
 
 /* The late address is kept, unless the user requests another one (case 1). The requested address was never in
  * use, so the reuse delay does not apply to it. */
 START_TEST(what_a_killed_controller_gave_out_stays)
 {
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
+        controller_fixture_init(&s);
         s.reuse_delay_ms = 60000;
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
         if (_i == 0)
-                scene_put_service(&s, "s0", "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         else
                 put_wish(&s, "s0", "10.0.0.12");
         s.faults_left = 1;
-        fakecluster_set_fault(s.api, late, &s);
-        scene_open(&s);
+        fake_cluster_set_fault(s.api, late, &s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 5000);
         ck_assert_int_eq(s.faults_left, 0);
-        ck_assert_str_eq(ip_of(&s, "s0"), _i == 0 ? "10.0.0.15" : "10.0.0.12");
-        scene_fini(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), _i == 0 ? "10.0.0.15" : "10.0.0.12");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -293,30 +293,30 @@ START_TEST(what_has_just_come_is_put_without_reading_it)
         CLEANUP(buf_fini) struct buf s1 = BUF_INIT;
         const int digits = _i == 0 ? 10 : 10000;
         unsigned reads;
-        struct scene s;
+        struct controller_fixture s;
 
-        scene_init(&s);
-        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        controller_fixture_init(&s);
+        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = 403;
         s.faults_left = 1000;
         s.method = "PATCH";
         s.resource = "services";
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 500);
-        reads = fakecluster_requests(s.api, "GET", "services");
+        reads = fake_cluster_requests(s.api, "GET", "services");
         buf_addf(&s1,
                 "{\"metadata\":{\"name\":\"s1\",\"namespace\":\"d\",\"annotations\":{\"note\":\"%0*d\"}},"
                 "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.2\"]},\"status\":{}}",
                 digits, 0);
-        fakecluster_put(s.api, "services", buf_str(&s1));
+        fake_cluster_put(s.api, "services", buf_str(&s1));
         fake_run_for(&s.loop, 500);
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.11");
-        ck_assert_int_eq(fakecluster_requests(s.api, "GET", "services") - reads, _i);
-        ck_assert_int_eq(strlen(json_str_at(fakecluster_get(s.api, "services", "d", "s1"),
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.11");
+        ck_assert_int_eq(fake_cluster_requests(s.api, "GET", "services") - reads, _i);
+        ck_assert_int_eq(strlen(json_str_at(fake_cluster_get(s.api, "services", "d", "s1"),
                                  "metadata.annotations.note", "")),
                 digits);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 

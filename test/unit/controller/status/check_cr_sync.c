@@ -21,7 +21,7 @@
 
 struct world {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *k;
         struct writer *writer;
         struct informer *pools;
@@ -68,7 +68,7 @@ static void put_as(struct world *w, const char *name, const char *uid, int assig
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\",\"uid\":\"%s\"},\"spec\":{\"addresses\":[\"10.0.0.0/24\"]},\"status\":"
                 "{\"assignedIPv4\":%d,\"assignedIPv6\":0,\"availableIPv4\":0,\"availableIPv6\":0}}",
                 name, uid, assigned);
-        fakecluster_put(w->api, "ipaddresspools", buf_str(&b));
+        fake_cluster_put(w->api, "ipaddresspools", buf_str(&b));
 }
 
 static void put(struct world *w, int assigned)
@@ -78,7 +78,7 @@ static void put(struct world *w, int assigned)
 
 static unsigned n_writes(const struct world *w)
 {
-        return fakecluster_requests(w->api, "PATCH", "ipaddresspools/status");
+        return fake_cluster_requests(w->api, "PATCH", "ipaddresspools/status");
 }
 
 static bool has_written(void *ctx)
@@ -93,13 +93,13 @@ static bool is_synced(void *ctx)
         return informer_is_synced(((struct world *)ctx)->pools);
 }
 
-static int fault(void *ctx, const struct fakecluster_request *q)
+static int fault(void *ctx, const struct fake_cluster_request *q)
 {
         const struct world *w = ctx;
 
         bool is_write = strcmp(q->method, "GET") != 0 && strcmp(q->resource, "ipaddresspools") == 0;
 
-        return is_write && (!w->only || strcmp(q->name, w->only) == 0) ? w->refuses : FAKECLUSTER_NONE;
+        return is_write && (!w->only || strcmp(q->name, w->only) == 0) ? w->refuses : FAKE_CLUSTER_NONE;
 }
 
 static void world_open(struct world *w, unsigned again_ms)
@@ -122,10 +122,10 @@ static void world_open(struct world *w, unsigned again_ms)
         *w = (struct world){ .want = 1, .writes = 1 };
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
-        w->api = fakecluster_new(&w->loop);
-        fakecluster_set_fault(w->api, fault, w);
+        w->api = fake_cluster_new(&w->loop);
+        fake_cluster_set_fault(w->api, fault, w);
         put(w, 0);
-        conf.server = strdup(fakecluster_url(w->api));
+        conf.server = strdup(fake_cluster_url(w->api));
         ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(writer_new(&w->writer, w->k, &writer_conf), 0);
@@ -146,7 +146,7 @@ static void on_kube_closed(void *ctx)
         struct world *w = ctx;
 
         w->n_closed++;
-        fakecluster_close(w->api);
+        fake_cluster_close(w->api);
 }
 
 static void on_closed(void *ctx)
@@ -170,7 +170,7 @@ static void world_close(struct world *w)
 {
         cr_sync_stop(w->keeper);
         writer_close(w->writer, on_writer_closed, w);
-        fake_finish(&w->loop);
+        fake_finish_loop(&w->loop);
         ck_assert_uint_eq(w->n_closed, 4);
 }
 
@@ -207,7 +207,7 @@ START_TEST(what_somebody_keeps_changing_waits)
         ck_assert_uint_ge(uv_now(&w.loop) - mended_ms, 2400);
         fake_run_for(&w.loop, 300);
         ck_assert_int_eq(
-                json_at(fakecluster_get(w.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
+                json_at(fake_cluster_get(w.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
                 1);
         world_close(&w);
 }
@@ -284,7 +284,7 @@ END_TEST
 
 static int64_t written(const struct world *w, const char *name)
 {
-        return json_at(fakecluster_get(w->api, "ipaddresspools", "lb", name), "status.assignedIPv4")
+        return json_at(fake_cluster_get(w->api, "ipaddresspools", "lb", name), "status.assignedIPv4")
                 ->valueint;
 }
 
@@ -323,7 +323,7 @@ START_TEST(only_a_missing_right_is_said)
 }
 END_TEST
 
-static const int denials[] = { FAKECLUSTER_DENY, FAKECLUSTER_POLICY, FAKECLUSTER_INVALID, FAKECLUSTER_SPEC };
+static const int denials[] = { FAKE_CLUSTER_WEBHOOK_403, FAKE_CLUSTER_POLICY_403, FAKE_CLUSTER_POLICY_422, FAKE_CLUSTER_SCHEMA_422 };
 
 /* An admission webhook, a policy or an invalid spec blocks the writes to one object. An event is recorded on
  * that object, and other objects are written as usual. */
@@ -346,7 +346,7 @@ START_TEST(a_refusal_hurts_one_object_alone)
                 ck_assert_int_eq(written(&w, "q"), w.want);
         }
         ck_assert_int_eq(written(&w, "p"), 1);
-        ck_assert_uint_eq(fakecluster_requests(w.api, "POST", "events"), 1);
+        ck_assert_uint_eq(fake_cluster_requests(w.api, "POST", "events"), 1);
         n = n_writes(&w);
         w.refuses = 0;
         fake_run_for(&w.loop, 61000);

@@ -12,26 +12,26 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static const cJSON *service(const struct scene *s)
+static const cJSON *service(const struct controller_fixture *s)
 {
-        return fakecluster_get(s->api, "services", "d", "s0");
+        return fake_cluster_get(s->api, "services", "d", "s0");
 }
 
 static bool says(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return strcmp(condition_of(service(s), ANNOUNCED_CONDITION, "message"), s->want_name) == 0;
+        return strcmp(condition_field(service(s), ANNOUNCED_CONDITION, "message"), s->want_name) == 0;
 }
 
-static void wait_for(struct scene *s, const char *message)
+static void wait_for(struct controller_fixture *s, const char *message)
 {
         s->want_name = message;
         ck_assert_msg(fake_run_until(&s->loop, says, s), "\"%s\" instead of \"%s\"",
-                condition_of(service(s), ANNOUNCED_CONDITION, "message"), message);
+                condition_field(service(s), ANNOUNCED_CONDITION, "message"), message);
 }
 
-static void put_l2(struct scene *s, const char *name, const char *node)
+static void put_l2(struct controller_fixture *s, const char *name, const char *node)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -39,11 +39,11 @@ static void put_l2(struct scene *s, const char *name, const char *node)
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\"},\"status\":{\"node\":\"%s\",\"serviceName\":\"s0\","
                 "\"serviceNamespace\":\"d\"}}",
                 name, node);
-        fakecluster_put(s->api, "servicel2statuses", buf_str(&b));
+        fake_cluster_put(s->api, "servicel2statuses", buf_str(&b));
 }
 
 /* Stores the node report of the speaker on @node in its ConfigurationState. */
-static void put_state(struct scene *s, const char *node, const char *report)
+static void put_state(struct controller_fixture *s, const char *node, const char *report)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -52,21 +52,21 @@ static void put_state(struct scene *s, const char *node, const char *report)
                 node);
         buf_add_json(&b, report);
         buf_adds(&b, "}}}");
-        fakecluster_put(s->api, "configurationstates", buf_str(&b));
+        fake_cluster_put(s->api, "configurationstates", buf_str(&b));
 }
 
-static void begin(struct scene *s)
+static void begin(struct controller_fixture *s)
 {
-        scene_init(s);
-        scene_put_pool(s, "p", "10.0.0.10-10.0.0.12");
-        scene_put_service(s, "s0", "LoadBalancer", "{}");
-        fakecluster_put(s->api, "endpointslices",
+        controller_fixture_init(s);
+        controller_fixture_put_pool(s, "p", "10.0.0.10-10.0.0.12");
+        controller_fixture_put_service(s, "s0", "LoadBalancer", "{}");
+        fake_cluster_put(s->api, "endpointslices",
                 "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s0-x\",\"labels\":{\"kubernetes.io/service-name\":"
                 "\"s0\"}},\"endpoints\":[{\"addresses\":[\"10.9.0.1\"],\"nodeName\":\"n1\"}]}");
         put_state(s, "n1", "{\"v\":1}");
 }
 
-static void put_node(struct scene *s, const char *name, const char *ready)
+static void put_node(struct controller_fixture *s, const char *name, const char *ready)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -74,51 +74,51 @@ static void put_node(struct scene *s, const char *name, const char *ready)
                 "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"name\":\"%s\"}},\"status\":{\"conditions\":[{\"type\":"
                 "\"Ready\",\"status\":\"%s\"}]}}",
                 name, name, ready);
-        fakecluster_put(s->api, "nodes", buf_str(&b));
+        fake_cluster_put(s->api, "nodes", buf_str(&b));
 }
 
 #define NO_AD "10.0.0.10 is not announced: no L2Advertisement covers pool \"p\""
 
 START_TEST(follows_what_speakers_say)
 {
-        struct scene s;
+        struct controller_fixture s;
         unsigned writes;
 
         begin(&s);
         put_node(&s, "n2", "True");
         put_state(&s, "n2", "{\"v\":1}");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, NO_AD);
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
         put_l2(&s, "l2-a", "n1");
         wait_for(&s, "announced by node \"n1\"");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "True");
-        ck_assert_str_eq(condition_of(service(&s), "metallb.io/IPAllocated", "status"), "True");
-        writes = fakecluster_requests(s.api, "PATCH", "services/status");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
+        ck_assert_str_eq(condition_field(service(&s), "metallb.io/IPAllocated", "status"), "True");
+        writes = fake_cluster_requests(s.api, "PATCH", "services/status");
 
         /* Handover: the condition names the new node only after the old node's object is deleted. */
         put_l2(&s, "l2-b", "n2");
-        fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         wait_for(&s, "announced by node \"n2\"");
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), writes + 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes + 1);
 
-        fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-b");
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-b");
         wait_for(&s, NO_AD);
-        writes = fakecluster_requests(s.api, "PATCH", "services/status");
-        scene_restart(&s);
-        scene_settle(&s);
+        writes = fake_cluster_requests(s.api, "PATCH", "services/status");
+        controller_fixture_restart(&s);
+        controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 4000);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), writes);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes);
 
-        scene_put_service(&s, "s0", "ClusterIP", "{}");
+        controller_fixture_put_service(&s, "s0", "ClusterIP", "{}");
         wait_for(&s, "");
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Stores a node report in which n2 sees n1 in the memberlist state @state. */
-static void put_vote(struct scene *s, const char *life)
+static void put_vote(struct controller_fixture *s, const char *life)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -134,17 +134,17 @@ static void put_vote(struct scene *s, const char *life)
  * stops, so the memberlist state must distinguish the two cases. */
 START_TEST(a_dead_node_announces_nothing)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        fakecluster_put(s.api, "l2advertisements",
+        fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{\"nodeSelectors\":[{\"matchLabels\":"
                 "{\"name\":\"n1\"}}]}}");
         put_node(&s, "n1", "True");
         put_node(&s, "n2", "True");
         put_vote(&s, "alive");
         put_l2(&s, "l2-a", "n1");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         put_node(&s, "n1", "Unknown");
         fake_run_for(&s.loop, 60000);
@@ -152,7 +152,7 @@ START_TEST(a_dead_node_announces_nothing)
         put_vote(&s, "dead");
         fake_run_for(&s.loop, 300000);
         wait_for(&s, N1_IS_DEAD);
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
         put_node(&s, "n1", "True");
         put_vote(&s, "alive");
         wait_for(&s, BY_N1);
@@ -166,7 +166,7 @@ START_TEST(a_dead_node_announces_nothing)
         put_node(&s, "n2", "Unknown");
         put_vote(&s, "alive");
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -174,7 +174,7 @@ END_TEST
  * speaker dead. */
 START_TEST(who_cannot_see_nodes_doubts_none)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
         put_node(&s, "n1", "Unknown");
@@ -185,13 +185,13 @@ START_TEST(who_cannot_see_nodes_doubts_none)
         s.faults_left = 1000;
         s.resource = "nodes";
         s.contains = "watch=";
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         for (int i = 0; i < 200; i++) {
                 fake_run_for(&s.loop, 1000);
                 ck_assert(says(&s));
         }
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -199,7 +199,7 @@ END_TEST
  * it. */
 START_TEST(what_the_lan_hears_counts)
 {
-        struct scene s;
+        struct controller_fixture s;
         unsigned writes;
 
         begin(&s);
@@ -207,22 +207,22 @@ START_TEST(what_the_lan_hears_counts)
         put_node(&s, "n2", "True");
         put_state(&s, "n2", "{\"v\":1}");
         put_l2(&s, "l2-a", "n1");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         put_state(&s, "n2",
                 "{\"v\":1,\"wrong\":[{\"ip\":\"10.0.0.10\",\"s\":\"more\",\"mac\":\"02:00:00:00:00:09\",\"if\":\"e\",\"node\":\"n1\"}]}");
         wait_for(&s,
                 "10.0.0.10 is announced by n1, but foreign MAC 02:00:00:00:00:09 answers for it too (heard by n2 on e)");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "reason"), "AnotherAnswers");
-        writes = fakecluster_requests(s.api, "PATCH", "services/status");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "AnotherAnswers");
+        writes = fake_cluster_requests(s.api, "PATCH", "services/status");
         put_node(&s, "n3", "True"); /* Triggers a full re-evaluation with the same result. */
         fake_run_for(&s.loop, 60000);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), writes);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes);
         put_state(&s, "n2", "{\"v\":1}");
         wait_for(&s, BY_N1);
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "True");
-        scene_fini(&s);
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -232,7 +232,7 @@ END_TEST
  * partition. */
 START_TEST(two_that_do_not_hear_each_other)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
         put_node(&s, "n1", "True");
@@ -241,22 +241,22 @@ START_TEST(two_that_do_not_hear_each_other)
         put_vote(&s, "alive");
         put_l2(&s, "l2-a", "n1");
         put_l2(&s, "l2-b", "n2");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
         put_state(&s, "n1", N1_SEES("dead"));
         put_vote(&s, "dead");
         wait_for(&s,
                 "10.0.0.10 is announced by n1 and n2 at once, so connections may break: they do not hear each other, TCP "
                 "and UDP 7946 open?");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
         put_state(&s, "n1", N1_SEES("alive"));
         put_vote(&s, "alive");
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_pod(struct scene *s, const char *ready)
+static void put_pod(struct controller_fixture *s, const char *ready)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -264,22 +264,22 @@ static void put_pod(struct scene *s, const char *ready)
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\",\"labels\":{\"component\":\"speaker\"}},"
                 "\"spec\":{\"nodeName\":\"n1\"},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"%s\"}]}}",
                 ready);
-        fakecluster_put(s->api, "pods", buf_str(&b));
+        fake_cluster_put(s->api, "pods", buf_str(&b));
 }
 
 /* In a single-node cluster, no peer can report that the speaker is down, and its objects stay for as long as
  * its Pod exists. The Pod's readiness decides. */
 START_TEST(a_speaker_that_ends_again_and_again)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        fakecluster_put(s.api, "l2advertisements",
+        fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{}}");
         put_node(&s, "n1", "True");
         put_pod(&s, "True");
         put_l2(&s, "l2-a", "n1");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         put_pod(&s, "False");
         wait_for(&s, "10.0.0.10 is not announced: no speaker is ready (1 pod, in namespace lb)");
@@ -289,69 +289,69 @@ START_TEST(a_speaker_that_ends_again_and_again)
         put_pod(&s, "False");
         fake_run_for(&s.loop, 60000);
         wait_for(&s, BY_N1);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static bool has_address(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct controller_fixture *s = ctx;
 
-        return json_at(fakecluster_get(s->api, "services", "d", s->want_name), "status.loadBalancer") != NULL;
+        return json_at(fake_cluster_get(s->api, "services", "d", s->want_name), "status.loadBalancer") != NULL;
 }
 
 /* The deadline also holds for a Service that is created just after other Services were diagnosed. */
 START_TEST(a_reason_stands_within_two_seconds)
 {
         static const char *const names[] = { "s0", "s1", "s2" };
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        scene_open(&s);
+        controller_fixture_start(&s);
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {
                 s.want_name = names[i];
-                scene_put_service(&s, names[i], "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, names[i], "LoadBalancer", "{}");
                 ck_assert(fake_run_until(&s.loop, has_address, &s));
                 fake_run_for(&s.loop, i == 0 ? 1600 : 100);
         }
         fake_run_for(&s.loop, 1900);
         for (size_t i = 0; i < ARRAY_LEN(names); i++)
-                ck_assert_msg(condition_of(fakecluster_get(s.api, "services", "d", names[i]),
+                ck_assert_msg(condition_field(fake_cluster_get(s.api, "services", "d", names[i]),
                                       ANNOUNCED_CONDITION, "reason")[0] != '\0',
                         "%s", names[i]);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_ad(struct scene *s, const char *name, const char *pools)
+static void put_ad(struct controller_fixture *s, const char *name, const char *pools)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         buf_addf(&b,
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"%s\"},\"spec\":{\"ipAddressPools\":[\"%s\"]}}",
                 name, pools);
-        fakecluster_put(s->api, "l2advertisements", buf_str(&b));
+        fake_cluster_put(s->api, "l2advertisements", buf_str(&b));
 }
 
 /* A speaker writes a ServiceL2Status as soon as it announces one of two addresses. The condition must still
  * report the other address. */
 START_TEST(one_address_of_two_is_not_all)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        scene_put_pool(&s, "p6", "fd00::10-fd00::12");
-        fakecluster_put(s.api, "services",
+        controller_fixture_put_pool(&s, "p6", "fd00::10-fd00::12");
+        fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":["
                 "\"10.96.0.1\",\"fd96::1\"],\"ipFamilyPolicy\":\"RequireDualStack\",\"ports\":[{\"port\":80}]},\"status\":{"
                 "\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"},{\"ip\":\"fd00::10\"}]}}}");
         put_ad(&s, "four", "p");
         put_l2(&s, "l2-a", "n1");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1 ", but not fd00::10: no L2Advertisement of pool \"p6\" takes this Service");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
-        fakecluster_put(s.api, "l2advertisements",
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
+        fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"six\",\"generation\":1},\"spec\":{\"ipAddressPools\":[\"p6\"],"
                 "\"nodeSelectors\":[{\"matchLabels\":{\"name\":\"n7\"}}]}}");
         wait_for(&s,
@@ -359,51 +359,51 @@ START_TEST(one_address_of_two_is_not_all)
                       "selects a node");
         put_node(&s, "n7", "True");
         wait_for(&s, BY_N1);
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "True");
-        scene_fini(&s);
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 static bool has_no_condition(void *ctx)
 {
-        return condition_of(service(ctx), ANNOUNCED_CONDITION, "status")[0] == '\0';
+        return condition_field(service(ctx), ANNOUNCED_CONDITION, "status")[0] == '\0';
 }
 
 /* Until a speaker has reported, the speakers may still be starting. No condition is set, and no
  * EndpointSlices are listed. */
 START_TEST(is_quiet_while_speakers_start)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        fakecluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
-        fakecluster_put(s.api, "pods",
+        fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
+        fake_cluster_put(s.api, "pods",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\",\"labels\":{\"component\":\"speaker\"}}}");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 9000);
         ck_assert(has_no_condition(&s));
-        ck_assert_uint_ge(fakecluster_requests(s.api, "GET", "configurationstates"), 1);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "GET", "endpointslices"), 0);
-        scene_fini(&s);
+        ck_assert_uint_ge(fake_cluster_requests(s.api, "GET", "configurationstates"), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "GET", "endpointslices"), 0);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* If there is no speaker Pod, the controller does not wait for speakers to start. */
 START_TEST(no_speaker_at_all_is_said)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        fakecluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
-        fakecluster_put(s.api, "l2advertisements",
+        fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
+        fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{}}");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, "10.0.0.10 is not announced: no speaker runs: namespace lb has no pod of one");
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "reason"), "NoSpeaker");
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoSpeaker");
         put_l2(&s, "l2-a", "n1");
         wait_for(&s, "announced by node \"n1\"");
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -411,14 +411,14 @@ END_TEST
  * removed, because the address may well be announced. */
 START_TEST(a_speaker_that_never_tells_is_not_blamed)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
         put_node(&s, "n1", "True");
         put_pod(&s, "True");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, NO_AD);
-        fakecluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
+        fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
         put_state(&s, "n2", "{\"v\":1}");
         put_ad(&s, "a", "p");
         ck_assert(fake_run_until(&s.loop, has_no_condition, &s));
@@ -426,7 +426,7 @@ START_TEST(a_speaker_that_never_tells_is_not_blamed)
         ck_assert(has_no_condition(&s));
         put_l2(&s, "l2-a", "n1");
         wait_for(&s, BY_N1);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -436,63 +436,63 @@ static const int refusals[] = { 403, 404 };
  * kind (404). The condition left by an earlier controller is removed. */
 START_TEST(is_quiet_where_it_may_not_read)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        scene_put_service(&s, "s0", "LoadBalancer",
+        controller_fixture_put_service(&s, "s0", "LoadBalancer",
                 "{\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":\"Announced\","
                 "\"message\":\"old\",\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}");
         s.fault = refusals[_i];
         s.faults_left = 1000;
         s.resource = "servicel2statuses";
-        scene_open(&s);
+        controller_fixture_start(&s);
         fake_run_for(&s.loop, 30000);
         ck_assert(fake_run_until(&s.loop, has_no_condition, &s));
-        scene_settle(&s);
-        ck_assert_uint_le(fakecluster_requests(s.api, "GET", "servicel2statuses"), _i == 0 ? 10 : 1);
-        scene_fini(&s);
+        controller_fixture_wait_idle(&s);
+        ck_assert_uint_le(fake_cluster_requests(s.api, "GET", "servicel2statuses"), _i == 0 ? 10 : 1);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_passing_refusal_takes_no_condition_away)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        scene_put_service(&s, "s0", "LoadBalancer",
+        controller_fixture_put_service(&s, "s0", "LoadBalancer",
                 "{\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":\"Announced\","
                 "\"message\":\"old\",\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}");
         put_l2(&s, "l2-a", "n1");
         s.fault = 403;
         s.faults_left = 2;
         s.resource = "servicel2statuses";
-        scene_open(&s);
+        controller_fixture_start(&s);
         s.want_name = "announced by node \"n1\"";
         while (!says(&s)) {
                 ck_assert(!has_no_condition(&s));
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
         }
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 /* With two installations in one cluster, neither changes the conditions on the other's Services. */
 START_TEST(another_class_is_left_alone)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
-        fakecluster_put(s.api, "services",
+        fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s0\"},\"spec\":{\"type\":\"LoadBalancer\","
                 "\"loadBalancerClass\":\"other\",\"clusterIPs\":[\"10.96.0.9\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{"
                 "\"ip\":\"10.9.9.9\"}]},\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":"
                 "\"Announced\",\"message\":\"theirs\",\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}}");
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 3000);
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "message"), "theirs");
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), 0);
-        scene_fini(&s);
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "message"), "theirs");
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 0);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -500,13 +500,13 @@ END_TEST
  * If the permission is missing (case 1), the diagnosis is made without EndpointSlices. */
 START_TEST(an_outage_changes_no_reason)
 {
-        struct scene s;
+        struct controller_fixture s;
         const char *no_endpoint;
 
         begin(&s);
         put_ad(&s, "a", "p");
-        fakecluster_delete(s.api, "endpointslices", "d", "s0-x");
-        scene_open(&s);
+        fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
+        controller_fixture_start(&s);
         no_endpoint =
                 "10.0.0.10 is not announced: the Service has no endpoint: it has no selector, and nobody made an "
                 "EndpointSlice for it";
@@ -518,7 +518,7 @@ START_TEST(an_outage_changes_no_reason)
                 fake_run_for(&s.loop, 1000);
                 if (_i != 1)
                         ck_assert_str_eq(
-                                condition_of(service(&s), ANNOUNCED_CONDITION, "message"), no_endpoint);
+                                condition_field(service(&s), ANNOUNCED_CONDITION, "message"), no_endpoint);
         }
         ck_assert(s.faults_left < (_i == 2 ? 1 : 100000));
         if (_i == 1)
@@ -526,7 +526,7 @@ START_TEST(an_outage_changes_no_reason)
         s.faults_left = 0;
         fake_run_for(&s.loop, 300000); /* A Service that has a diagnosis may be rechecked only this rarely. */
         wait_for(&s, no_endpoint);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -535,30 +535,30 @@ END_TEST
 START_TEST(a_node_that_takes_many_is_given_time)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
         put_node(&s, "n1", "True");
         put_state(&s, "n1", "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
         put_ad(&s, "a", "p");
         put_l2(&s, "l2-a", "n1");
-        scene_open(&s);
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1);
-        fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         for (int i = 0; i < 300; i++) {
                 buf_reset(&b);
                 buf_addf(&b,
                         "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"l2-%d\"},\"status\":{\"node\":\"n1\",\"serviceName\":"
                         "\"x%d\",\"serviceNamespace\":\"d\"}}",
                         i, i);
-                fakecluster_put(s.api, "servicel2statuses", buf_str(&b));
+                fake_cluster_put(s.api, "servicel2statuses", buf_str(&b));
                 fake_run_for(&s.loop, 500);
                 if (i < 200)
-                        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "message"), BY_N1);
+                        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "message"), BY_N1);
         }
-        ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "message"),
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "message"),
                 "10.0.0.10: n1 is elected, but no speaker says yet that it announces it");
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -566,32 +566,32 @@ END_TEST
 START_TEST(silence_costs_little)
 {
         char text[256];
-        struct scene s;
+        struct controller_fixture s;
         unsigned looks;
 
         begin(&s);
         put_l2(&s, "l2-a", "n1");
-        scene_put_service(&s, "silent", "LoadBalancer", "{}");
-        scene_open(&s);
+        controller_fixture_put_service(&s, "silent", "LoadBalancer", "{}");
+        controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         fake_run_for(&s.loop, 900000);
-        looks = fakecluster_requests(s.api, "GET", "endpointslices");
+        looks = fake_cluster_requests(s.api, "GET", "endpointslices");
         for (int i = 0; i < 60; i++) { /* The loop covers 10 minutes. */
                 (void)snprintf(
                         text, sizeof(text), "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"job-%d\"}}", i);
-                fakecluster_put(s.api, "pods", text);
+                fake_cluster_put(s.api, "pods", text);
                 (void)snprintf(text, sizeof(text),
                         "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"controller\",\"annotations\":{\"metallb.io/x\":\"%d\"}}}",
                         i);
-                fakecluster_put(s.api, "configurationstates", text);
+                fake_cluster_put(s.api, "configurationstates", text);
                 put_state(&s, "n1", "{\"v\":1}"); /* The report is unchanged. */
                 /* Changes the pool's counters. */
-                scene_put_service(&s, "s0", i % 2 ? "LoadBalancer" : "ClusterIP", "{}");
+                controller_fixture_put_service(&s, "s0", i % 2 ? "LoadBalancer" : "ClusterIP", "{}");
                 fake_run_for(&s.loop, 10000);
         }
-        looks = fakecluster_requests(s.api, "GET", "endpointslices") - looks;
+        looks = fake_cluster_requests(s.api, "GET", "endpointslices") - looks;
         ck_assert_msg(looks <= 6, "%u", looks);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
@@ -621,11 +621,11 @@ START_TEST(many_judgements_take_turns)
         enum { NODES = 600, SERVICES = 400 };
         struct turns turns = { .longest_ms = 0 };
         char text[512];
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
         put_ad(&s, "a", "p");
-        scene_put_pool(&s, "p", "10.0.0.0/16");
+        controller_fixture_put_pool(&s, "p", "10.0.0.0/16");
         for (int i = 0; i < NODES; i++) {
                 (void)snprintf(text, sizeof(text), "n%d", i);
                 put_node(&s, text, "True");
@@ -634,73 +634,73 @@ START_TEST(many_judgements_take_turns)
         }
         for (int i = 0; i < SERVICES; i++) {
                 (void)snprintf(text, sizeof(text), "s%d", i);
-                scene_put_service(&s, text, "LoadBalancer", "{}");
+                controller_fixture_put_service(&s, text, "LoadBalancer", "{}");
                 (void)snprintf(text, sizeof(text),
                         "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s%d-x\",\"labels\":{\"kubernetes.io/service-name\":"
                         "\"s%d\"}},\"endpoints\":[{\"addresses\":[\"10.9.0.1\"],\"nodeName\":\"n1\"}]}",
                         i, i);
-                fakecluster_put(s.api, "endpointslices", text);
+                fake_cluster_put(s.api, "endpointslices", text);
         }
-        scene_open(&s);
-        scene_settle(&s);
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
         ck_assert_int_eq(uv_check_init(&s.loop, &turns.check), 0);
         ck_assert_int_eq(uv_check_start(&turns.check, on_turn), 0);
         fake_run_for(&s.loop, 10000);
         for (int i = 0; i < SERVICES; i++) {
                 (void)snprintf(text, sizeof(text), "s%d", i);
-                ck_assert_msg(condition_of(fakecluster_get(s.api, "services", "d", text), ANNOUNCED_CONDITION,
+                ck_assert_msg(condition_field(fake_cluster_get(s.api, "services", "d", text), ANNOUNCED_CONDITION,
                                       "reason")[0] != '\0',
                         "%s", text);
         }
         /* Typically 130 ms; about 510 ms without batching. */
         ck_assert_msg(turns.longest_ms < 300, "%.0f ms", turns.longest_ms);
         uv_close((uv_handle_t *)&turns.check, NULL);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(closes_at_any_time)
 {
         for (unsigned ms = 1950; ms < 2150; ms += 50) {
-                struct scene s;
+                struct controller_fixture s;
 
                 begin(&s);
                 put_l2(&s, "l2-a", "n1");
-                scene_open(&s);
+                controller_fixture_start(&s);
                 fake_run_for(&s.loop, 100);
-                fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
+                fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
                 fake_run_for(&s.loop, ms);
-                scene_fini(&s);
+                controller_fixture_fini(&s);
         }
 }
 END_TEST
 
 static bool has_no_faults_left(void *ctx)
 {
-        return ((const struct scene *)ctx)->faults_left == 0;
+        return ((const struct controller_fixture *)ctx)->faults_left == 0;
 }
 
 /* The first ServiceL2Status list is truncated after one object, and the retry gets 403 or 404. The controller
  * then closes the informer, which frees that object, so the object must not be used or counted afterwards. */
 START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
 {
-        struct scene s;
+        struct controller_fixture s;
 
         begin(&s);
         put_node(&s, "n1", "True");
         put_l2(&s, "l2-a", "n1");
         s.resource = "servicel2statuses";
-        s.fault = FAKECLUSTER_TRUNCATE;
+        s.fault = FAKE_CLUSTER_TRUNCATE;
         s.faults_left = 1;
-        scene_open(&s);
+        controller_fixture_start(&s);
         ck_assert(fake_run_until(&s.loop, has_no_faults_left, &s));
         s.fault = _i == 0 ? 403 : 404;
         s.faults_left = 1;
         ck_assert(fake_run_until(&s.loop, has_no_faults_left, &s));
-        fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         fake_run_for(&s.loop, 70000);
         wait_for(&s, NO_AD);
-        scene_fini(&s);
+        controller_fixture_fini(&s);
 }
 END_TEST
 

@@ -17,7 +17,7 @@
 
 struct scene {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *k;
         struct writer *w;
         struct metrics *m;
@@ -45,12 +45,12 @@ static void on_room(void *ctx)
         s->n_rooms++;
 }
 
-static int fault(void *ctx, const struct fakecluster_request *q)
+static int fault(void *ctx, const struct fake_cluster_request *q)
 {
         struct scene *s = ctx;
 
         if (s->faults_left == 0 || (s->fault_method && strcmp(q->method, s->fault_method) != 0))
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         s->faults_left--;
         return s->fault;
 }
@@ -65,10 +65,10 @@ static void scene_init(struct scene *s)
         ck_assert_int_eq(log_set_level("none"), 0);
         *s = (struct scene){ .gate = true };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
-        s->api = fakecluster_new(&s->loop);
-        fakecluster_set_fault(s->api, fault, s);
+        s->api = fake_cluster_new(&s->loop);
+        fake_cluster_set_fault(s->api, fault, s);
         ck_assert_int_eq(metrics_new(&s->m), 0);
-        conf.server = strdup(fakecluster_url(s->api));
+        conf.server = strdup(fake_cluster_url(s->api));
         ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, &limits, s->m, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(writer_new(&s->w, s->k, &wconf), 0);
@@ -79,7 +79,7 @@ static void on_kube_closed(void *ctx)
         struct scene *s = ctx;
 
         s->closed = true;
-        fakecluster_close(s->api);
+        fake_cluster_close(s->api);
 }
 
 static void on_writer_closed(void *ctx)
@@ -92,7 +92,7 @@ static void on_writer_closed(void *ctx)
 static void scene_fini(struct scene *s)
 {
         writer_close(s->w, on_writer_closed, s);
-        fake_finish(&s->loop);
+        fake_finish_loop(&s->loop);
         ck_assert(s->closed);
         metrics_free(s->m);
 }
@@ -113,7 +113,7 @@ static void put_service(struct scene *s, const char *name)
         (void)snprintf(text, sizeof(text),
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\"},\"status\":{}}",
                 name);
-        fakecluster_put(s->api, "services", text);
+        fake_cluster_put(s->api, "services", text);
 }
 
 static struct writer_job *send_rv(struct scene *s, const char *name, const char *rv)
@@ -142,7 +142,7 @@ static struct writer_job *send_rv(struct scene *s, const char *name, const char 
 
 static struct writer_job *send_job(struct scene *s, const char *name)
 {
-        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
+        const cJSON *o = fake_cluster_get(s->api, "services", "d", name);
         char rv[32];
 
         (void)snprintf(rv, sizeof(rv), "%s", o ? json_str_at(o, "metadata.resourceVersion", "") : "1");
@@ -165,7 +165,7 @@ static bool jobs_answered(void *ctx)
 
 static bool is_written(const struct scene *s, const char *name)
 {
-        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
+        const cJSON *o = fake_cluster_get(s->api, "services", "d", name);
         const cJSON *ingress = json_at(o, "status.loadBalancer.ingress");
 
         return strcmp(json_str_at(cJSON_GetArrayItem(ingress, 0), "ip", ""), "10.0.0.1") == 0 &&
@@ -190,13 +190,13 @@ static const struct {
         { "too many requests", "a", NULL, 429, 1, NULL, WRITER_DONE, true, 2, 0 },
         { "an admission webhook is down", "a", NULL, 500, 1, NULL, WRITER_DONE, true, 2, 0 },
         { "token ran out", "a", NULL, 401, 1, NULL, WRITER_DONE, true, 2, 0 },
-        { "cut", "a", NULL, FAKECLUSTER_CUT, 2, NULL, WRITER_DONE, true, 3, 0 },
-        { "carried out, but the answer was lost", "a", NULL, FAKECLUSTER_LOSE, 1, "PATCH", WRITER_CONFLICT,
+        { "cut", "a", NULL, FAKE_CLUSTER_RESET, 2, NULL, WRITER_DONE, true, 3, 0 },
+        { "carried out, but the answer was lost", "a", NULL, FAKE_CLUSTER_LOSE_RESPONSE, 1, "PATCH", WRITER_CONFLICT,
                 true, 2, 0 },
         { "no right to patch", "a", NULL, 403, 1, "PATCH", WRITER_DONE, true, 1, 1 },
         { "no right at all", "a", NULL, 403, 9, NULL, WRITER_REJECTED, false, 1, 0 },
-        { "a webhook denies it", "a", NULL, FAKECLUSTER_DENY, 1, NULL, WRITER_REJECTED, false, 1, 0 },
-        { "a policy denies it", "a", NULL, FAKECLUSTER_POLICY, 1, NULL, WRITER_REJECTED, false, 1, 0 },
+        { "a webhook denies it", "a", NULL, FAKE_CLUSTER_WEBHOOK_403, 1, NULL, WRITER_REJECTED, false, 1, 0 },
+        { "a policy denies it", "a", NULL, FAKE_CLUSTER_POLICY_403, 1, NULL, WRITER_REJECTED, false, 1, 0 },
         { "no right to patch, stale", "a", "1", 403, 1, "PATCH", WRITER_CONFLICT, false, 1, 0 },
         { "no right to patch, and gone", "b", "1", 403, 1, "PATCH", WRITER_NOT_FOUND, false, 1, 0 },
 };
@@ -218,8 +218,8 @@ START_TEST(answers_the_truth)
         ck_assert_msg(
                 s.n[one_cases[_i].want] == 1 && s.n_answers == 1, "%s: other answer", one_cases[_i].name);
         ck_assert_msg(is_written(&s, "a") == one_cases[_i].written, "%s", one_cases[_i].name);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), one_cases[_i].patches);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", "services/status"), one_cases[_i].puts);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), one_cases[_i].patches);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", "services/status"), one_cases[_i].puts);
         ck_assert(writer_is_idle(s.w) && writer_has_capacity(s.w));
         ck_assert_uint_ge(s.n_rooms, 1);
         scene_fini(&s);
@@ -232,7 +232,7 @@ START_TEST(a_put_keeps_what_others_wrote)
         const cJSON *o;
 
         scene_init(&s);
-        fakecluster_put(s.api, "services",
+        fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"a\",\"namespace\":\"d\",\"annotations\":{\"x\":\"y\"}},\"spec\":{\"type\":"
                 "\"LoadBalancer\"},\"status\":{\"conditions\":[{\"type\":\"o\",\"status\":\"True\"}]}}");
         s.fault = 403;
@@ -241,14 +241,14 @@ START_TEST(a_put_keeps_what_others_wrote)
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
         ck_assert(is_written(&s, "a"));
-        o = fakecluster_get(s.api, "services", "d", "a");
+        o = fake_cluster_get(s.api, "services", "d", "a");
         ck_assert_str_eq(json_str_at(o, "metadata.annotations.x", ""), "y");
         ck_assert_int_eq(cJSON_GetArraySize(json_at(o, "status.conditions")), 1);
         s.n_answers = 0;
         (void)send_job(&s, "a"); /* This job uses PUT without trying PATCH first. */
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 1);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 2);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 2);
         scene_fini(&s);
 }
 END_TEST
@@ -270,8 +270,8 @@ START_TEST(a_server_that_does_not_know_the_roles_yet)
         (void)send_job(&s, "a");
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 2);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 2);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         scene_fini(&s);
 }
 END_TEST
@@ -296,8 +296,8 @@ START_TEST(a_passing_refusal_is_forgotten)
         write_again(&s, "a");
         fake_run_for(&s.loop, 6000);
         write_again(&s, "b");
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 2);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 2);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
         scene_fini(&s);
 }
 END_TEST
@@ -315,20 +315,20 @@ START_TEST(a_missing_right_is_seldom_asked_for)
                 write_again(&s, "a");
                 fake_run_for(&s.loop, 1000);
         }
-        asked = fakecluster_requests(s.api, "PATCH", NULL);
+        asked = fake_cluster_requests(s.api, "PATCH", NULL);
         ck_assert_uint_le(asked, 8);
         for (int i = 0; i < 50; i++) {
                 write_again(&s, "a");
                 fake_run_for(&s.loop, 10000);
         }
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), asked);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), asked);
         scene_fini(&s);
 }
 END_TEST
 
-static int deny_bad(void *ctx UNUSED, const struct fakecluster_request *q)
+static int deny_bad(void *ctx UNUSED, const struct fake_cluster_request *q)
 {
-        return strcmp(q->name, "bad") == 0 && strcmp(q->method, "GET") != 0 ? 403 : FAKECLUSTER_NONE;
+        return strcmp(q->name, "bad") == 0 && strcmp(q->method, "GET") != 0 ? 403 : FAKE_CLUSTER_NONE;
 }
 
 START_TEST(what_is_refused_for_one_is_not_for_others)
@@ -336,7 +336,7 @@ START_TEST(what_is_refused_for_one_is_not_for_others)
         struct scene s;
 
         scene_init(&s);
-        fakecluster_set_fault(s.api, deny_bad, NULL);
+        fake_cluster_set_fault(s.api, deny_bad, NULL);
         put_service(&s, "bad");
         (void)send_job(&s, "bad");
         for (int i = 1; i < JOBS; i++) {
@@ -349,8 +349,8 @@ START_TEST(what_is_refused_for_one_is_not_for_others)
         ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS - 1);
         ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), JOBS);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), JOBS);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
         scene_fini(&s);
 }
 END_TEST
@@ -369,7 +369,7 @@ static bool holds_sixteen(void *ctx)
 {
         const struct scene *s = ctx;
 
-        return fakecluster_requests(s->api, "PATCH", NULL) >= 17;
+        return fake_cluster_requests(s->api, "PATCH", NULL) >= 17;
 }
 
 START_TEST(sixteen_at_a_time)
@@ -378,7 +378,7 @@ START_TEST(sixteen_at_a_time)
 
         scene_init(&s);
         warm_up(&s);
-        s.fault = FAKECLUSTER_HOLD;
+        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = JOBS;
         for (int i = 0; i < JOBS; i++) {
                 char name[16];
@@ -391,9 +391,9 @@ START_TEST(sixteen_at_a_time)
         ck_assert_uint_eq(s.n_answers, 0); /* No callback runs inside writer_send(). */
         ck_assert(fake_run_until(&s.loop, holds_sixteen, &s));
         fake_run_for(&s.loop, 100);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 17);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 17);
         s.faults_left = 0;
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS);
         scene_fini(&s);
@@ -432,7 +432,7 @@ START_TEST(a_closed_gate_holds_everything)
         s.gate = false;
         (void)send_job(&s, "a");
         fake_run_for(&s.loop, 300);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
         s.gate = true;
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
@@ -450,14 +450,14 @@ START_TEST(drops_only_what_is_not_on_its_way)
         job = send_job(&s, "a");
         ck_assert(writer_drop(s.w, job));
         fake_run_for(&s.loop, 50);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 0);
-        s.fault = FAKECLUSTER_HOLD;
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
+        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         job = send_job(&s, "a");
         fake_run_for(&s.loop, 100);
-        ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 1);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 1);
         ck_assert(!writer_drop(s.w, job));
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
         scene_fini(&s);
@@ -470,7 +470,7 @@ START_TEST(stop_lets_the_sent_ones_end)
 
         scene_init(&s);
         warm_up(&s);
-        s.fault = FAKECLUSTER_HOLD;
+        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = JOBS;
         for (int i = 0; i < JOBS; i++) {
                 char name[16];
@@ -482,7 +482,7 @@ START_TEST(stop_lets_the_sent_ones_end)
         ck_assert(fake_run_until(&s.loop, holds_sixteen, &s));
         writer_stop(s.w);
         ck_assert(!writer_is_idle(s.w) && !writer_has_capacity(s.w));
-        fakecluster_release(s.api);
+        fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 16);
         ck_assert_uint_eq(s.n[WRITER_CANCELED], JOBS - 16);
@@ -491,7 +491,7 @@ START_TEST(stop_lets_the_sent_ones_end)
 }
 END_TEST
 
-static const int close_faults[] = { FAKECLUSTER_NONE, FAKECLUSTER_HOLD, FAKECLUSTER_LOSE, 403, 500, 503 };
+static const int close_faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403, 500, 503 };
 
 /* Closes the writer after 0 to 29 loop iterations, to cover every state that the jobs can be in. */
 START_TEST(closes_at_every_step)

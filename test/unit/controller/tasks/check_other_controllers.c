@@ -13,7 +13,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *k;
         struct metrics *m;
         struct events *events;
@@ -21,12 +21,12 @@ struct rig {
         unsigned refusals;
 };
 
-static int refuse_pods(void *ctx, const struct fakecluster_request *q)
+static int refuse_pods(void *ctx, const struct fake_cluster_request *q)
 {
         struct rig *r = ctx;
 
         if (r->refusals == 0 || strcmp(q->resource, "pods") != 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         r->refusals--;
         return 403;
 }
@@ -39,13 +39,13 @@ static void begin(struct rig *r, unsigned refusals)
         *r = (struct rig){ .refusals = refusals };
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        r->api = fakecluster_new(&r->loop);
-        fakecluster_set_fault(r->api, refuse_pods, r);
-        fakecluster_put(r->api, "pods",
+        r->api = fake_cluster_new(&r->loop);
+        fake_cluster_set_fault(r->api, refuse_pods, r);
+        fake_cluster_put(r->api, "pods",
                 "{\"metadata\":{\"namespace\":\"theirs\",\"name\":\"c\",\"labels\":{\"app.kubernetes.io/name\":\"metallb\","
                 "\"app.kubernetes.io/component\":\"controller\"}},\"status\":{\"phase\":\"Running\"}}");
         ck_assert_int_eq(metrics_new(&r->m), 0);
-        conf.server = strdup(fakecluster_url(r->api));
+        conf.server = strdup(fake_cluster_url(r->api));
         ck_assert_int_eq(kube_new(&r->k, &r->loop, &conf, NULL, r->m, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(events_new(&r->events, r->k, "metallb-controller", "h", r->m), 0);
@@ -57,7 +57,7 @@ static void begin(struct rig *r, unsigned refusals)
 
 static void on_kube_closed(void *ctx)
 {
-        fakecluster_close(((struct rig *)ctx)->api);
+        fake_cluster_close(((struct rig *)ctx)->api);
 }
 
 static void on_events_closed(void *ctx)
@@ -77,7 +77,7 @@ static void on_closed(void *ctx)
 static void end(struct rig *r)
 {
         other_controllers_close(r->b, on_closed, r);
-        fake_finish(&r->loop);
+        fake_finish_loop(&r->loop);
         metrics_free(r->m);
 }
 
@@ -108,7 +108,7 @@ START_TEST(a_missing_right_is_seldom_asked_for)
 
         begin(&r, 1000000);
         fake_run_for(&r.loop, 30 * 60 * 1000);
-        ck_assert_uint_le(fakecluster_requests(r.api, "GET", "pods"), 6);
+        ck_assert_uint_le(fake_cluster_requests(r.api, "GET", "pods"), 6);
         end(&r);
 }
 END_TEST

@@ -23,14 +23,14 @@ struct rig {
         unsigned n_certs, n_denied, n_closed;
 };
 
-static int refuse(void *ctx, const struct fakecluster_request *q)
+static int refuse(void *ctx, const struct fake_cluster_request *q)
 {
         struct rig *r = ctx;
 
         if (r->hides_hooks && strcmp(q->resource, "validatingwebhookconfigurations") == 0)
                 return 403;
         if (strcmp(q->resource, "secrets") != 0 || r->refusals == 0)
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         if (r->outages > 0) {
                 r->outages--;
                 return 500;
@@ -54,15 +54,15 @@ static void on_closed(void *ctx)
         ((struct rig *)ctx)->n_closed++;
 }
 
-static struct fakecluster *cluster_open(uv_loop_t *loop, struct rig *r, struct kube **ret_kube)
+static struct fake_cluster *cluster_open(uv_loop_t *loop, struct rig *r, struct kube **ret_kube)
 {
         struct kube_conf conf = { .server = NULL };
-        struct fakecluster *api;
+        struct fake_cluster *api;
 
         ck_assert_int_eq(uv_loop_init(loop), 0);
-        api = fakecluster_new(loop);
-        fakecluster_set_fault(api, refuse, r);
-        conf.server = strdup(fakecluster_url(api));
+        api = fake_cluster_new(loop);
+        fake_cluster_set_fault(api, refuse, r);
+        conf.server = strdup(fake_cluster_url(api));
         ck_assert_int_eq(kube_new(ret_kube, loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
         return api;
@@ -70,12 +70,12 @@ static struct fakecluster *cluster_open(uv_loop_t *loop, struct rig *r, struct k
 
 /* Closes the client and the fake cluster. The caller must already have started closing the object under
  * test. */
-static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, struct fakecluster *api)
+static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, struct fake_cluster *api)
 {
         fake_run_for(loop, 100);
         kube_close(kube, on_closed, r);
-        fakecluster_close(api);
-        fake_finish(loop);
+        fake_cluster_close(api);
+        fake_finish_loop(loop);
         ck_assert_uint_eq(r->n_closed, 2);
 }
 
@@ -91,7 +91,7 @@ START_TEST(only_a_missing_right_is_said)
                 .on_cert = on_cert,
                 .on_denied = on_denied,
                 .ctx = &r };
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct cert_rotator *s;
         FILE *log = tmpfile();
         uv_loop_t loop;
@@ -139,7 +139,7 @@ START_TEST(files_serve_while_a_refusal_may_pass)
                 .secret = "cert",
                 .dns = terms.dns,
                 .cert_lifetime_s = terms.lifetime_s };
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct webhook_server *w;
         uv_loop_t loop;
 
@@ -162,7 +162,7 @@ START_TEST(files_serve_while_a_refusal_may_pass)
         ck_assert_int_eq(unlink(key), 0);
         fake_run_for(&loop, 10000);
         ck_assert_msg(webhook_server_is_ready(w, &why), "%s", buf_str(&why));
-        ck_assert_uint_eq(fakecluster_count(api, "secrets"), _i == 1);
+        ck_assert_uint_eq(fake_cluster_count(api, "secrets"), _i == 1);
         webhook_server_close(w, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
@@ -191,7 +191,7 @@ START_TEST(ready_where_no_webhooks_are_installed)
                 .cert_dir = installations[_i].cert_dir,
                 .secret = "cert",
                 .dns = "hook.lb.svc" };
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct webhook_server *w;
         uv_loop_t loop;
 

@@ -37,7 +37,7 @@ static struct cert_set good; /* Generated once, because key generation is slow. 
 
 struct rig {
         uv_loop_t loop;
-        struct fakecluster *api;
+        struct fake_cluster *api;
         struct kube *kube;
         struct metrics *reg;
         struct webhook_server *w;
@@ -57,16 +57,16 @@ static void rig_init(struct rig *r)
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         ck_assert_int_eq(metrics_new(&r->reg), 0);
-        r->api = fakecluster_new(&r->loop);
-        conf.server = strdup(fakecluster_url(r->api));
+        r->api = fake_cluster_new(&r->loop);
+        conf.server = strdup(fake_cluster_url(r->api));
         ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, r->reg, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(tlsopt_parse(&r->tls, "", "", "", NULL), 0);
-        fakecluster_put(r->api, "validatingwebhookconfigurations",
+        fake_cluster_put(r->api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS
                 "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{\"service\":{}}},"
                 "{\"name\":\"b\",\"clientConfig\":{\"service\":{}}}]}");
-        fakecluster_put(r->api, "customresourcedefinitions",
+        fake_cluster_put(r->api, "customresourcedefinitions",
                 "{\"metadata\":{\"name\":\"" CRD
                 "\"},\"spec\":{\"conversion\":{\"strategy\":\"Webhook\",\"webhook\":{"
                 "\"clientConfig\":{\"service\":{}}}}}}");
@@ -78,7 +78,7 @@ static void put_secret(struct rig *r, const struct cert_set *s)
 
         cert_objects_secret_body(&b, NS, "cert", NULL, s);
         ck_assert(buf_ok(&b));
-        fakecluster_put(r->api, "secrets", buf_str(&b));
+        fake_cluster_put(r->api, "secrets", buf_str(&b));
 }
 
 static void open_webhook(struct rig *r, struct webhook_server_conf conf)
@@ -116,8 +116,8 @@ static void rig_fini(struct rig *r)
                 r->n_closed++;
         }
         kube_close(r->kube, on_closed, r);
-        fakecluster_close(r->api);
-        fake_finish(&r->loop);
+        fake_cluster_close(r->api);
+        fake_finish_loop(&r->loop);
         ck_assert_uint_eq(r->n_closed, 2);
         tlsopt_fini(&r->tls);
         metrics_free(r->reg);
@@ -138,13 +138,13 @@ static void wait_ready(struct rig *r)
         tcp_client_run_until(&r->loop, is_ready, r);
 }
 
-static int on_fault(void *ctx, const struct fakecluster_request *q)
+static int on_fault(void *ctx, const struct fake_cluster_request *q)
 {
         struct rig *r = ctx;
 
         if (r->faults == 0 || strcmp(q->resource, r->fault_resource) != 0 ||
                 (r->fault_method && strcmp(q->method, r->fault_method) != 0))
-                return FAKECLUSTER_NONE;
+                return FAKE_CLUSTER_NONE;
         r->faults--;
         return r->fault;
 }
@@ -155,7 +155,7 @@ static void set_fault(struct rig *r, const char *method, const char *resource, i
         r->fault_resource = resource;
         r->fault = fault;
         r->faults = times;
-        fakecluster_set_fault(r->api, on_fault, r);
+        fake_cluster_set_fault(r->api, on_fault, r);
 }
 
 /* ---- HTTPS client ---- */
@@ -218,7 +218,7 @@ static void expect(struct rig *r, const char *review, const char *part)
 
 static const char *bundle_of(struct rig *r, const char *resource, const char *name, const char *path, int i)
 {
-        const cJSON *o = fakecluster_get(r->api, resource, "", name);
+        const cJSON *o = fake_cluster_get(r->api, resource, "", name);
         const cJSON *hooks = cJSON_GetObjectItem(o, "webhooks");
 
         return json_str_at(hooks ? cJSON_GetArrayItem(hooks, i) : o, path, "");
@@ -226,8 +226,8 @@ static const char *bundle_of(struct rig *r, const char *resource, const char *na
 
 static void check_bundles(struct rig *r)
 {
-        const char *ca = json_str_at(fakecluster_get(r->api, "secrets", NS, "cert"), "data", "");
-        const cJSON *data = json_at(fakecluster_get(r->api, "secrets", NS, "cert"), "data");
+        const char *ca = json_str_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data", "");
+        const cJSON *data = json_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data");
 
         ck_assert_int_eq(json_str(data, "ca.crt", &ca), 0);
         ck_assert_str_eq(
@@ -249,11 +249,11 @@ static const struct {
         { "no secret", false, NULL, "", 0, 0 },
         { "refused at first", true, "PATCH", "secrets", 500, 1 },
         { "may not be read at first", true, "GET", "secrets", 403, 1 },
-        { "carried out without an answer", false, "POST", "secrets", FAKECLUSTER_LOSE, 1 },
-        { "cut", true, "PATCH", "secrets", FAKECLUSTER_CUT, 1 },
+        { "carried out without an answer", false, "POST", "secrets", FAKE_CLUSTER_LOSE_RESPONSE, 1 },
+        { "cut", true, "PATCH", "secrets", FAKE_CLUSTER_RESET, 1 },
         { "somebody is faster", true, "PATCH", "secrets", 409, 1 },
         { "a bundle that is refused at first", true, "PATCH", "validatingwebhookconfigurations", 503, 1 },
-        { "a bundle's answer is lost", true, "PATCH", "customresourcedefinitions", FAKECLUSTER_LOSE, 1 },
+        { "a bundle's answer is lost", true, "PATCH", "customresourcedefinitions", FAKE_CLUSTER_LOSE_RESPONSE, 1 },
 };
 
 START_TEST(makes_certificates)
@@ -263,7 +263,7 @@ START_TEST(makes_certificates)
         rig_init(&r);
         set_fault(&r, births[_i].method, births[_i].resource, births[_i].fault, births[_i].times);
         if (births[_i].is_made)
-                fakecluster_put(
+                fake_cluster_put(
                         r.api, "secrets", "{\"metadata\":{\"name\":\"cert\",\"namespace\":\"" NS "\"}}");
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
@@ -284,9 +284,9 @@ START_TEST(takes_over)
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         check_bundles(&r);
-        ck_assert_uint_eq(fakecluster_requests(r.api, "PATCH", "secrets"), 0);
-        ck_assert_uint_eq(fakecluster_requests(r.api, "POST", NULL), 0);
-        ck_assert_uint_eq(fakecluster_requests(r.api, "PATCH", NULL), 2);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", "secrets"), 0);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "POST", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 2);
         rig_fini(&r);
 }
 END_TEST
@@ -299,7 +299,7 @@ START_TEST(is_asked_by_another_name)
         struct rig r;
 
         rig_init(&r);
-        fakecluster_put(r.api, "validatingwebhookconfigurations",
+        fake_cluster_put(r.api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{"
                 "\"service\":{\"name\":\"webhook-service\",\"namespace\":\"" NS "\"}}}]}");
         if (_i == 1)
@@ -312,7 +312,7 @@ START_TEST(is_asked_by_another_name)
                                          i == 0 ? DNS : "webhook-service." NS ".svc", 0, 0, NULL),
                         1);
         tcp_client_close(&c);
-        ck_assert_uint_eq(fakecluster_requests(r.api, _i == 0 ? "POST" : "PATCH", "secrets"), 1);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, _i == 0 ? "POST" : "PATCH", "secrets"), 1);
         rig_fini(&r);
 }
 END_TEST
@@ -327,7 +327,7 @@ static bool another_is_stored(void *ctx)
         struct served *s = ctx;
         const char *now = "";
 
-        (void)json_str(json_at(fakecluster_get(s->r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
+        (void)json_str(json_at(fake_cluster_get(s->r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
         return *now != '\0' && strcmp(now, s->crt) != 0 && is_ready(s->r);
 }
 
@@ -336,7 +336,7 @@ static void wait_renewed(struct rig *r)
         CLEANUP(freep) char *before = NULL;
         const char *now = "";
 
-        (void)json_str(json_at(fakecluster_get(r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
+        (void)json_str(json_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
         before = strdup(now);
         tcp_client_run_until(&r->loop, another_is_stored, &(struct served){ r, before });
 }
@@ -437,7 +437,7 @@ START_TEST(puts_the_bundle_back)
         put_secret(&r, &good);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
-        fakecluster_put(r.api, "validatingwebhookconfigurations",
+        fake_cluster_put(r.api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
         tcp_client_run_until(&r.loop, bundle_is_back, &r);
@@ -464,7 +464,7 @@ START_TEST(a_passing_refusal_ends_no_care)
                 ck_assert(is_ready(&r));
         }
         ck_assert_int_eq(r.faults, 0);
-        fakecluster_put(r.api, "validatingwebhookconfigurations",
+        fake_cluster_put(r.api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
         tcp_client_run_until(&r.loop, bundle_is_back, &r);
@@ -497,7 +497,7 @@ START_TEST(without_the_webhook_configuration)
         rig_init(&r);
         put_secret(&r, &good);
         if (_i == 0)
-                fakecluster_delete(r.api, "validatingwebhookconfigurations", "", HOOKS);
+                fake_cluster_delete(r.api, "validatingwebhookconfigurations", "", HOOKS);
         else
                 set_fault(&r, _i == 1 ? "GET" : "PATCH", "validatingwebhookconfigurations", 403, 1000);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
@@ -557,7 +557,7 @@ START_TEST(serves_files)
         write_file(dir, "tls.crt", good.tls_crt);
         wait_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
-        ck_assert_uint_eq(fakecluster_requests(r.api, "PATCH", NULL), 0);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 0);
         rig_fini(&r);
         remove_files(dir);
 }
@@ -635,7 +635,7 @@ static void rig_ready(struct rig *r)
 {
         rig_init(r);
         put_secret(r, &good);
-        fakecluster_put(r->api, "ipaddresspools", STORED("gold", "10.0.0.0/24"));
+        fake_cluster_put(r->api, "ipaddresspools", STORED("gold", "10.0.0.0/24"));
         open_webhook(r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(r);
 }
@@ -690,7 +690,7 @@ START_TEST(waits_for_what_it_admitted)
                 tcp_client_poll(&a);
         /* In case 0 the first pool is stored. In case 1 a later admission step has rejected it. */
         if (_i == 0)
-                fakecluster_put(r.api, "ipaddresspools", STORED("p", "10.1.0.0/24"));
+                fake_cluster_put(r.api, "ipaddresspools", STORED("p", "10.1.0.0/24"));
         answer = tcp_client_read_response(&a, false);
         ck_assert_ptr_nonnull(answer);
         ck_assert_msg(
@@ -709,7 +709,7 @@ START_TEST(looks_up_services)
         struct rig r;
 
         rig_ready(&r);
-        fakecluster_put(r.api, "services",
+        fake_cluster_put(r.api, "services",
                 "{\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\"},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":["
                 "\"10.96.0.1\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]}}}");
         expect(&r, SHRINK, "from Service shop/web;");
@@ -727,7 +727,7 @@ START_TEST(gone_while_it_waits)
         struct rig r;
 
         rig_ready(&r);
-        set_fault(&r, "GET", "services", FAKECLUSTER_HOLD, 1);
+        set_fault(&r, "GET", "services", FAKE_CLUSTER_DELAY_RESPONSE, 1);
         connect_to(&r, &c);
         say(&c, POOLS, SHRINK);
         for (int i = 0; i < 20; i++)
@@ -735,7 +735,7 @@ START_TEST(gone_while_it_waits)
         if (_i == 0) {
                 tcp_client_close(&c);
                 fake_run_for(&r.loop, 100);
-                fakecluster_release(r.api);
+                fake_cluster_release(r.api);
                 expect(&r, REVIEW("CREATE", "x", POOL("x", "10.9.0.0/24"), "null"), "\"allowed\":true");
         }
         rig_fini(&r);
@@ -799,14 +799,14 @@ static bool has_events(void *ctx)
 {
         struct inert_rig *i = ctx;
 
-        return fakecluster_count(i->r.api, "events") == i->want;
+        return fake_cluster_count(i->r.api, "events") == i->want;
 }
 
 static void inert_init(struct inert_rig *i)
 {
         rig_init(&i->r);
-        fakecluster_put(i->r.api, "bgppeers", "{\"metadata\":{\"name\":\"p\",\"namespace\":\"" NS "\"}}");
-        fakecluster_put(i->r.api, "communities", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"" NS "\"}}");
+        fake_cluster_put(i->r.api, "bgppeers", "{\"metadata\":{\"name\":\"p\",\"namespace\":\"" NS "\"}}");
+        fake_cluster_put(i->r.api, "communities", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"" NS "\"}}");
         ck_assert_int_eq(events_new(&i->events, i->r.kube, "metallb-controller", "h", i->r.reg), 0);
         ck_assert_int_eq(bgp_unsupported_new(&i->inert, i->r.kube, i->events, NS, 0), 0);
 }
@@ -836,11 +836,11 @@ START_TEST(tells_bgp_objects)
 END_TEST
 
 /* Denies listing one BGP kind and delays the other lists, so that the denial arrives first. */
-static int hold_all_but_one(void *ctx UNUSED, const struct fakecluster_request *q)
+static int hold_all_but_one(void *ctx UNUSED, const struct fake_cluster_request *q)
 {
         if (strcmp(q->resource, "bgpadvertisements") == 0)
                 return 403;
-        return strcmp(q->resource, "events") == 0 ? FAKECLUSTER_NONE : FAKECLUSTER_HOLD;
+        return strcmp(q->resource, "events") == 0 ? FAKE_CLUSTER_NONE : FAKE_CLUSTER_DELAY_RESPONSE;
 }
 
 START_TEST(tells_the_kinds_that_it_may_see)
@@ -848,10 +848,10 @@ START_TEST(tells_the_kinds_that_it_may_see)
         struct inert_rig i = { .want = 2 };
 
         inert_init(&i);
-        fakecluster_set_fault(i.r.api, hold_all_but_one, &i);
+        fake_cluster_set_fault(i.r.api, hold_all_but_one, &i);
         fake_run_for(&i.r.loop, 300);
-        fakecluster_set_fault(i.r.api, NULL, NULL);
-        fakecluster_release(i.r.api);
+        fake_cluster_set_fault(i.r.api, NULL, NULL);
+        fake_cluster_release(i.r.api);
         tcp_client_run_until(&i.r.loop, has_events, &i);
         inert_fini(&i);
 }

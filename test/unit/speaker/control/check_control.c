@@ -30,7 +30,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct fakekube *api;
+        struct fake_kube *api;
         struct kube *kube;
         struct metrics *reg;
         struct control *control;
@@ -84,7 +84,7 @@ static void put_node(struct rig *r, const char *name)
         char json[256];
 
         (void)snprintf(json, sizeof(json), "{\"metadata\":{\"name\":\"%s\"}}", name);
-        fakekube_put(r->api, NODE_C, json);
+        fake_kube_put(r->api, NODE_C, json);
 }
 
 static void put_pool(struct rig *r, const char *name, const char *range)
@@ -94,7 +94,7 @@ static void put_pool(struct rig *r, const char *name, const char *range)
         (void)snprintf(json, sizeof(json),
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\"},\"spec\":{\"addresses\":[\"%s\"]}}",
                 name, range);
-        fakekube_put(r->api, POOL_C, json);
+        fake_kube_put(r->api, POOL_C, json);
 }
 
 static void put_ad(struct rig *r, const char *name, const char *spec)
@@ -103,7 +103,7 @@ static void put_ad(struct rig *r, const char *name, const char *spec)
 
         (void)snprintf(json, sizeof(json),
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\"},\"spec\":%s}", name, spec);
-        fakekube_put(r->api, AD_C, json);
+        fake_kube_put(r->api, AD_C, json);
 }
 
 static void put_service(struct rig *r, const char *name, const char *ip)
@@ -114,12 +114,12 @@ static void put_service(struct rig *r, const char *name, const char *ip)
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"default\"},\"spec\":{\"type\":\"LoadBalancer\"},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"%s\"}]}}}",
                 name, ip);
-        fakekube_put(r->api, SERVICE_C, json);
+        fake_kube_put(r->api, SERVICE_C, json);
         (void)snprintf(json, sizeof(json),
                 "{\"metadata\":{\"name\":\"%s-x\",\"namespace\":\"default\",\"labels\":{\"kubernetes.io/service-name\":"
                 "\"%s\"}},\"endpoints\":[{\"nodeName\":\"n2\",\"conditions\":{\"ready\":true}}]}",
                 name, name);
-        fakekube_put(r->api, SLICE_C, json);
+        fake_kube_put(r->api, SLICE_C, json);
 }
 
 static void put_basics(struct rig *r)
@@ -129,7 +129,7 @@ static void put_basics(struct rig *r)
         put_node(r, "n3");
         put_pool(r, "p", "192.168.1.0/24");
         put_ad(r, "a", "{}");
-        fakekube_put(r->api, "/api/v1/namespaces/lb/pods",
+        fake_kube_put(r->api, "/api/v1/namespaces/lb/pods",
                 "{\"metadata\":{\"name\":\"speaker-x\",\"namespace\":\"lb\",\"uid\":\"pod-uid\"}}");
 }
 
@@ -174,8 +174,8 @@ static void rig_init(struct rig *r)
         log_set_fd(r->log_fd);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         ck_assert_int_eq(metrics_new(&r->reg), 0);
-        r->api = fakekube_new(&r->loop);
-        conf.server = strdup(fakekube_url(r->api));
+        r->api = fake_kube_new(&r->loop);
+        conf.server = strdup(fake_kube_url(r->api));
         ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, r->reg, NULL), 0);
         kube_conf_fini(&conf);
 }
@@ -203,8 +203,8 @@ static void rig_fini(struct rig *r)
         if (r->control)
                 rig_stop(r);
         kube_close(r->kube, on_closed, r);
-        fakekube_close(r->api);
-        fake_finish(&r->loop);
+        fake_kube_close(r->api);
+        fake_finish_loop(&r->loop);
         metrics_free(r->reg);
         log_set_fd(1);
         (void)close(r->log_fd);
@@ -252,8 +252,8 @@ static unsigned events(struct rig *r, const char *reason)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; fakekube_at(r->api, EVENT_C, i); i++)
-                n += strcmp(json_str_at(fakekube_at(r->api, EVENT_C, i), "reason", ""), reason) == 0;
+        for (size_t i = 0; fake_kube_at(r->api, EVENT_C, i); i++)
+                n += strcmp(json_str_at(fake_kube_at(r->api, EVENT_C, i), "reason", ""), reason) == 0;
         return n;
 }
 
@@ -261,13 +261,13 @@ static bool has_state(void *ctx)
 {
         struct rig *r = ctx;
 
-        return fakekube_count(r->api, STATE_C) == 1 &&
-                json_at(fakekube_at(r->api, STATE_C, 0), "status.node");
+        return fake_kube_count(r->api, STATE_C) == 1 &&
+                json_at(fake_kube_at(r->api, STATE_C, 0), "status.node");
 }
 
 static bool has_no_state(void *ctx)
 {
-        return fakekube_count(((struct rig *)ctx)->api, STATE_C) == 0;
+        return fake_kube_count(((struct rig *)ctx)->api, STATE_C) == 0;
 }
 
 static bool is_ready(void *ctx)
@@ -295,10 +295,10 @@ START_TEST(from_a_service_to_everything)
         ck_assert_uint_eq(logged(&r, "\"event\":\"serviceAnnounced\"", "\"ips\":[\"192.168.1.200\"]"), 1);
         ck_assert_uint_eq(logged(&r, "announcing", "\"pool\":\"p\""), 1);
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 1);
-        ck_assert_str_eq(json_str_at(fakekube_at(r.api, EVENT_C, 0), "message", ""),
+        ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, 0), "message", ""),
                 "announcing from node \"n1\" with protocol \"layer2\"");
         ck_assert_str_eq(
-                json_str_at(fakekube_at(r.api, EVENT_C, 0), "source.component", ""), "metallb-speaker");
+                json_str_at(fake_kube_at(r.api, EVENT_C, 0), "source.component", ""), "metallb-speaker");
         ck_assert(has_metric(&r,
                 "metallb_speaker_announced{ip=\"192.168.1.200\",node=\"n1\",protocol=\"layer2\","
                 "service=\"default/web\"} 1\n"));
@@ -308,11 +308,11 @@ START_TEST(from_a_service_to_everything)
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 0\n"));
         ck_assert_str_eq(
                 json_str_at(cJSON_GetArrayItem(
-                                    json_at(fakekube_at(r.api, STATE_C, 0), "metadata.ownerReferences"), 0),
+                                    json_at(fake_kube_at(r.api, STATE_C, 0), "metadata.ownerReferences"), 0),
                         "uid", ""),
                 "pod-uid");
 
-        fakekube_remove(r.api, SERVICE_C, "default", "web");
+        fake_kube_remove(r.api, SERVICE_C, "default", "web");
         expect_desired(&r, "");
         ck_assert(fake_run_until(&r.loop, has_no_state, &r));
         ck_assert_uint_eq(logged(&r, "withdrawing service announcement", "\"reason\":\"serviceDeleted\""), 1);
@@ -334,7 +334,7 @@ START_TEST(nothing_is_said_twice)
         expect_desired(&r, "192.168.1.200");
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         fake_run_for(&r.loop, 2500); /* Long enough to include the sweep for leftover status objects. */
-        fakekube_reset_writes(r.api);
+        fake_kube_reset_writes(r.api);
         r.n_posts = 0;
         for (int i = 0; i < 20; i++) { /* Update every object in a way that has no effect. */
                 put_service(&r, "web", "192.168.1.200");
@@ -344,11 +344,11 @@ START_TEST(nothing_is_said_twice)
                 (void)snprintf(json, sizeof(json),
                         "{\"metadata\":{\"name\":\"n3\"},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"%s\"}]}}",
                         i % 2 ? "True" : "False");
-                fakekube_put(r.api, NODE_C, json);
+                fake_kube_put(r.api, NODE_C, json);
                 fake_run_for(&r.loop, 10);
         }
         fake_run_for(&r.loop, 200);
-        ck_assert_str_eq(fakekube_writes(r.api), "");
+        ck_assert_str_eq(fake_kube_writes(r.api), "");
         ck_assert_uint_eq(r.n_posts, 0);
         ck_assert_uint_eq(logged(&r, "announc", "192.168.1.200"), 1);
         rig_stop(&r);
@@ -357,7 +357,7 @@ START_TEST(nothing_is_said_twice)
         rig_start(&r);
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         fake_run_for(&r.loop, 2500);
-        ck_assert_str_eq(fakekube_writes(r.api), "");
+        ck_assert_str_eq(fake_kube_writes(r.api), "");
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 1);
         rig_fini(&r);
 }
@@ -371,7 +371,7 @@ START_TEST(nothing_before_all_is_known)
         rig_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        fakekube_fail(r.api, "GET", "endpointslices", 403, 2);
+        fake_kube_fail(r.api, "GET", "endpointslices", 403, 2);
         rig_start(&r);
         fake_run_for(&r.loop, 100);
         ck_assert_uint_eq(r.n_posts, 0);
@@ -420,16 +420,16 @@ START_TEST(the_server_goes_and_comes_back)
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 200);
         r.n_posts = 0;
-        fakekube_fail(r.api, "GET", "", 500, 40);
-        fakekube_cut(r.api);
+        fake_kube_fail(r.api, "GET", "", 500, 40);
+        fake_kube_close_watches(r.api);
         fake_run_for(&r.loop, 600);
         ck_assert_uint_eq(r.n_posts, 0);
         ck_assert_str_eq(r.desired, "192.168.1.200");
         put_service(&r, "api", "192.168.1.201"); /* Created while the API server is unavailable. */
-        fakekube_fail(r.api, "GET", "", 500, 0);
+        fake_kube_fail(r.api, "GET", "", 500, 0);
         put_ad(&r, "b", "{}");
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
-        fakekube_remove(r.api, SERVICE_C, "default", "web");
+        fake_kube_remove(r.api, SERVICE_C, "default", "web");
         expect_desired(&r, "");
         ck_assert_uint_eq(logged(&r, "cannot be used; trying again", ""), 1);
         rig_fini(&r);
@@ -452,16 +452,16 @@ START_TEST(a_mistake_hurts_only_itself)
         ck_assert_uint_eq(logged(&r, "L2Advertisement has an error", "\"advertisement\":\"bad\""), 1);
         fake_run_for(&r.loop, 300);
         ck_assert_str_eq(
-                json_str_at(fakekube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
+                json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
                 "Invalid");
-        ck_assert_ptr_nonnull(strstr(json_str_at(fakekube_get(r.api, CR "configurationstates", "speaker-n1"),
+        ck_assert_ptr_nonnull(strstr(json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"),
                                              "status.errorSummary", ""),
                 "L2Advertisement \"bad\": "));
         put_pool(&r, "bad", "192.168.9.0/24");
-        fakekube_remove(r.api, AD_C, "lb", "bad");
+        fake_kube_remove(r.api, AD_C, "lb", "bad");
         fake_run_for(&r.loop, 300);
         ck_assert_str_eq(
-                json_str_at(fakekube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
+                json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
                 "Valid");
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 0\n"));
         ck_assert_uint_eq(logged(&r, "mended", "\"name\":\"bad\""), 1);
@@ -489,7 +489,7 @@ START_TEST(an_advertisement_of_nothing)
         ck_assert_uint_eq(logged(&r, words, ""), 2);
         put_pool(&r, "later", "192.168.3.0/24");
         fake_run_for(&r.loop, 200);
-        fakekube_remove(r.api, POOL_C, "lb", "later");
+        fake_kube_remove(r.api, POOL_C, "lb", "later");
         fake_run_for(&r.loop, 200);
         ck_assert_uint_eq(logged(&r, words, "later"), 2);
         ck_assert_uint_eq(logged(&r, words, ""), 3);
@@ -514,12 +514,12 @@ START_TEST(an_interface_that_is_not_there)
         fake_run_for(&r.loop, 300);
         ck_assert_uint_eq(logged(&r, "\"event\":\"announceFailed\"", "192.168.1.200"), 1);
         ck_assert_uint_eq(events(&r, "announceFailed"), 1);
-        ck_assert_str_eq(json_str_at(fakekube_at(r.api, EVENT_C, 0), "message", ""),
+        ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, 0), "message", ""),
                 "the interfaces specified by LB IP \"192.168.1.200\" doesn't exist in assigned node \"n1\" with "
                 "protocol \"layer2\": eth7, eth8");
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 0);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
-        ck_assert_uint_eq(fakekube_count(r.api, STATE_C), 0);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATE_C), 0);
         control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
@@ -562,16 +562,16 @@ START_TEST(a_cable_that_is_pulled)
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         fake_run_for(&r.loop, 2500);
-        fakekube_reset_writes(r.api);
+        fake_kube_reset_writes(r.api);
         for (int i = 0; i < 20; i++) {
                 tell_link(&r, i % 2 ? LINK_STATE_USABLE : LINK_STATE_NO_CARRIER);
                 fake_run_for(&r.loop, 1000);
         }
-        ck_assert_str_eq(fakekube_writes(r.api), "");
+        ck_assert_str_eq(fake_kube_writes(r.api), "");
         tell_link(&r, LINK_STATE_NO_CARRIER);
         ck_assert(fake_run_until(&r.loop, has_failed, &r));
         ck_assert(fake_run_until(&r.loop, has_no_state, &r));
-        ck_assert_str_eq(json_str_at(fakekube_at(r.api, EVENT_C, 1), "message", ""),
+        ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, 1), "message", ""),
                 "LB IP \"192.168.1.200\" is not announced from assigned node \"n1\": this node has no carrier on "
                 "the interfaces it may use");
         ck_assert_uint_eq(logged(&r, "\"event\":\"serviceWithdrawn\"", "no carrier"), 1);
@@ -772,7 +772,7 @@ START_TEST(a_start_without_the_api)
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
         put_service(&r, "elsewhere", "192.168.1.203"); /* Another node wins this address. */
-        fakekube_fail(r.api, "GET", "/", 503, 100000);
+        fake_kube_fail(r.api, "GET", "/", 503, 100000);
         rig_start(&r);
         expect_desired(&r, "192.168.1.200 192.168.1.201");
         ck_assert(!is_ready(&r));
@@ -785,7 +785,7 @@ START_TEST(a_start_without_the_api)
                 "metallb_speaker_announced{ip=\"192.168.1.201\",node=\"n1\",protocol=\"layer2\",service=\"default/old\"} 1\n"));
         fake_run_for(&r.loop, 500);
         ck_assert_uint_eq(r.n_posts, 1);
-        fakekube_fail(r.api, "GET", "/", 503, 0);
+        fake_kube_fail(r.api, "GET", "/", 503, 0);
         /* With memberlist, this node is also a candidate for the second address. */
         r.want = r.ring ? "192.168.1.200 192.168.1.203" : "192.168.1.200";
         ck_assert(fake_run_until(&r.loop, is_ready, &r));

@@ -23,7 +23,7 @@ static void on_closed(void *ctx)
 
 struct world {
         uv_loop_t loop;
-        struct fakekube *api;
+        struct fake_kube *api;
         struct control_conf conf;
         struct control *control;
         FILE *log;
@@ -46,8 +46,8 @@ static void world_open(struct world *w)
         log_set_fd(fileno(w->log));
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         ck_assert_int_eq(metrics_new(&w->conf.reg), 0);
-        w->api = fakekube_new(&w->loop);
-        kube.server = strdup(fakekube_url(w->api));
+        w->api = fake_kube_new(&w->loop);
+        kube.server = strdup(fake_kube_url(w->api));
         ck_assert_int_eq(kube_new(&w->conf.kube, &w->loop, &kube, NULL, w->conf.reg, NULL), 0);
         kube_conf_fini(&kube);
         ck_assert_int_eq(control_new(&w->control, &w->conf), 0);
@@ -59,8 +59,8 @@ static void world_close(struct world *w)
         control_close(w->control, on_closed, &w->n_closed);
         fake_run_for(&w->loop, 100);
         kube_close(w->conf.kube, on_closed, &w->n_closed);
-        fakekube_close(w->api);
-        fake_finish(&w->loop);
+        fake_kube_close(w->api);
+        fake_finish_loop(&w->loop);
         ck_assert_uint_eq(w->n_closed, 2);
         metrics_free(w->conf.reg);
         log_set_fd(STDOUT_FILENO);
@@ -74,18 +74,18 @@ START_TEST(a_right_that_is_gone_is_said_once)
         struct world w;
 
         world_open(&w);
-        fakekube_fail(w.api, "GET", "endpointslices", 500, 100000);
-        fakekube_cut(w.api);
+        fake_kube_fail(w.api, "GET", "endpointslices", 500, 100000);
+        fake_kube_close_watches(w.api);
         fake_run_for(&w.loop, 1000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "cannot be used; trying again"), 1);
-        fakekube_fail(w.api, "GET", "endpointslices", 403, _i == 0 ? 10 : 100000);
+        fake_kube_fail(w.api, "GET", "endpointslices", 403, _i == 0 ? 10 : 100000);
         fake_run_for(&w.loop, 15 * 60000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "lacks a right"), (unsigned)_i);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), _i == 0);
         /* The other resources can still be read. */
         ck_assert_uint_eq(unit_count_log_lines(w.log, "what is announced stays as it is"), 0);
         ck_assert((unit_count_log_lines(w.log, "\"resource\":\"endpointslices\",\"seconds\"") > 0) == (_i == 1));
-        fakekube_fail(w.api, "GET", "", 0, 0);
+        fake_kube_fail(w.api, "GET", "", 0, 0);
         fake_run_for(&w.loop, 10000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), 1);
         world_close(&w);
@@ -98,13 +98,13 @@ START_TEST(an_outage_is_said_although_a_right_lacks)
         unsigned said;
 
         world_open(&w);
-        fakekube_fail(w.api, "GET", "endpointslices", 403, 100000);
-        fakekube_cut(w.api);
+        fake_kube_fail(w.api, "GET", "endpointslices", 403, 100000);
+        fake_kube_close_watches(w.api);
         fake_run_for(&w.loop, 15 * 60000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "lacks a right"), 1);
         said = unit_count_log_lines(w.log, "cannot be used; trying again");
-        fakekube_fail(w.api, "GET", "", 500, 100000);
-        fakekube_cut(w.api);
+        fake_kube_fail(w.api, "GET", "", 500, 100000);
+        fake_kube_close_watches(w.api);
         fake_run_for(&w.loop, 5000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "cannot be used; trying again"), said + 1);
         world_close(&w);

@@ -18,7 +18,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct fakekube *api;
+        struct fake_kube *api;
         struct kube *kube;
         struct peers *peers;
         size_t n, want; /* The reported and the expected number of speakers. */
@@ -48,7 +48,7 @@ static void put_speaker(struct rig *r, unsigned i)
                 "{\"metadata\":{\"name\":\"s%u\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"}},"
                 "\"status\":{\"phase\":\"Running\",\"podIPs\":[{\"ip\":\"192.0.2.%u\"}]}}",
                 i, i);
-        fakekube_put(r->api, PODS, json);
+        fake_kube_put(r->api, PODS, json);
 }
 
 static void rig_init(struct rig *r)
@@ -59,8 +59,8 @@ static void rig_init(struct rig *r)
         ck_assert_ptr_nonnull(r->log);
         log_set_fd(fileno(r->log));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        r->api = fakekube_new(&r->loop);
-        conf.server = strdup(fakekube_url(r->api));
+        r->api = fake_kube_new(&r->loop);
+        conf.server = strdup(fake_kube_url(r->api));
         ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
         put_speaker(r, 1);
@@ -88,8 +88,8 @@ static void rig_fini(struct rig *r)
 {
         peers_close(r->peers, on_closed, &r->n_closed);
         kube_close(r->kube, on_closed, &r->n_closed);
-        fakekube_close(r->api);
-        fake_finish(&r->loop);
+        fake_kube_close(r->api);
+        fake_finish_loop(&r->loop);
         ck_assert_uint_eq(r->n_closed, 2);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(r->log), 0);
@@ -113,8 +113,8 @@ START_TEST(a_list_does_where_pods_may_not_be_watched)
         unsigned tries;
 
         rig_init(&r);
-        fakekube_grant(r.kube);
-        fakekube_fail(r.api, "GET", "/pods?watch=", 403, ALWAYS);
+        fake_kube_open_authorized_watch(r.kube);
+        fake_kube_fail(r.api, "GET", "/pods?watch=", 403, ALWAYS);
         rig_start(&r);
         r.want = 2;
         ck_assert(fake_run_until(&r.loop, knows, &r));
@@ -122,12 +122,12 @@ START_TEST(a_list_does_where_pods_may_not_be_watched)
         fake_run_for(&r.loop, 6 * MINUTES);
         ck_assert_uint_eq(r.n, 3);
         fake_run_for(&r.loop, 19 * MINUTES);
-        tries = fakekube_reads(r.api, "/pods?watch=");
+        tries = fake_kube_reads(r.api, "/pods?watch=");
         ck_assert_uint_le(tries, 25 * 4 + 10);
-        ck_assert_uint_le(fakekube_reads(r.api, "/pods?") - tries, 6);
+        ck_assert_uint_le(fake_kube_reads(r.api, "/pods?") - tries, 6);
         ck_assert_uint_eq(lines_with(&r, "may not watch pods"), 1);
         ck_assert_uint_eq(lines_with(&r, "memberDiscovery"), 1);
-        fakekube_fail(r.api, "GET", "watch=", 0, 0);
+        fake_kube_fail(r.api, "GET", "watch=", 0, 0);
         fake_run_for(&r.loop, MINUTES / 2); /* The permission has now been granted. */
         put_speaker(&r, 4);
         fake_run_for(&r.loop, 1000);
@@ -144,13 +144,13 @@ START_TEST(only_what_lasts_is_said)
 
         rig_init(&r);
         if (_i < 2)
-                fakekube_grant(r.kube);
-        fakekube_fail(r.api, "GET", "/pods?", 403, _i == 0 ? 3 : _i == 1 ? ALWAYS : 12);
+                fake_kube_open_authorized_watch(r.kube);
+        fake_kube_fail(r.api, "GET", "/pods?", 403, _i == 0 ? 3 : _i == 1 ? ALWAYS : 12);
         rig_start(&r);
         fake_run_for(&r.loop, 10 * MINUTES);
         ck_assert_uint_eq(r.n, _i == 1 ? 0 : 2);
         ck_assert_uint_eq(lines_with(&r, "memberDiscovery"), _i == 1);
-        ck_assert_uint_le(fakekube_reads(r.api, "/pods?"), 10 * 4 + 10);
+        ck_assert_uint_le(fake_kube_reads(r.api, "/pods?"), 10 * 4 + 10);
         rig_fini(&r);
 }
 END_TEST

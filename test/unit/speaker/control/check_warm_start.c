@@ -133,7 +133,7 @@ static void rig_fini(struct rig *r)
 
         if (r->boot)
                 stop(r);
-        fake_finish(&r->loop);
+        fake_finish_loop(&r->loop);
         metrics_free(r->reg);
         view_free(r->view);
         log_set_fd(1);

@@ -24,7 +24,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct fakekube *api;
+        struct fake_kube *api;
         struct kube *kube;
         struct l2status_writer *writer;
         const char *node;
@@ -71,8 +71,8 @@ static void rig_init(struct rig *r, const char *node)
         *r = (struct rig){ .node = node };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        r->api = fakekube_new(&r->loop);
-        conf.server = strdup(fakekube_url(r->api));
+        r->api = fake_kube_new(&r->loop);
+        conf.server = strdup(fake_kube_url(r->api));
         ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
 }
@@ -102,21 +102,21 @@ static void rig_fini(struct rig *r)
         if (r->writer)
                 rig_stop(r);
         kube_close(r->kube, on_closed, r);
-        fakekube_close(r->api);
-        fake_finish(&r->loop);
+        fake_kube_close(r->api);
+        fake_finish_loop(&r->loop);
 }
 
 static bool has_written(void *ctx)
 {
         struct rig *r = ctx;
 
-        return strcmp(fakekube_writes(r->api), r->want) == 0;
+        return strcmp(fake_kube_writes(r->api), r->want) == 0;
 }
 
 /* The sweep runs concurrently with the creation of the object, so their writes may come in any order. */
 static bool has_created_and_swept(void *ctx)
 {
-        const char *got = fakekube_writes(((struct rig *)ctx)->api);
+        const char *got = fake_kube_writes(((struct rig *)ctx)->api);
 
         return strcmp(got, CREATE SWEEP) == 0 || strcmp(got, POST SWEEP PATCH) == 0 ||
                 strcmp(got, SWEEP CREATE) == 0;
@@ -125,10 +125,10 @@ static bool has_created_and_swept(void *ctx)
 static void expect_created_and_swept(struct rig *r)
 {
         ck_assert_msg(
-                fake_run_until(&r->loop, has_created_and_swept, r), "wrote \"%s\"", fakekube_writes(r->api));
+                fake_run_until(&r->loop, has_created_and_swept, r), "wrote \"%s\"", fake_kube_writes(r->api));
         fake_run_for(&r->loop, 150);
-        ck_assert_msg(has_created_and_swept(r), "wrote \"%s\"", fakekube_writes(r->api));
-        fakekube_reset_writes(r->api);
+        ck_assert_msg(has_created_and_swept(r), "wrote \"%s\"", fake_kube_writes(r->api));
+        fake_kube_reset_writes(r->api);
 }
 
 /* Waits for exactly the writes in @want, and checks that no more follow for a while. */
@@ -136,28 +136,28 @@ static void expect_writes(struct rig *r, const char *want)
 {
         r->want = want;
         ck_assert_msg(fake_run_until(&r->loop, has_written, r), "wrote \"%s\", not \"%s\"",
-                fakekube_writes(r->api), want);
+                fake_kube_writes(r->api), want);
         fake_run_for(&r->loop, 150);
-        ck_assert_str_eq(fakekube_writes(r->api), want);
-        fakekube_reset_writes(r->api);
+        ck_assert_str_eq(fake_kube_writes(r->api), want);
+        fake_kube_reset_writes(r->api);
 }
 
 static bool has_count(void *ctx)
 {
         struct rig *r = ctx;
 
-        return fakekube_count(r->api, STATES) == r->want_count;
+        return fake_kube_count(r->api, STATES) == r->want_count;
 }
 
 static const char *status(struct rig *r, size_t i, const char *path)
 {
-        return json_str_at(fakekube_at(r->api, STATES, i), path, "(none)");
+        return json_str_at(fake_kube_at(r->api, STATES, i), path, "(none)");
 }
 
 static const char *label(struct rig *r, size_t i, const char *key)
 {
         const char *v = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
-                json_at(fakekube_at(r->api, STATES, i), "metadata.labels"), key));
+                json_at(fake_kube_at(r->api, STATES, i), "metadata.labels"), key));
 
         return v ? v : "(none)";
 }
@@ -176,7 +176,7 @@ static void put_state(
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/node\":\"%s\","
                 "\"metallb.io/service-name\":\"%s\",\"metallb.io/service-namespace\":\"default\"}%s}}",
                 object, node, service, more);
-        fakekube_put(r->api, STATES, json);
+        fake_kube_put(r->api, STATES, json);
 }
 
 #define STATUS(node, service) \
@@ -195,12 +195,12 @@ START_TEST(one_object_for_each_service)
         expect_writes(&r, ""); /* Nothing is written before l2status_start(). */
         l2status_start(r.writer);
         expect_writes(&r, CREATE);
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), 1);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), 1);
         ck_assert(strncmp(status(&r, 0, "metadata.name"), "l2-", 3) == 0);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "web");
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
-        ck_assert_ptr_null(json_at(fakekube_at(r.api, STATES, 0), "status.interfaces"));
+        ck_assert_ptr_null(json_at(fake_kube_at(r.api, STATES, 0), "status.interfaces"));
         ck_assert_str_eq(label(&r, 0, "metallb.io/node"), "n1");
         ck_assert(l2status_exists(r.writer, "default", "web"));
         announce(&r, "web", NULL);
@@ -209,18 +209,18 @@ START_TEST(one_object_for_each_service)
         announce(&r, "web", "eth0");
         expect_writes(&r, "PATCH servicel2statuses/status; ");
         ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(
-                                             json_at(fakekube_at(r.api, STATES, 0), "status.interfaces"), 0),
+                                             json_at(fake_kube_at(r.api, STATES, 0), "status.interfaces"), 0),
                                  "name", ""),
                 "eth0");
         announce(&r, "web", NULL);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
-        ck_assert_ptr_null(json_at(fakekube_at(r.api, STATES, 0), "status.interfaces"));
+        ck_assert_ptr_null(json_at(fake_kube_at(r.api, STATES, 0), "status.interfaces"));
 
         l2status_withdraw(r.writer, "default", "web");
         /* This holds even before the object has been deleted. */
         ck_assert(!l2status_exists(r.writer, "default", "web"));
         expect_writes(&r, "DELETE servicel2statuses; ");
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), 0);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), 0);
         ck_assert(!l2status_exists(r.writer, "default", "web"));
         l2status_withdraw(r.writer, "default", "never");
         expect_writes(&r, "");
@@ -248,9 +248,9 @@ START_TEST(taken_over_after_a_restart)
         expect_writes(&r, "DELETE servicel2statuses; ");
         l2status_set_owner(r.writer, "speaker-y", "new-pod");
         expect_writes(&r, "PATCH servicel2statuses; PATCH servicel2statuses; ");
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), 3);
-        ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-b"));
-        ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(json_at(fakekube_get(r.api, STATES, "l2-c"),
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), 3);
+        ck_assert_ptr_null(fake_kube_get(r.api, STATES, "l2-b"));
+        ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(json_at(fake_kube_get(r.api, STATES, "l2-c"),
                                                                 "metadata.ownerReferences"),
                                              0),
                                  "uid", ""),
@@ -329,10 +329,10 @@ START_TEST(keeps_for_a_while)
         l2status_withdraw(r.writer, "default", "moved");
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert(l2status_exists(r.writer, "default", "web"));
-        ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-b"));
+        ck_assert_ptr_nonnull(fake_kube_get(r.api, STATES, "l2-b"));
         expect_writes(&r, "DELETE servicel2statuses; ");
-        ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-b"));
-        ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-a"));
+        ck_assert_ptr_null(fake_kube_get(r.api, STATES, "l2-b"));
+        ck_assert_ptr_nonnull(fake_kube_get(r.api, STATES, "l2-a"));
         rig_fini(&r);
 }
 END_TEST
@@ -357,9 +357,9 @@ START_TEST(says_so_without_the_kind)
 
         rig_init(&r, "n1");
         log_set_fd(fileno(log));
-        fakekube_grant(r.kube);
+        fake_kube_open_authorized_watch(r.kube);
         put_state(&r, "l2-a", "n1", "web", STATUS("n1", "web"));
-        fakekube_fail(r.api, "GET", STATES, without[_i].status, without[_i].times);
+        fake_kube_fail(r.api, "GET", STATES, without[_i].status, without[_i].times);
         rig_start(&r);
         announce(&r, "web", NULL);
         announce(&r, "new", NULL);
@@ -385,10 +385,10 @@ START_TEST(only_a_missing_right_is_said)
         log_set_fd(fileno(log));
         rig_start(&r);
         announce(&r, "web", NULL);
-        fakekube_fail(r.api, "POST", "servicel2statuses", 403, _i == 0 ? 3 : 1000);
+        fake_kube_fail(r.api, "POST", "servicel2statuses", 403, _i == 0 ? 3 : 1000);
         l2status_start(r.writer);
         fake_run_for(&r.loop, 10 * 60000);
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), _i == 0);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), _i == 0);
         ck_assert_uint_eq(unit_count_log_lines(log, "rbac.create=true"), (unsigned)_i);
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(fclose(log), 0);
@@ -406,7 +406,7 @@ START_TEST(mended_when_touched)
         announce(&r, "web", NULL);
         l2status_start(r.writer);
         expect_writes(&r, CREATE);
-        fakekube_remove(r.api, STATES, "lb", status(&r, 0, "metadata.name"));
+        fake_kube_remove(r.api, STATES, "lb", status(&r, 0, "metadata.name"));
         expect_writes(&r, CREATE);
 
         (void)snprintf(name, sizeof(name), "%s", status(&r, 0, "metadata.name"));
@@ -421,8 +421,8 @@ START_TEST(mended_when_touched)
         /* A duplicate object for the same Service is deleted. */
         put_state(&r, "l2-second", "n1", "web", STATUS("n1", "web"));
         expect_writes(&r, "DELETE servicel2statuses; ");
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), 1);
-        ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-second"));
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), 1);
+        ck_assert_ptr_null(fake_kube_get(r.api, STATES, "l2-second"));
 
         /* The object is relabeled for a Service that this node does not announce. */
         (void)snprintf(name, sizeof(name), "%s", status(&r, 0, "metadata.name"));
@@ -431,7 +431,7 @@ START_TEST(mended_when_touched)
         ck_assert(fake_run_until(&r.loop, has_count, &r));
         fake_run_for(&r.loop, 300);
         ck_assert_str_eq(label(&r, 0, "metallb.io/service-name"), "web");
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), 1);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), 1);
         rig_fini(&r);
 }
 END_TEST
@@ -440,7 +440,7 @@ static bool has_read(void *ctx)
 {
         struct rig *r = ctx;
 
-        return fakekube_reads(r->api, r->read) >= r->want_reads;
+        return fake_kube_reads(r->api, r->read) >= r->want_reads;
 }
 
 /* The watch lags behind the responses. That must not cause any write to be repeated. */
@@ -451,20 +451,20 @@ START_TEST(a_slow_watch)
         rig_init(&r, "n1");
         rig_start(&r);
         fake_run_for(&r.loop, 100);
-        fakekube_hold_watches(r.api, true);
+        fake_kube_pause_watches(r.api, true);
         announce(&r, "web", NULL);
         l2status_start(r.writer);
         expect_writes(&r, CREATE);
         announce(&r, "web", "eth0"); /* This write waits until the created object has been observed. */
         expect_writes(&r, "");
-        fakekube_hold_watches(r.api, false);
+        fake_kube_pause_watches(r.api, false);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
-        fakekube_hold_watches(r.api, true);
+        fake_kube_pause_watches(r.api, true);
         l2status_withdraw(r.writer, "default", "web");
         expect_writes(&r, "DELETE servicel2statuses; ");
         announce(&r, "web", NULL);
         expect_writes(&r, "");
-        fakekube_hold_watches(r.api, false);
+        fake_kube_pause_watches(r.api, false);
         expect_writes(&r, CREATE);
         rig_fini(&r);
 }
@@ -481,9 +481,9 @@ START_TEST(what_others_left_is_removed_once)
         announce(&r, "web", NULL);
         l2status_start(r.writer);
         expect_created_and_swept(&r);
-        ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-dead"));
-        ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-alive"));
-        ck_assert_uint_eq(fakekube_reads(r.api, "service-name%20in"), 1);
+        ck_assert_ptr_null(fake_kube_get(r.api, STATES, "l2-dead"));
+        ck_assert_ptr_nonnull(fake_kube_get(r.api, STATES, "l2-alive"));
+        ck_assert_uint_eq(fake_kube_reads(r.api, "service-name%20in"), 1);
 
         /* Another node that also claims the Service recreates its object. It is not deleted again, which
          * avoids a write loop. */
@@ -502,7 +502,7 @@ START_TEST(a_failed_sweep_is_done_again)
         put_state(&r, "l2-dead", "n2", "web", STATUS("n2", "web"));
         rig_start(&r);
         announce(&r, "web", NULL);
-        fakekube_fail(r.api, "GET", "service-name%20in", 500, 1);
+        fake_kube_fail(r.api, "GET", "service-name%20in", 500, 1);
         l2status_start(r.writer);
         expect_created_and_swept(&r);
         (void)snprintf(r.read, sizeof(r.read), "resourceVersion=0&labelSelector");
@@ -529,14 +529,14 @@ START_TEST(a_hundred_at_a_time)
         r.want_reads = 1;
         ck_assert(fake_run_until(&r.loop, has_read, &r));
         /* There are too many Services to select by name. */
-        ck_assert_uint_eq(fakekube_reads(r.api, "service-name%20in"), 0);
+        ck_assert_uint_eq(fake_kube_reads(r.api, "service-name%20in"), 0);
         r.want_count = 100;
         ck_assert(fake_run_until(&r.loop, has_count, &r));
         fake_run_for(&r.loop, 300);
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), 100);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), 100);
         for (size_t i = 0; i < 100; i++)
                 ck_assert_str_eq(status(&r, i, "status.node"), "n1");
-        fakekube_reset_writes(r.api);
+        fake_kube_reset_writes(r.api);
         for (int i = 0; i < 100; i++) {
                 (void)snprintf(name, sizeof(name), "web-%d", i);
                 l2status_withdraw(r.writer, "default", name);
@@ -576,7 +576,7 @@ START_TEST(kinds_without_the_service)
         struct rig r;
 
         rig_init(&r, "n1");
-        fakekube_prune(r.api, pruned);
+        fake_kube_prune(r.api, pruned);
         rig_start(&r);
         announce(&r, "web", NULL);
         l2status_start(r.writer);
@@ -586,7 +586,7 @@ START_TEST(kinds_without_the_service)
         expect_writes(&r, PATCH);
         rig_stop(&r);
 
-        fakekube_prune(r.api, NULL); /* An upgrade installs the newer CRD together with the new speaker. */
+        fake_kube_prune(r.api, NULL); /* An upgrade installs the newer CRD together with the new speaker. */
         rig_start(&r);
         announce(&r, "web", "eth0");
         l2status_start(r.writer);
@@ -610,7 +610,7 @@ static const struct {
         { "PATCH", "status", 403, CREATE "PATCH servicel2statuses/status; " },
 };
 
-static const int refusals[] = { 422, FAKEKUBE_DENY };
+static const int refusals[] = { 422, FAKE_KUBE_WEBHOOK_403 };
 
 START_TEST(tries_again)
 {
@@ -619,7 +619,7 @@ START_TEST(tries_again)
         rig_init(&r, "n1");
         rig_start(&r);
         announce(&r, "web", NULL);
-        fakekube_fail(r.api, failures[_i].method, failures[_i].target, failures[_i].status, 1);
+        fake_kube_fail(r.api, failures[_i].method, failures[_i].target, failures[_i].status, 1);
         l2status_start(r.writer);
         expect_writes(&r, failures[_i].writes);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
@@ -633,17 +633,17 @@ START_TEST(a_refused_object_hurts_only_itself)
 
         rig_init(&r, "n1");
         rig_start(&r);
-        fakekube_fail(r.api, "POST", "servicel2statuses", refusals[_i], 1);
+        fake_kube_fail(r.api, "POST", "servicel2statuses", refusals[_i], 1);
         announce(&r, "bad", NULL);
         l2status_start(r.writer);
         expect_writes(&r, "POST servicel2statuses; ");
         announce(&r, "good", NULL);
         expect_writes(&r, CREATE);
-        fakekube_fail(r.api, "POST", "servicel2statuses", refusals[_i], 1);
+        fake_kube_fail(r.api, "POST", "servicel2statuses", refusals[_i], 1);
         announce(&r, "bad", NULL); /* Announcing again retries the write immediately. */
         expect_writes(&r, "POST servicel2statuses; ");
         fake_run_for(&r.loop, 9 * 60000);
-        ck_assert_str_eq(fakekube_writes(r.api), "");
+        ck_assert_str_eq(fake_kube_writes(r.api), "");
         /* After ten minutes the write is retried, in case the policy has changed. */
         fake_run_for(&r.loop, 60000);
         expect_writes(&r, CREATE);
@@ -658,16 +658,16 @@ START_TEST(what_is_undone_is_not_written_without_end)
 
         rig_init(&r, "n1");
         rig_start(&r);
-        fakekube_fail(r.api, "PATCH", "status", 200, 50);
+        fake_kube_fail(r.api, "PATCH", "status", 200, 50);
         announce(&r, "web", NULL);
         l2status_start(r.writer);
         expect_writes(&r, CREATE PATCH);
-        fakekube_fail(r.api, "PATCH", "", 0, 0);
+        fake_kube_fail(r.api, "PATCH", "", 0, 0);
         if (_i == 0) {
                 announce(&r, "web", NULL); /* Announcing again retries the write immediately. */
         } else {
                 fake_run_for(&r.loop, 9 * 60000);
-                ck_assert_str_eq(fakekube_writes(r.api), "");
+                ck_assert_str_eq(fake_kube_writes(r.api), "");
                 /* After ten minutes the write is retried, in case the policy was removed. */
                 fake_run_for(&r.loop, 60000);
         }
@@ -685,7 +685,7 @@ START_TEST(mercy_is_not_for_what_is_under_way)
 
         rig_init(&r, "n1");
         rig_start(&r);
-        fakekube_fail(r.api, "POST", "servicel2statuses", 422, 1);
+        fake_kube_fail(r.api, "POST", "servicel2statuses", 422, 1);
         announce(&r, "bad", NULL);
         l2status_start(r.writer);
         expect_writes(&r, POST);
@@ -694,7 +694,7 @@ START_TEST(mercy_is_not_for_what_is_under_way)
         expect_writes(&r, CREATE);
         for (int s = 0; s < 597; s += 3) /* Use small steps, because one long run may overshoot. */
                 fake_run_for(&r.loop, 3000);
-        fakekube_fail(r.api, "PATCH", "status", 200, 50);
+        fake_kube_fail(r.api, "PATCH", "status", 200, 50);
         announce(&r, "web", "eth1");
         (void)poll(NULL, 0, 5000); /* Advance the clock without running the loop. */
         expect_writes(&r, PATCH);
@@ -720,7 +720,7 @@ START_TEST(minds_change_at_any_step)
         if (_i % 2 == 0)
                 announce(&r, "web", "eth1");
         fake_run_for(&r.loop, 200);
-        ck_assert_uint_eq(fakekube_count(r.api, STATES), _i % 2 == 0);
+        ck_assert_uint_eq(fake_kube_count(r.api, STATES), _i % 2 == 0);
         if (_i % 2 == 0)
                 ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         rig_fini(&r);
