@@ -11,11 +11,11 @@
 #include "speaker/net/ndp.h"
 #include "test/lib/unit.h"
 
-const uint8_t bench_prober[6] = { 2, 0xff, 0, 0, 0, 1 };
+const uint8_t dataplane_fixture_client_mac[6] = { 2, 0xff, 0, 0, 0, 1 };
 
 static void on_event(void *ctx, const struct dataplane_event *ev)
 {
-        struct bench *b = ctx;
+        struct dataplane_fixture *b = ctx;
 
         switch (ev->type) {
         case DATAPLANE_FAILOVER:
@@ -38,18 +38,18 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
         case DATAPLANE_PROBE_RESULTS:
                 for (size_t i = 0; i < ev->n_probe_results; i++) {
                         b->n_answered += ev->probe_results[i].answered;
-                        b->n_silent += !ev->probe_results[i].answered;
-                        memcpy(b->asked_mac, ev->probe_results[i].mac, sizeof(b->asked_mac));
+                        b->n_unanswered += !ev->probe_results[i].answered;
+                        memcpy(b->probe_mac, ev->probe_results[i].mac, sizeof(b->probe_mac));
                 }
                 break;
         case DATAPLANE_WARNING:
                 b->n_warnings++;
-                (void)snprintf(b->words, sizeof(b->words), "%s", ev->message);
+                (void)snprintf(b->last_warning, sizeof(b->last_warning), "%s", ev->message);
                 break;
         }
 }
 
-void bench_start(struct bench *b, const struct dataplane_conf *conf)
+void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane_conf *conf)
 {
         struct dataplane_conf c = { .node = "n1" };
         struct err e = { "" };
@@ -62,38 +62,38 @@ void bench_start(struct bench *b, const struct dataplane_conf *conf)
         c.reg = b->reg;
         c.on_event = on_event;
         c.ctx = b;
-        ck_assert_msg(dataplane_new(&b->wire, &b->loop, &c, &e) == 0, "%s", e.text);
+        ck_assert_msg(dataplane_new(&b->dataplane, &b->loop, &c, &e) == 0, "%s", e.text);
 }
 
-void bench_start_in_ring(struct bench *b)
+void dataplane_fixture_start_with_memberlist(struct dataplane_fixture *b)
 {
-        const struct memberlist_conf ring = {
+        const struct memberlist_conf gossip = {
                 .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan
         };
-        const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };
+        const struct dataplane_conf conf = { .node = "n1", .gossip = &gossip };
 
         lan_ip("link set lo up");
-        bench_start(b, &conf);
+        dataplane_fixture_start(b, &conf);
 }
 
 static void on_links(void *ctx)
 {
-        struct bench *b = ctx;
+        struct dataplane_fixture *b = ctx;
 
         b->n_link_events++;
 }
 
-static void on_duty(void *ctx, const struct failover_event *ev)
+static void on_failover(void *ctx, const struct failover_event *ev)
 {
         on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = ev });
 }
 
-static void on_warning(void *ctx, const char *words)
+static void on_warning(void *ctx, const char *message)
 {
-        on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = words });
+        on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
 }
 
-void bench_start_here(struct bench *b)
+void dataplane_fixture_start_inline(struct dataplane_fixture *b)
 {
         const struct engine_conf conf = { .node = "n1",
                 .refresh_ms = UINT32_MAX,
@@ -101,7 +101,7 @@ void bench_start_here(struct bench *b)
                 .max_sender_s = 100,
                 .on_links = on_links,
                 .on_warning = on_warning,
-                .on_failover = on_duty,
+                .on_failover = on_failover,
                 .ctx = b };
 
         memset(b, 0, sizeof(*b));
@@ -113,17 +113,17 @@ void bench_start_here(struct bench *b)
 
 static void on_closed(void *ctx)
 {
-        struct bench *b = ctx;
+        struct dataplane_fixture *b = ctx;
 
         b->n_closed++;
 }
 
-void bench_stop(struct bench *b)
+void dataplane_fixture_stop(struct dataplane_fixture *b)
 {
         if (b->engine)
                 engine_close(b->engine, on_closed, b);
         else
-                dataplane_close(b->wire, on_closed, b);
+                dataplane_close(b->dataplane, on_closed, b);
         ck_assert_uint_eq(b->n_closed, 0); /* The close callback must not run synchronously. */
         ck_assert_int_eq(uv_run(&b->loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(b->n_closed, 1);
@@ -139,7 +139,7 @@ static struct ip ip_of(const char *text)
         return ip;
 }
 
-struct desired *bench_desired(const char *interface, const char *const *texts)
+struct desired *dataplane_fixture_desired(const char *interface, const char *const *texts)
 {
         struct desired *d = NULL;
 
@@ -158,29 +158,29 @@ struct desired *bench_desired(const char *interface, const char *const *texts)
         return d;
 }
 
-static void own(struct bench *b, bool ask, const char *interface, const char *const *texts)
+static void publish(struct dataplane_fixture *b, bool probe_first, const char *interface, const char *const *texts)
 {
-        struct desired *d = bench_desired(interface, texts);
+        struct desired *d = dataplane_fixture_desired(interface, texts);
 
         for (size_t i = 0; i < d->n; i++)
-                d->vips[i].probe_first = ask;
+                d->vips[i].probe_first = probe_first;
         if (b->engine)
                 engine_set_desired(b->engine, d);
         else
-                dataplane_publish(b->wire, d);
+                dataplane_publish(b->dataplane, d);
 }
 
-void bench_own(struct bench *b, const char *interface, const char *const *texts)
+void dataplane_fixture_publish(struct dataplane_fixture *b, const char *interface, const char *const *texts)
 {
-        own(b, false, interface, texts);
+        publish(b, false, interface, texts);
 }
 
-void bench_own_if_silent(struct bench *b, const char *interface, const char *const *texts)
+void dataplane_fixture_publish_probe_first(struct dataplane_fixture *b, const char *interface, const char *const *texts)
 {
-        own(b, true, interface, texts);
+        publish(b, true, interface, texts);
 }
 
-void bench_turn(struct bench *b)
+void dataplane_fixture_step(struct dataplane_fixture *b)
 {
         (void)uv_run(&b->loop, UV_RUN_NOWAIT);
         (void)usleep(300);
@@ -191,42 +191,42 @@ static uint64_t now_ms(void)
         return uv_hrtime() / 1000000;
 }
 
-void bench_until(
-        struct bench *b, bool (*done)(struct bench *b, const void *arg), const void *arg, const char *what)
+void dataplane_fixture_until(
+        struct dataplane_fixture *b, bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what)
 {
-        for (uint64_t end = now_ms() + BENCH_WAIT_MS; now_ms() < end;) {
+        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end;) {
                 if (done(b, arg))
                         return;
-                bench_turn(b);
+                dataplane_fixture_step(b);
         }
         ck_abort_msg("this did not happen: %s", what);
 }
 
-static size_t solicit(uint8_t *out, const struct ip *vip, const char *sender)
+static size_t build_solicitation(uint8_t *out, const struct ip *vip, const char *sender)
 {
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = sender != NULL };
         struct ip group = ndp_solicited_node_group(vip);
 
         memcpy(m.eth_dst, (const uint8_t[]){ 0x33, 0x33, 0xff, vip->b[13], vip->b[14], vip->b[15] }, 6);
-        memcpy(m.eth_src, bench_prober, 6);
+        memcpy(m.eth_src, dataplane_fixture_client_mac, 6);
         if (sender)
                 memcpy(m.src, ip_of(sender).b, 16);
         memcpy(m.dst, group.b, 16);
         memcpy(m.target, vip->b, 16);
-        memcpy(m.lladdr, bench_prober, 6);
+        memcpy(m.lladdr, dataplane_fixture_client_mac, 6);
         return ndp_build(out, &m);
 }
 
-size_t bench_frame(uint8_t out[static 128], const char *vip_text, const char *sender)
+size_t dataplane_fixture_build_request(uint8_t out[static 128], const char *vip_text, const char *sender)
 {
         struct ip vip = ip_of(vip_text);
         struct arp_msg m = { .op = ARP_REQUEST };
 
         if (vip.family == IP_V6)
-                return solicit(out, &vip, sender);
+                return build_solicitation(out, &vip, sender);
         memset(m.eth_dst, 0xff, 6);
-        memcpy(m.eth_src, bench_prober, 6);
-        memcpy(m.sha, bench_prober, 6);
+        memcpy(m.eth_src, dataplane_fixture_client_mac, 6);
+        memcpy(m.sha, dataplane_fixture_client_mac, 6);
         if (sender)
                 memcpy(m.spa, ip_of(sender).b, 4);
         memcpy(m.tpa, vip.b, 4);
@@ -234,17 +234,17 @@ size_t bench_frame(uint8_t out[static 128], const char *vip_text, const char *se
         return ARP_FRAME_LEN;
 }
 
-void bench_ask(int fd, const char *vip, const char *sender)
+void dataplane_fixture_request(int fd, const char *vip, const char *sender)
 {
         uint8_t frame[128];
 
-        lan_send(fd, frame, bench_frame(frame, vip, sender));
+        lan_send(fd, frame, dataplane_fixture_build_request(frame, vip, sender));
 }
 
-void bench_ask_at(int fd, const char *vip, const char *sender, const uint8_t mac[static 6])
+void dataplane_fixture_request_unicast(int fd, const char *vip, const char *sender, const uint8_t mac[static 6])
 {
         uint8_t frame[128];
-        size_t len = bench_frame(frame, vip, sender);
+        size_t len = dataplane_fixture_build_request(frame, vip, sender);
 
         memcpy(frame, mac, 6);
         lan_send(fd, frame, len);
@@ -252,8 +252,8 @@ void bench_ask_at(int fd, const char *vip, const char *sender, const uint8_t mac
 
 /* Classifies a received frame: 1 for a reply to the client about @vip, 2 for an announcement of @vip, and 0
  * otherwise. If @requester is not NULL, only replies to that IP address count. */
-static unsigned says(
-        const uint8_t *frame, size_t len, const struct ip *vip, const struct ip *asker, uint8_t mac[static 6])
+static unsigned classify_frame(
+        const uint8_t *frame, size_t len, const struct ip *vip, const struct ip *requester, uint8_t mac[static 6])
 {
         struct arp_msg a;
         struct ndp_msg n;
@@ -264,42 +264,42 @@ static unsigned says(
                 memcpy(mac, a.sha, 6);
                 if (eth_mac_is_broadcast(a.eth_dst) && memcmp(a.tpa, vip->b, 4) == 0)
                         return 2;
-                if (asker && memcmp(a.tpa, asker->b, 4) != 0)
+                if (requester && memcmp(a.tpa, requester->b, 4) != 0)
                         return 0;
-                return a.op == ARP_REPLY && eth_mac_equal(a.eth_dst, bench_prober) ? 1 : 0;
+                return a.op == ARP_REPLY && eth_mac_equal(a.eth_dst, dataplane_fixture_client_mac) ? 1 : 0;
         }
         if (ndp_parse(&n, frame, len) < 0 || n.type != NDP_ADVERT || memcmp(n.target, vip->b, 16) != 0)
                 return 0;
         memcpy(mac, n.lladdr, 6);
         if (n.dst[0] == 0xff)
                 return 2;
-        if (asker && memcmp(n.dst, asker->b, 16) != 0)
+        if (requester && memcmp(n.dst, requester->b, 16) != 0)
                 return 0;
-        return eth_mac_equal(n.eth_dst, bench_prober) && (n.flags & NDP_SOLICITED) ? 1 : 0;
+        return eth_mac_equal(n.eth_dst, dataplane_fixture_client_mac) && (n.flags & NDP_SOLICITED) ? 1 : 0;
 }
 
-bool bench_answered(int fd, const char *vip, uint8_t mac[static 6])
+bool dataplane_fixture_answered(int fd, const char *vip, uint8_t mac[static 6])
 {
         struct ip ip = ip_of(vip);
         uint8_t frame[2048];
         size_t len;
 
         while ((len = lan_receive(fd, frame)) > 0)
-                if (says(frame, len, &ip, NULL, mac) == 1)
+                if (classify_frame(frame, len, &ip, NULL, mac) == 1)
                         return true;
         return false;
 }
 
-unsigned bench_until_answered(struct bench *b, int fd, const char *vip)
+unsigned dataplane_fixture_until_answered(struct dataplane_fixture *b, int fd, const char *vip)
 {
         const char *sender = strchr(vip, ':') ? "fd00::77" : "192.0.2.77";
         uint8_t mac[6];
 
-        for (uint64_t end = now_ms() + BENCH_WAIT_MS; now_ms() < end;) {
-                bench_ask(fd, vip, sender);
+        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end;) {
+                dataplane_fixture_request(fd, vip, sender);
                 for (unsigned i = 0; i < 30; i++) {
-                        bench_turn(b);
-                        if (bench_answered(fd, vip, mac))
+                        dataplane_fixture_step(b);
+                        if (dataplane_fixture_answered(fd, vip, mac))
                                 return (unsigned)mac[4] << 8 | mac[5];
                 }
         }
@@ -307,44 +307,44 @@ unsigned bench_until_answered(struct bench *b, int fd, const char *vip)
         return 0;
 }
 
-unsigned bench_answers_before(struct bench *b, int fd, const char *vip, const char *sentinel)
+unsigned dataplane_fixture_answers_before(struct dataplane_fixture *b, int fd, const char *vip, const char *sentinel)
 {
         /* A separate sender address distinguishes these replies from late replies to earlier requests. */
         const char *sender = strchr(vip, ':') ? "fd00::78" : "192.0.2.78";
-        struct ip ip = ip_of(vip), end_ip = ip_of(sentinel), asker = ip_of(sender);
+        struct ip ip = ip_of(vip), end_ip = ip_of(sentinel), requester = ip_of(sender);
         uint8_t frame[2048], mac[6];
         unsigned n = 0;
         size_t len;
 
-        (void)bench_until_answered(b, fd, sentinel);
-        bench_ask(fd, vip, sender);
-        bench_ask(fd, sentinel, sender);
-        for (uint64_t end = now_ms() + BENCH_WAIT_MS; now_ms() < end; bench_turn(b)) {
+        (void)dataplane_fixture_until_answered(b, fd, sentinel);
+        dataplane_fixture_request(fd, vip, sender);
+        dataplane_fixture_request(fd, sentinel, sender);
+        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end; dataplane_fixture_step(b)) {
                 while ((len = lan_receive(fd, frame)) > 0) {
-                        if (says(frame, len, &end_ip, &asker, mac) == 1)
+                        if (classify_frame(frame, len, &end_ip, &requester, mac) == 1)
                                 return n;
-                        n += says(frame, len, &ip, &asker, mac) == 1;
+                        n += classify_frame(frame, len, &ip, &requester, mac) == 1;
                 }
         }
         ck_abort_msg("%s is not answered any more", sentinel);
         return n;
 }
 
-void bench_until_announced(struct bench *b, int fd, const char *vip, unsigned mac_end)
+void dataplane_fixture_until_announced(struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix)
 {
         struct ip ip = ip_of(vip);
         uint8_t frame[2048], mac[6];
         size_t len;
 
-        for (uint64_t end = now_ms() + BENCH_WAIT_MS; now_ms() < end; bench_turn(b))
+        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end; dataplane_fixture_step(b))
                 while ((len = lan_receive(fd, frame)) > 0)
-                        if (says(frame, len, &ip, NULL, mac) == 2 &&
-                                ((unsigned)mac[4] << 8 | mac[5]) == mac_end)
+                        if (classify_frame(frame, len, &ip, NULL, mac) == 2 &&
+                                ((unsigned)mac[4] << 8 | mac[5]) == mac_suffix)
                                 return;
-        ck_abort_msg("%s is not announced from %04x", vip, mac_end);
+        ck_abort_msg("%s is not announced from %04x", vip, mac_suffix);
 }
 
-double bench_metric(struct bench *b, const char *series)
+double dataplane_fixture_metric(struct dataplane_fixture *b, const char *series)
 {
         CLEANUP(buf_fini) struct buf page = BUF_INIT;
         const char *at;

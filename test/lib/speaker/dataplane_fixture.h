@@ -6,11 +6,11 @@
 #include "speaker/dataplane/thread.h"
 #include "test/lib/speaker/lan.h"
 
-#define BENCH_WAIT_MS 20000 /* A safety limit. The awaited conditions normally hold within milliseconds. */
+#define DATAPLANE_FIXTURE_TIMEOUT_MS 20000 /* A safety limit. The awaited conditions normally hold within milliseconds. */
 
-struct bench {
+struct dataplane_fixture {
         uv_loop_t loop;
-        struct dataplane *wire;
+        struct dataplane *dataplane;
         struct engine *engine; /* Set by dataplane_fixture_start_inline(). */
         struct metrics *reg;
         unsigned n_closed, n_conflicts, n_warnings, n_link_events;
@@ -18,65 +18,65 @@ struct bench {
         size_t n_links, n_members;
         struct failover_event conflict; /* The last conflict event. */
         /* Number of probe results in which another host answered, and in which no host answered. */
-        unsigned n_answered, n_silent;
+        unsigned n_answered, n_unanswered;
         unsigned n_taken; /* Number of VIPs acquired. */
         unsigned n_resumed; /* Number of VIPs resumed after a stall. */
-        uint8_t asked_mac[6]; /* The MAC address in the last probe result. */
-        char words[256];
+        uint8_t probe_mac[6]; /* The MAC address in the last probe result. */
+        char last_warning[256];
 };
 
-extern const uint8_t bench_prober[6]; /* The source MAC address of the simulated client. */
+extern const uint8_t dataplane_fixture_client_mac[6]; /* The source MAC address of the simulated client. */
 
 /* Starts the dataplane thread. @conf may be NULL. The fixture fills in the callback and the metrics
  * registry. */
-void bench_start(struct bench *b, const struct dataplane_conf *conf);
+void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane_conf *conf);
 /* Starts the dataplane as the only member of a memberlist cluster, so that any host that claims a VIP is
  * immediately classified as foreign. */
-void bench_start_in_ring(struct bench *b);
+void dataplane_fixture_start_with_memberlist(struct dataplane_fixture *b);
 /* Runs the engine on the test's own loop, without a thread. The engine then runs only when the test steps the
  * loop, and its allocations can be made to fail. Returns once the links are known. Periodic announcements are
  * disabled. */
-void bench_start_here(struct bench *b);
+void dataplane_fixture_start_inline(struct dataplane_fixture *b);
 /* Closes the dataplane, runs the loop to completion, and checks that no handle is left. */
-void bench_stop(struct bench *b);
+void dataplane_fixture_stop(struct dataplane_fixture *b);
 
 /* Publishes a full desired set. @texts is a NULL-terminated list of addresses. @interface restricts all of
  * them to one interface; NULL allows all interfaces. An entry "ADDRESS@NAME" restricts that address to
  * interface NAME. */
-void bench_own(struct bench *b, const char *interface, const char *const *texts);
+void dataplane_fixture_publish(struct dataplane_fixture *b, const char *interface, const char *const *texts);
 /* Builds such a set without publishing it, for use with engine_set_desired(). */
-struct desired *bench_desired(const char *interface, const char *const *texts);
+struct desired *dataplane_fixture_desired(const char *interface, const char *const *texts);
 /* Like dataplane_fixture_publish(), but each VIP is announced only if no other host answers a probe. */
-void bench_own_if_silent(struct bench *b, const char *interface, const char *const *texts);
-#define BENCH_OWN(b, interface, ...) bench_own((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
+void dataplane_fixture_publish_probe_first(struct dataplane_fixture *b, const char *interface, const char *const *texts);
+#define DATAPLANE_FIXTURE_PUBLISH(b, interface, ...) dataplane_fixture_publish((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
 
-void bench_turn(struct bench *b); /* Runs one iteration of the control loop, then sleeps briefly. */
+void dataplane_fixture_step(struct dataplane_fixture *b); /* Runs one iteration of the control loop, then sleeps briefly. */
 /* Steps the loop until @done returns true. On timeout, fails the test with a message that includes @what. */
-void bench_until(
-        struct bench *b, bool (*done)(struct bench *b, const void *arg), const void *arg, const char *what);
+void dataplane_fixture_until(
+        struct dataplane_fixture *b, bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what);
 
 /* Sends a broadcast ARP request or a multicast neighbor solicitation for @vip from IP address @sender. If
  * @sender is NULL, sends a probe with source 0.0.0.0 or ::. */
-void bench_ask(int fd, const char *vip, const char *sender);
+void dataplane_fixture_request(int fd, const char *vip, const char *sender);
 /* Like dataplane_fixture_request(), but unicast to @mac. */
-void bench_ask_at(int fd, const char *vip, const char *sender, const uint8_t mac[static 6]);
+void dataplane_fixture_request_unicast(int fd, const char *vip, const char *sender, const uint8_t mac[static 6]);
 /* Builds a request frame without sending it, so that a test can modify the frame. Returns the length. */
-size_t bench_frame(uint8_t out[static 128], const char *vip, const char *sender);
+size_t dataplane_fixture_build_request(uint8_t out[static 128], const char *vip, const char *sender);
 
 /* Reads the pending frames until one is a reply to the client for @vip. If so, returns true and stores the
  * replying MAC address in @mac. Other frames are discarded. */
-bool bench_answered(int fd, const char *vip, uint8_t mac[static 6]);
+bool dataplane_fixture_answered(int fd, const char *vip, uint8_t mac[static 6]);
 /* Repeats a request until a reply arrives. Returns the last two bytes of the replying MAC address as a
  * number. */
-unsigned bench_until_answered(struct bench *b, int fd, const char *vip);
+unsigned dataplane_fixture_until_answered(struct dataplane_fixture *b, int fd, const char *vip);
 /* Returns the number of replies to one request for @vip. The request is followed by a request for @sentinel,
  * a VIP that is known to be answered. Both requests pass through the same socket, so any reply for @vip
  * arrives before the reply for @sentinel. */
-unsigned bench_answers_before(struct bench *b, int fd, const char *vip, const char *sentinel);
+unsigned dataplane_fixture_answers_before(struct dataplane_fixture *b, int fd, const char *vip, const char *sentinel);
 /* Reads frames until an unsolicited announcement of @vip arrives from a MAC address that ends in
  * @mac_suffix. */
-void bench_until_announced(struct bench *b, int fd, const char *vip, unsigned mac_end);
+void dataplane_fixture_until_announced(struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix);
 
 /* Returns the value of a series, or -1 if the series does not exist. @series is in Prometheus text form, such
  * as "metallb_layer2_conflicts_total{ip=\"192.0.2.1\"}". */
-double bench_metric(struct bench *b, const char *series);
+double dataplane_fixture_metric(struct dataplane_fixture *b, const char *series);

@@ -14,57 +14,57 @@ static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
         return same;
 }
 
-struct desired *sets_between(const struct desired *was, const struct desired *is)
+struct desired *desired_sets_diff(const struct desired *old, const struct desired *now)
 {
         struct desired *d = NULL;
 
         ck_assert_int_eq(desired_new(&d, 0), 0);
-        for (size_t i = 0; i < was->n; i++) {
-                if (desired_find(is, &was->vips[i].ip))
+        for (size_t i = 0; i < old->n; i++) {
+                if (desired_find(now, &old->vips[i].ip))
                         continue;
-                ck_assert_int_eq(desired_add(d, &was->vips[i].ip, NULL, 0), 0);
+                ck_assert_int_eq(desired_add(d, &old->vips[i].ip, NULL, 0), 0);
                 d->vips[d->n - 1].removed = true;
         }
-        for (size_t i = 0; i < is->n; i++)
-                if (!is_same(desired_find(was, &is->vips[i].ip), &is->vips[i]))
-                        ck_assert_int_ge(desired_put(d, &is->vips[i]), 0);
+        for (size_t i = 0; i < now->n; i++)
+                if (!is_same(desired_find(old, &now->vips[i].ip), &now->vips[i]))
+                        ck_assert_int_ge(desired_put(d, &now->vips[i]), 0);
         d->is_partial = true;
         desired_seal(d);
         return d;
 }
 
-static void adopt_one(struct desired *have, const struct desired_vip *v, struct failover *duty, uint64_t now_ms)
+static void apply_vip(struct desired *current, const struct desired_vip *v, struct failover *failover, uint64_t now_ms)
 {
-        const struct desired_vip *was = desired_find(have, &v->ip);
+        const struct desired_vip *old = desired_find(current, &v->ip);
 
         if (!v->removed) {
-                int at = desired_put(have, v);
+                int at = desired_put(current, v);
 
                 ck_assert_int_ge(at, 0);
-                if (duty)
-                        failover_put_vip(duty, (size_t)at, !was, now_ms);
-        } else if (was) {
-                if (duty)
-                        failover_drop_vip(duty, (size_t)(was - have->vips), now_ms);
-                desired_drop(have, (size_t)(was - have->vips));
+                if (failover)
+                        failover_put_vip(failover, (size_t)at, !old, now_ms);
+        } else if (old) {
+                if (failover)
+                        failover_drop_vip(failover, (size_t)(old - current->vips), now_ms);
+                desired_drop(current, (size_t)(old - current->vips));
         }
 }
 
-void sets_adopt(struct desired **have, struct desired *d, struct failover *duty, uint64_t now_ms)
+void desired_sets_apply(struct desired **current, struct desired *d, struct failover *failover, uint64_t now_ms)
 {
         bool paused = alloc_fault_pause();
 
         if (d->is_partial) {
-                ck_assert(!duty || failover_begin_partial(duty, d) == 0);
+                ck_assert(!failover || failover_begin_partial(failover, d) == 0);
                 for (size_t i = 0; i < d->n; i++)
-                        adopt_one(*have, &d->vips[i], duty, now_ms);
-                if (duty)
-                        failover_finish_partial(duty);
+                        apply_vip(*current, &d->vips[i], failover, now_ms);
+                if (failover)
+                        failover_finish_partial(failover);
                 (void)desired_free(d);
         } else {
-                ck_assert(!duty || failover_set_desired(duty, d, now_ms) == 0);
-                (void)desired_free(*have);
-                *have = d;
+                ck_assert(!failover || failover_set_desired(failover, d, now_ms) == 0);
+                (void)desired_free(*current);
+                *current = d;
         }
         alloc_fault_resume(paused);
 }

@@ -5,7 +5,7 @@
 #include "speaker/failover/failover.h"
 
 /* Returns the partial set that turns @old into @now. */
-struct desired *sets_between(const struct desired *was, const struct desired *is);
+struct desired *desired_sets_diff(const struct desired *old, const struct desired *now);
 /* Applies @d to *current as the dataplane thread does, and takes ownership of @d. Also updates @failover,
  * unless that is NULL. */
-void sets_adopt(struct desired **have, struct desired *d, struct failover *duty, uint64_t now_ms);
+void desired_sets_apply(struct desired **current, struct desired *d, struct failover *failover, uint64_t now_ms);

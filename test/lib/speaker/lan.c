@@ -20,7 +20,7 @@
 
 #include "test/lib/unit.h"
 
-static int here = -1, there = -1;
+static int local_ns = -1, remote_ns = -1;
 
 static void enter(int ns)
 {
@@ -31,26 +31,26 @@ bool lan_new(void)
 {
         bool made = unshare(CLONE_NEWNET) == 0;
 
-        there = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
-        made = there >= 0 && unshare(CLONE_NEWNET) == 0;
-        here = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
+        remote_ns = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
+        made = remote_ns >= 0 && unshare(CLONE_NEWNET) == 0;
+        local_ns = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
         /* Fail rather than skip, so that a test which checked nothing does not pass. */
-        ck_assert_msg(here >= 0, "no LAN of network namespaces, which takes root: %s", strerror(errno));
+        ck_assert_msg(local_ns >= 0, "no LAN of network namespaces, which takes root: %s", strerror(errno));
         return true;
 }
 
 static void run(const char *program, int ns, char *text)
 {
-        char *argv[48] = { strdup(program) }, *rest = text;
-        char there_path[64];
+        char *argv[48] = { strdup(program) }, *remaining = text;
+        char remote_path[64];
         unsigned n = 1;
         pid_t pid;
         int status;
 
-        (void)snprintf(there_path, sizeof(there_path), "/proc/%d/fd/%d", (int)getpid(), there);
-        for (char *word; (word = strsep(&rest, " "));) {
+        (void)snprintf(remote_path, sizeof(remote_path), "/proc/%d/fd/%d", (int)getpid(), remote_ns);
+        for (char *word; (word = strsep(&remaining, " "));) {
                 ck_assert_uint_lt(n, ARRAY_LEN(argv) - 1);
-                argv[n++] = strcmp(word, "THERE") == 0 ? there_path : word;
+                argv[n++] = strcmp(word, "THERE") == 0 ? remote_path : word;
         }
         pid = fork();
         ck_assert_int_ge(pid, 0);
@@ -78,16 +78,16 @@ void lan_ip(const char *fmt, ...)
         va_list ap;
 
         va_start(ap, fmt);
-        run_text("ip", here, fmt, ap);
+        run_text("ip", local_ns, fmt, ap);
         va_end(ap);
 }
 
-void lan_ip_there(const char *fmt, ...)
+void lan_ip_remote(const char *fmt, ...)
 {
         va_list ap;
 
         va_start(ap, fmt);
-        run_text("ip", there, fmt, ap);
+        run_text("ip", remote_ns, fmt, ap);
         va_end(ap);
 }
 
@@ -96,19 +96,19 @@ void lan_tc(const char *fmt, ...)
         va_list ap;
 
         va_start(ap, fmt);
-        run_text("tc", here, fmt, ap);
+        run_text("tc", local_ns, fmt, ap);
         va_end(ap);
 }
 
-void lan_sysctl(bool is_there, const char *path, const char *value)
+void lan_sysctl(bool remote, const char *path, const char *value)
 {
         char file[256];
         int fd;
 
         (void)snprintf(file, sizeof(file), "/proc/sys/%s", path);
-        enter(is_there ? there : here);
+        enter(remote ? remote_ns : local_ns);
         fd = open(file, O_WRONLY | O_CLOEXEC);
-        enter(here);
+        enter(local_ns);
         if (fd < 0 && errno == ENOENT)
                 return; /* The kernel lacks this protocol, so there is nothing to configure. */
         ck_assert_msg(fd >= 0, "%s: %s", file, strerror(errno));
@@ -116,38 +116,38 @@ void lan_sysctl(bool is_there, const char *path, const char *value)
         (void)close(fd);
 }
 
-static void quiet(bool is_there, const char *interface)
+static void disable_autoconf(bool remote, const char *interface)
 {
         char path[128];
 
         (void)snprintf(path, sizeof(path), "net/ipv6/conf/%s/accept_dad", interface);
-        lan_sysctl(is_there, path, "0");
+        lan_sysctl(remote, path, "0");
         (void)snprintf(path, sizeof(path), "net/ipv6/conf/%s/router_solicitations", interface);
-        lan_sysctl(is_there, path, "0");
+        lan_sysctl(remote, path, "0");
 }
 
 void lan_veth(const char *name, const char *peer, unsigned n)
 {
         lan_ip("link add %s address 02:00:00:00:%02x:0a type veth peer name %s address 02:00:00:00:%02x:0b netns THERE",
                 name, n, peer, n);
-        quiet(false, name);
-        quiet(true, peer);
+        disable_autoconf(false, name);
+        disable_autoconf(true, peer);
         lan_ip("link set %s up", name);
-        lan_ip_there("link set %s up", peer);
+        lan_ip_remote("link set %s up", peer);
 }
 
-int lan_socket(const char *interface, bool is_there)
+int lan_socket(const char *interface, bool remote)
 {
         struct sockaddr_ll at = { .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL) };
         int fd;
 
-        enter(is_there ? there : here);
+        enter(remote ? remote_ns : local_ns);
         fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         ck_assert_int_ge(fd, 0);
         at.sll_ifindex = (int)if_nametoindex(interface);
         ck_assert_int_ne(at.sll_ifindex, 0);
         ck_assert_int_eq(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
-        enter(here);
+        enter(local_ns);
         return fd;
 }
 
@@ -169,13 +169,13 @@ size_t lan_receive(int fd, uint8_t frame[static 2048])
         return n < 0 ? 0 : (size_t)n;
 }
 
-int lan_udp6(bool is_there)
+int lan_udp6(bool remote)
 {
         int fd;
 
-        enter(is_there ? there : here);
+        enter(remote ? remote_ns : local_ns);
         fd = socket(AF_INET6, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        enter(here);
+        enter(local_ns);
         ck_assert_int_ge(fd, 0);
         return fd;
 }

@@ -12,18 +12,18 @@ bool lan_new(void);
 /* These run ip(8) in the local or the remote namespace, and fail the test if the command fails. The token
  * "THERE" stands for the remote namespace, as in "link add a0 type veth peer name b0 netns THERE". */
 void lan_ip(const char *fmt, ...) PRINTF_LIKE(1, 2);
-void lan_ip_there(const char *fmt, ...) PRINTF_LIKE(1, 2);
+void lan_ip_remote(const char *fmt, ...) PRINTF_LIKE(1, 2);
 void lan_tc(const char *fmt, ...) PRINTF_LIKE(1, 2); /* Runs tc(8) in the local namespace. */
 /* Creates a veth pair and brings it up. The local end gets MAC address 02:00:00:00:<n>:0a, and the remote end
  * 02:00:00:00:<n>:0b. IPv6 duplicate address detection and router solicitations are disabled to keep the link
  * quiet. */
-void lan_veth(const char *here, const char *there, unsigned n);
+void lan_veth(const char *local, const char *remote, unsigned n);
 /* Opens a non-blocking raw socket that receives every frame on a local or remote interface. */
-int lan_socket(const char *interface, bool there);
+int lan_socket(const char *interface, bool remote);
 void lan_send(int fd, const void *frame, size_t len);
 /* Reads the next frame and returns its length, or 0 if no frame is pending. */
 size_t lan_receive(int fd, uint8_t frame[static 2048]);
 /* Sets a sysctl, given by a path such as "net/ipv6/conf/a0/...". Does nothing if the sysctl does not
  * exist. */
-void lan_sysctl(bool there, const char *path, const char *value);
-int lan_udp6(bool there); /* Opens a non-blocking IPv6 UDP socket. */
+void lan_sysctl(bool remote, const char *path, const char *value);
+int lan_udp6(bool remote); /* Opens a non-blocking IPv6 UDP socket. */

@@ -11,7 +11,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 
-void loopring_init(struct loopring *r)
+void loopback_members_init(struct loopback_members *r)
 {
         memset(r, 0, sizeof(*r));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
@@ -24,47 +24,47 @@ void loopring_init(struct loopring *r)
         r->tuning.gossip_to_dead = 3000;
 }
 
-struct swim_addr loopring_addr(unsigned i)
+struct swim_addr loopback_members_addr(unsigned i)
 {
         unsigned pid = (unsigned)getpid();
 
         return (struct swim_addr){
                 { IP_V4, { 127, (uint8_t)(64 + (pid >> 8) % 128), (uint8_t)pid, (uint8_t)(1 + i) } },
-                LOOPRING_PORT
+                LOOPBACK_MEMBERS_PORT
         };
 }
 
 static void on_event(void *ctx, const struct swim_event *ev)
 {
-        struct loopring_member *m = ctx;
+        struct loopback_members_node *m = ctx;
         bool paused = alloc_fault_pause();
         unsigned n = 0;
 
         m->n_events[ev->type]++;
-        m->n_lost += ev->member == NULL;
+        m->n_resyncs += ev->member == NULL;
         for (size_t i = 0; i < ARRAY_LEN(m->n_events); i++)
                 n += m->n_events[i];
         if (ev->member)
                 ck_assert_uint_gt(strlen(ev->member->name), 0);
         if (n == m->close_at_event)
-                loopring_close(m->ring, (unsigned)(m - m->ring->m));
+                loopback_members_close(m->cluster, (unsigned)(m - m->cluster->m));
         alloc_fault_resume(paused);
 }
 
-static void on_warning(void *ctx, const char *words)
+static void on_warning(void *ctx, const char *message)
 {
-        struct loopring_member *m = ctx;
+        struct loopback_members_node *m = ctx;
 
         m->n_warnings++;
-        (void)snprintf(m->last_warning, sizeof(m->last_warning), "%s", words);
+        (void)snprintf(m->last_warning, sizeof(m->last_warning), "%s", message);
 }
 
-int loopring_try_open(struct loopring *r, unsigned i)
+int loopback_members_try_open(struct loopback_members *r, unsigned i)
 {
-        struct loopring_member *m = &r->m[i];
+        struct loopback_members_node *m = &r->m[i];
         struct memberlist_conf c = { .name = m->name,
-                .bind = loopring_addr(i).ip,
-                .port = LOOPRING_PORT,
+                .bind = loopback_members_addr(i).ip,
+                .port = LOOPBACK_MEMBERS_PORT,
                 .label = r->label,
                 .paused = r->quiet,
                 .tuning = r->tuning,
@@ -73,8 +73,8 @@ int loopring_try_open(struct loopring *r, unsigned i)
                 .warning = on_warning,
                 .ctx = m };
 
-        m->ring = r;
-        m->at = loopring_addr(i);
+        m->cluster = r;
+        m->at = loopback_members_addr(i);
         (void)snprintf(m->name, sizeof(m->name), "m%u", i);
         if (!m->reg)
                 ck_assert_int_eq(metrics_new(&m->reg), 0);
@@ -82,107 +82,107 @@ int loopring_try_open(struct loopring *r, unsigned i)
         return memberlist_new(&m->g, &r->loop, &c, NULL);
 }
 
-void loopring_open(struct loopring *r, unsigned i)
+void loopback_members_open(struct loopback_members *r, unsigned i)
 {
-        ck_assert_int_eq(loopring_try_open(r, i), 0);
+        ck_assert_int_eq(loopback_members_try_open(r, i), 0);
 }
 
 static void on_closed(void *ctx)
 {
-        ((struct loopring_member *)ctx)->n_closed++;
+        ((struct loopback_members_node *)ctx)->n_closed++;
 }
 
-void loopring_close(struct loopring *r, unsigned i)
+void loopback_members_close(struct loopback_members *r, unsigned i)
 {
         if (r->m[i].g)
                 memberlist_close(r->m[i].g, on_closed, &r->m[i]);
         r->m[i].g = NULL;
 }
 
-void loopring_peers(struct loopring *r, unsigned i, unsigned first, unsigned n)
+void loopback_members_peers(struct loopback_members *r, unsigned i, unsigned first, unsigned n)
 {
-        struct swim_addr list[LOOPRING_MAX];
+        struct swim_addr list[LOOPBACK_MEMBERS_MAX];
 
         for (unsigned k = 0; k < n; k++)
-                list[k] = loopring_addr(first + k);
+                list[k] = loopback_members_addr(first + k);
         ck_assert_int_eq(memberlist_set_peers(r->m[i].g, list, n), 0);
 }
 
-struct wanted {
-        struct loopring *r;
-        bool (*done)(struct loopring *r, const void *arg);
+struct wait_condition {
+        struct loopback_members *r;
+        bool (*done)(struct loopback_members *r, const void *arg);
         const void *arg;
 };
 
 static bool is_done(void *ctx)
 {
-        const struct wanted *w = ctx;
+        const struct wait_condition *w = ctx;
 
         return w->done(w->r, w->arg);
 }
 
-void loopring_until(struct loopring *r, bool (*done)(struct loopring *r, const void *arg), const void *arg,
+void loopback_members_until(struct loopback_members *r, bool (*done)(struct loopback_members *r, const void *arg), const void *arg,
         const char *what)
 {
-        struct wanted w = { .r = r, .done = done, .arg = arg };
+        struct wait_condition w = { .r = r, .done = done, .arg = arg };
 
         ck_assert_msg(fake_run_until(&r->loop, is_done, &w), "waited too long for: %s", what);
 }
 
-void loopring_run(struct loopring *r, unsigned ms)
+void loopback_members_run(struct loopback_members *r, unsigned ms)
 {
         fake_run_for(&r->loop, ms);
 }
 
-static bool all_gone(struct loopring *r, const void *arg)
+static bool run_once(struct loopback_members *r, const void *arg)
 {
         (void)arg;
         (void)uv_run(&r->loop, UV_RUN_NOWAIT);
         return true;
 }
 
-void loopring_fini(struct loopring *r)
+void loopback_members_fini(struct loopback_members *r)
 {
-        for (unsigned i = 0; i < LOOPRING_MAX; i++)
-                loopring_close(r, i);
-        loopring_until(r, all_gone, NULL, "the end");
+        for (unsigned i = 0; i < LOOPBACK_MEMBERS_MAX; i++)
+                loopback_members_close(r, i);
+        loopback_members_until(r, run_once, NULL, "the end");
         while (uv_run(&r->loop, UV_RUN_ONCE))
                 ;
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
-        for (unsigned i = 0; i < LOOPRING_MAX; i++)
+        for (unsigned i = 0; i < LOOPBACK_MEMBERS_MAX; i++)
                 r->m[i].reg = metrics_free(r->m[i].reg);
 }
 
-int loopring_status(struct loopring *r, unsigned i, unsigned who)
+int loopback_members_status(struct loopback_members *r, unsigned i, unsigned peer)
 {
         struct swim_member m;
         char name[16];
 
-        (void)snprintf(name, sizeof(name), "m%u", who);
+        (void)snprintf(name, sizeof(name), "m%u", peer);
         return swim_find_member(memberlist_swim(r->m[i].g), name, &m) ? (int)m.status : -1;
 }
 
 struct status_arg {
-        unsigned i, who;
+        unsigned i, peer;
         int status;
 };
 
-static bool has_status(struct loopring *r, const void *arg)
+static bool has_status(struct loopback_members *r, const void *arg)
 {
         const struct status_arg *a = arg;
 
-        return loopring_status(r, a->i, a->who) == a->status;
+        return loopback_members_status(r, a->i, a->peer) == a->status;
 }
 
-void loopring_until_status(struct loopring *r, unsigned i, unsigned who, int status)
+void loopback_members_until_status(struct loopback_members *r, unsigned i, unsigned peer, int status)
 {
         char what[64];
 
-        (void)snprintf(what, sizeof(what), "m%u sees m%u in state %d", i, who, status);
-        loopring_until(r, has_status, &(struct status_arg){ i, who, status }, what);
+        (void)snprintf(what, sizeof(what), "m%u sees m%u in state %d", i, peer, status);
+        loopback_members_until(r, has_status, &(struct status_arg){ i, peer, status }, what);
 }
 
-double loopring_metric(struct loopring *r, unsigned i, const char *series)
+double loopback_members_metric(struct loopback_members *r, unsigned i, const char *series)
 {
         CLEANUP(buf_fini) struct buf page = BUF_INIT;
         size_t n = strlen(series);

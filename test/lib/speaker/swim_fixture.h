@@ -6,9 +6,9 @@
 #include "common/base/buf.h"
 #include "speaker/memberlist/swim.h"
 
-#define BOX_KEEP 4096
+#define SWIM_FIXTURE_RECORD_MAX 4096
 
-struct box_msg { /* One message from a sent datagram. */
+struct swim_fixture_msg { /* One message from a sent datagram. */
         struct memberlist_msg m;
         struct swim_addr to;
         uint64_t at_ms;
@@ -17,62 +17,62 @@ struct box_msg { /* One message from a sent datagram. */
         bool crc;
 };
 
-struct box_event {
+struct swim_fixture_event {
         enum swim_event_type type;
         enum swim_status status;
         unsigned n_missed;
         uint64_t at_ms;
-        char name[64], words[128];
+        char name[64], message[128];
 };
 
-struct swimbox {
+struct swim_fixture {
         struct swim *s;
         struct tuning tuning;
         uint64_t now_ms;
         /* Copies of the datagrams. The recorded messages point into these copies. */
-        struct buf bytes[BOX_KEEP];
-        struct box_msg msgs[BOX_KEEP];
-        struct box_event events[BOX_KEEP];
-        struct swim_addr push_pulls[BOX_KEEP];
+        struct buf bytes[SWIM_FIXTURE_RECORD_MAX];
+        struct swim_fixture_msg msgs[SWIM_FIXTURE_RECORD_MAX];
+        struct swim_fixture_event events[SWIM_FIXTURE_RECORD_MAX];
+        struct swim_addr push_pulls[SWIM_FIXTURE_RECORD_MAX];
         struct {
                 struct swim_addr to;
                 uint32_t seq, timeout_ms;
-        } streams[BOX_KEEP];
+        } streams[SWIM_FIXTURE_RECORD_MAX];
         size_t n_datagrams, n_msgs, n_events, n_push_pulls, n_streams, n_bytes;
 };
 
 /* Creates the fixture with its clock at 1000 ms, without joining any member. If @t is NULL, the LAN profile
  * is used. */
-struct swimbox *box_new(const struct tuning *t, size_t max_members);
-struct swimbox *box_free(struct swimbox *b);
-DEFINE_CLEANUP(struct swimbox, box_free);
-void box_clear(struct swimbox *b); /* Discards the recorded messages and events. */
+struct swim_fixture *swim_fixture_new(const struct tuning *t, size_t max_members);
+struct swim_fixture *swim_fixture_free(struct swim_fixture *b);
+DEFINE_CLEANUP(struct swim_fixture, swim_fixture_free);
+void swim_fixture_clear(struct swim_fixture *b); /* Discards the recorded messages and events. */
 /* Advances the clock by @ms and runs all timers that fall due. */
-void box_run(struct swimbox *b, uint64_t ms);
-struct swim_conf box_conf(struct swimbox *b, const char *name, size_t max_members);
+void swim_fixture_run(struct swim_fixture *b, uint64_t ms);
+struct swim_conf swim_fixture_conf(struct swim_fixture *b, const char *name, size_t max_members);
 
-const char *box_name(unsigned k); /* Returns the name of member @k in one of 16 rotating static buffers. */
-struct swim_addr box_at(unsigned k);
+const char *swim_fixture_name(unsigned k); /* Returns the name of member @k in one of 16 rotating static buffers. */
+struct swim_addr swim_fixture_addr(unsigned k);
 /* Delivers a datagram that contains the single message @m. */
-void box_give(struct swimbox *b, unsigned from, const struct memberlist_msg *m);
-void box_alive(struct swimbox *b, unsigned k, uint32_t incarnation);
-void box_suspect(struct swimbox *b, unsigned k, uint32_t incarnation, unsigned from);
-void box_dead(struct swimbox *b, unsigned k, uint32_t incarnation, unsigned from);
-void box_ack(struct swimbox *b, unsigned from, uint32_t seq);
+void swim_fixture_deliver(struct swim_fixture *b, unsigned from, const struct memberlist_msg *m);
+void swim_fixture_alive(struct swim_fixture *b, unsigned k, uint32_t incarnation);
+void swim_fixture_suspect(struct swim_fixture *b, unsigned k, uint32_t incarnation, unsigned from);
+void swim_fixture_dead(struct swim_fixture *b, unsigned k, uint32_t incarnation, unsigned from);
+void swim_fixture_ack(struct swim_fixture *b, unsigned from, uint32_t seq);
 /* Acknowledges every recorded ping, then discards the recorded messages. */
-void box_ack_all(struct swimbox *b);
+void swim_fixture_ack_all(struct swim_fixture *b);
 /* Makes members 1 to n-1 alive with incarnation 1, then calls swim_fixture_clear(). */
-void box_ring(struct swimbox *b, unsigned n);
-struct memberlist_bytes box_bytes(const char *text);
-struct memberlist_msg box_alive_msg(unsigned k, uint32_t incarnation);
+void swim_fixture_add_members(struct swim_fixture *b, unsigned n);
+struct memberlist_bytes swim_fixture_bytes(const char *text);
+struct memberlist_msg swim_fixture_alive_msg(unsigned k, uint32_t incarnation);
 
 /* Returns the i-th sent message of @type that is about @node (NULL for any) and addressed to member @to (-1
  * for any). Returns NULL if there is no such message. */
-const struct box_msg *box_sent(
-        const struct swimbox *b, size_t i, enum memberlist_msg_type type, const char *node, int to);
-size_t box_n_sent(const struct swimbox *b, enum memberlist_msg_type type, const char *node, int to);
-size_t box_n_events(const struct swimbox *b, enum swim_event_type type, const char *name);
-const struct box_event *box_event(
-        const struct swimbox *b, size_t i, enum swim_event_type type, const char *name);
+const struct swim_fixture_msg *swim_fixture_find_sent(
+        const struct swim_fixture *b, size_t i, enum memberlist_msg_type type, const char *node, int to);
+size_t swim_fixture_n_sent(const struct swim_fixture *b, enum memberlist_msg_type type, const char *node, int to);
+size_t swim_fixture_n_events(const struct swim_fixture *b, enum swim_event_type type, const char *name);
+const struct swim_fixture_event *swim_fixture_find_event(
+        const struct swim_fixture *b, size_t i, enum swim_event_type type, const char *name);
 /* Returns member @k. The result's name is NULL if the member is unknown. */
-struct swim_member box_member(const struct swimbox *b, unsigned k);
+struct swim_member swim_fixture_member(const struct swim_fixture *b, unsigned k);

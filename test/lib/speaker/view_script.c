@@ -13,9 +13,9 @@
 static const object_decode_fn decoders[] = { service_decode, endpointslice_decode, node_decode, pool_decode,
         l2adv_decode };
 
-bool story_alive(void *ctx, const char *node)
+bool view_script_is_alive(void *ctx, const char *node)
 {
-        const struct story *w = ctx;
+        const struct view_script *w = ctx;
 
         for (const char *const *p = w->alive; p && *p; p++)
                 if (strcmp(*p, node) == 0)
@@ -25,7 +25,7 @@ bool story_alive(void *ctx, const char *node)
 
 /* ---- objects ---- */
 
-static struct object *decode(enum story_kind kind, const char *json)
+static struct object *decode(enum view_script_kind kind, const char *json)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         struct object *o = NULL;
@@ -35,20 +35,20 @@ static struct object *decode(enum story_kind kind, const char *json)
         return o;
 }
 
-int story_feed(struct view *v, enum story_kind kind, const struct object *old, const struct object *now,
+int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old, const struct object *now,
         uint64_t now_ms)
 {
         switch (kind) {
-        case STORY_SERVICE: return view_update_service(v, old, now);
-        case STORY_SLICE: return view_update_endpointslice(v, old, now);
-        case STORY_NODE: return view_update_node(v, old, now, now_ms);
-        case STORY_POOL: return view_update_pool(v, old, now, now_ms);
-        case STORY_AD: return view_update_l2adv(v, old, now, now_ms);
+        case VIEW_SCRIPT_SERVICE: return view_update_service(v, old, now);
+        case VIEW_SCRIPT_ENDPOINTSLICE: return view_update_endpointslice(v, old, now);
+        case VIEW_SCRIPT_NODE: return view_update_node(v, old, now, now_ms);
+        case VIEW_SCRIPT_POOL: return view_update_pool(v, old, now, now_ms);
+        case VIEW_SCRIPT_L2ADV: return view_update_l2adv(v, old, now, now_ms);
         }
         return -EINVAL;
 }
 
-static struct story_object *find(struct story *w, enum story_kind kind, const char *ns, const char *name)
+static struct view_script_object *find(struct view_script *w, enum view_script_kind kind, const char *ns, const char *name)
 {
         for (size_t i = 0; i < w->n; i++)
                 if (w->objects[i].kind == kind && strcmp(w->objects[i].o->name, name) == 0 &&
@@ -57,38 +57,38 @@ static struct story_object *find(struct story *w, enum story_kind kind, const ch
         return NULL;
 }
 
-void story_put(struct story *w, enum story_kind kind, const char *json)
+void view_script_put(struct view_script *w, enum view_script_kind kind, const char *json)
 {
         struct object *o = decode(kind, json), *old = NULL;
-        struct story_object *at = find(w, kind, o->ns, o->name);
+        struct view_script_object *at = find(w, kind, o->ns, o->name);
 
         if (!at) {
-                ck_assert_uint_lt(w->n, STORY_OBJECTS_MAX);
+                ck_assert_uint_lt(w->n, VIEW_SCRIPT_OBJECTS_MAX);
                 at = &w->objects[w->n++];
-                *at = (struct story_object){ .kind = kind };
+                *at = (struct view_script_object){ .kind = kind };
         }
         old = at->o;
         at->o = o;
-        ck_assert_int_eq(story_feed(w->view, kind, old, o, w->now_ms), 0);
+        ck_assert_int_eq(view_script_update(w->view, kind, old, o, w->now_ms), 0);
         object_free(old);
 }
 
-void story_gone(struct story *w, enum story_kind kind, const char *ns, const char *name)
+void view_script_delete(struct view_script *w, enum view_script_kind kind, const char *ns, const char *name)
 {
-        struct story_object *at = find(w, kind, ns, name);
+        struct view_script_object *at = find(w, kind, ns, name);
         struct object *old;
 
         ck_assert_msg(at != NULL, "nothing to remove: %s", name);
         old = at->o;
         *at = w->objects[--w->n];
-        ck_assert_int_eq(story_feed(w->view, kind, old, NULL, w->now_ms), 0);
+        ck_assert_int_eq(view_script_update(w->view, kind, old, NULL, w->now_ms), 0);
         object_free(old);
 }
 
-void story_fini(struct story *w)
+void view_script_fini(struct view_script *w)
 {
         w->view = view_free(w->view);
-        w->taken = desired_free(w->taken);
+        w->last_desired = desired_free(w->last_desired);
         for (size_t i = 0; i < w->n; i++)
                 object_free(w->objects[i].o);
         w->n = 0;
@@ -96,13 +96,13 @@ void story_fini(struct story *w)
 
 /* ---- script commands ---- */
 
-struct words {
+struct tokens {
         char *v[24];
         size_t n;
         char text[1024];
 };
 
-static void split(struct words *w, const char *line)
+static void split(struct tokens *w, const char *line)
 {
         w->n = 0;
         ck_assert_uint_lt(strlen(line), sizeof(w->text));
@@ -116,7 +116,7 @@ static void split(struct words *w, const char *line)
         }
 }
 
-static bool has_word(const struct words *w, const char *word)
+static bool has_token(const struct tokens *w, const char *word)
 {
         for (size_t i = 2; i < w->n; i++)
                 if (strcmp(w->v[i], word) == 0)
@@ -125,7 +125,7 @@ static bool has_word(const struct words *w, const char *word)
 }
 
 /* Appends a JSON object with one member for each token of the form "<prefix>KEY=VALUE". */
-static void add_labels(struct buf *b, const struct words *w, const char *prefix)
+static void add_labels(struct buf *b, const struct tokens *w, const char *prefix)
 {
         bool first = true;
 
@@ -155,7 +155,7 @@ static void add_list(struct buf *b, const char *text)
 }
 
 /* Syntax: node NAME [unavailable] [ready] [ip=ADDRESS] [l:KEY=VALUE] */
-static void line_node(struct story *w, const struct words *in)
+static void exec_node(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -164,16 +164,16 @@ static void line_node(struct story *w, const struct words *in)
         buf_addf(&b,
                 "},\"status\":{\"conditions\":[{\"type\":\"NetworkUnavailable\",\"status\":\"%s\"},"
                 "{\"type\":\"Ready\",\"status\":\"%s\"}],\"addresses\":[",
-                has_word(in, "unavailable") ? "True" : "False", has_word(in, "ready") ? "True" : "Unknown");
+                has_token(in, "unavailable") ? "True" : "False", has_token(in, "ready") ? "True" : "Unknown");
         for (size_t i = 2; i < in->n; i++)
                 if (strncmp(in->v[i], "ip=", 3) == 0)
                         buf_addf(&b, "{\"type\":\"InternalIP\",\"address\":\"%s\"}", in->v[i] + 3);
         buf_adds(&b, "]}}");
-        story_put(w, STORY_NODE, buf_str(&b));
+        view_script_put(w, VIEW_SCRIPT_NODE, buf_str(&b));
 }
 
 /* Syntax: pool NAME RANGES [l:KEY=VALUE] [born=YEAR] */
-static void line_pool(struct story *w, const struct words *in)
+static void exec_pool(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const char *year = "2020";
@@ -189,21 +189,21 @@ static void line_pool(struct story *w, const struct words *in)
         buf_adds(&b, "},\"spec\":{\"addresses\":");
         add_list(&b, in->v[2]);
         buf_adds(&b, "}}");
-        story_put(w, STORY_POOL, buf_str(&b));
+        view_script_put(w, VIEW_SCRIPT_POOL, buf_str(&b));
 }
 
 /* Creates an L2Advertisement. Syntax: ad NAME [spec as JSON without spaces] */
-static void line_ad(struct story *w, const struct words *in)
+static void exec_l2adv(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         buf_addf(&b, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\",\"uid\":\"u\"},\"spec\":%s}",
                 in->v[1], in->n > 2 ? in->v[2] : "{}");
-        story_put(w, STORY_AD, buf_str(&b));
+        view_script_put(w, VIEW_SCRIPT_L2ADV, buf_str(&b));
 }
 
 /* Syntax: svc NAME IPS|- [local] [share] [from=POOL] [class=X] [type=X] [l:KEY=VALUE] */
-static void line_service(struct story *w, const struct words *in)
+static void exec_service(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const char *type = "LoadBalancer", *class = NULL;
@@ -217,14 +217,14 @@ static void line_service(struct story *w, const struct words *in)
         buf_addf(&b, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"default\",\"labels\":", in->v[1]);
         add_labels(&b, in, "l:");
         buf_adds(&b, ",\"annotations\":{\"x\":\"\"");
-        if (has_word(in, "share"))
+        if (has_token(in, "share"))
                 buf_adds(&b, ",\"metallb.universe.tf/allow-shared-ip\":\"\"");
         for (size_t i = 3; i < in->n; i++)
                 if (strncmp(in->v[i], "from=", 5) == 0)
                         buf_addf(&b, ",\"metallb.io/ip-allocated-from-pool\":\"%s\"", in->v[i] + 5);
         buf_addc(&b, '}');
         buf_addf(&b, "},\"spec\":{\"type\":\"%s\",\"externalTrafficPolicy\":\"%s\"", type,
-                has_word(in, "local") ? "Local" : "Cluster");
+                has_token(in, "local") ? "Local" : "Cluster");
         if (class)
                 buf_addf(&b, ",\"loadBalancerClass\":\"%s\"", class);
         buf_adds(&b, "},\"status\":{\"loadBalancer\":{\"ingress\":[");
@@ -238,12 +238,12 @@ static void line_service(struct story *w, const struct words *in)
                 p += len + (p[len] == ',');
         }
         buf_adds(&b, "]}}}");
-        story_put(w, STORY_SERVICE, buf_str(&b));
+        view_script_put(w, VIEW_SCRIPT_SERVICE, buf_str(&b));
 }
 
 /* Creates an EndpointSlice. Syntax: slice NAME SERVICE [NODE=ready|serving|no ...]. The node "?" stands for
  * an endpoint without a node name. */
-static void line_slice(struct story *w, const struct words *in)
+static void exec_endpointslice(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -262,12 +262,12 @@ static void line_slice(struct story *w, const struct words *in)
                 buf_adds(&b, "}");
         }
         buf_adds(&b, "]}");
-        story_put(w, STORY_SLICE, buf_str(&b));
+        view_script_put(w, VIEW_SCRIPT_ENDPOINTSLICE, buf_str(&b));
 }
 
 /* Sets the local interfaces. Syntax: links [NAME[=carrier|socket|opening] ...]. The suffix means that the
  * interface has no carrier, has no socket, or is still opening its socket. */
-static void line_links(struct story *w, const struct words *in)
+static void exec_links(struct view_script *w, const struct tokens *in)
 {
         static const char *const lacks[LINK_STATE_USABLE] = { "link", "carrier", "socket", "opening" };
         struct link_state_iface links[24] = { { .name = "" } };
@@ -292,7 +292,7 @@ static void line_links(struct story *w, const struct words *in)
  *   -web ... reason              not announced */
 static void on_change(void *ctx, const struct view_change *c)
 {
-        struct story *w = ctx;
+        struct view_script *w = ctx;
 
         ck_assert_str_eq(c->ns, "default");
         if (c->reasons_only)
@@ -317,12 +317,12 @@ static void on_change(void *ctx, const struct view_change *c)
                                         : a->was == a->now ? "="
                                                            : "+",
                                 c->name, ip_format(&a->ip, text), a->pool, interfaces);
-                ck_assert_uint_lt(strlen(w->said) + strlen(line), sizeof(w->said));
-                memcpy(w->said + strlen(w->said), line, strlen(line) + 1);
+                ck_assert_uint_lt(strlen(w->reported) + strlen(line), sizeof(w->reported));
+                memcpy(w->reported + strlen(w->reported), line, strlen(line) + 1);
         }
 }
 
-static void run(struct story *w)
+static void run(struct view_script *w)
 {
         int r;
 
@@ -332,22 +332,22 @@ static void run(struct story *w)
         ck_assert(!view_is_dirty(w->view));
 }
 
-void story_run(struct story *w)
+void view_script_run(struct view_script *w)
 {
         struct desired *now;
 
         run(w);
-        if (w->by_hand)
+        if (w->manual_activation)
                 return;
         ck_assert_int_eq(view_desired(w->view, &now), 0);
         for (size_t i = 0; i < now->n; i++)
                 if (!now->vips[i].candidates)
                         ck_assert_int_eq(view_set_active(w->view, &now->vips[i].ip), 0);
-        for (size_t i = 0; w->taken && i < w->taken->n; i++)
-                if (!w->taken->vips[i].candidates && !desired_find(now, &w->taken->vips[i].ip))
-                        view_set_inactive(w->view, &w->taken->vips[i].ip, NULL, false);
-        (void)desired_free(w->taken);
-        w->taken = now;
+        for (size_t i = 0; w->last_desired && i < w->last_desired->n; i++)
+                if (!w->last_desired->vips[i].candidates && !desired_find(now, &w->last_desired->vips[i].ip))
+                        view_set_inactive(w->view, &w->last_desired->vips[i].ip, NULL, false);
+        (void)desired_free(w->last_desired);
+        w->last_desired = now;
         run(w);
 }
 
@@ -357,7 +357,7 @@ static int by_text(const void *a, const void *b)
         return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void sort_said(const char *in, char *out, size_t size)
+static void sort_reports(const char *in, char *out, size_t size)
 {
         char copy[8192], *parts[64];
         size_t n = 0;
@@ -374,15 +374,15 @@ static void sort_said(const char *in, char *out, size_t size)
                 (void)snprintf(out + strlen(out), size - strlen(out), "%s; ", parts[i]);
 }
 
-void story_expect(struct story *w, const char *want, const char *story)
+void view_script_expect(struct view_script *w, const char *want, const char *case_name)
 {
         char got[8192], wanted[8192];
 
-        story_run(w);
-        sort_said(w->said, got, sizeof(got));
-        sort_said(want, wanted, sizeof(wanted));
-        ck_assert_msg(strcmp(got, wanted) == 0, "%s:\n  said   \"%s\"\n  wanted \"%s\"", story, got, wanted);
-        w->said[0] = '\0';
+        view_script_run(w);
+        sort_reports(w->reported, got, sizeof(got));
+        sort_reports(want, wanted, sizeof(wanted));
+        ck_assert_msg(strcmp(got, wanted) == 0, "%s:\n  said   \"%s\"\n  wanted \"%s\"", case_name, got, wanted);
+        w->reported[0] = '\0';
 }
 
 static void add_names(char out[static 512], const char *const *names, size_t n)
@@ -392,7 +392,7 @@ static void add_names(char out[static 512], const char *const *names, size_t n)
                         k + 1 == n ? "]" : "");
 }
 
-void story_desired(const struct view *v, char out[static 512])
+void view_script_format_desired(const struct view *v, char out[static 512])
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
 
@@ -413,35 +413,35 @@ void story_desired(const struct view *v, char out[static 512])
         }
 }
 
-void story_obey(struct story *w, const char *line, const char *story)
+void view_script_exec(struct view_script *w, const char *line, const char *case_name)
 {
         static const char *const alive[] = { "n2", "n3", NULL };
         char text[512];
-        struct words in;
+        struct tokens in;
 
         split(&in, line);
         if (strcmp(in.v[0], "node") == 0)
-                line_node(w, &in);
+                exec_node(w, &in);
         else if (strcmp(in.v[0], "pool") == 0)
-                line_pool(w, &in);
+                exec_pool(w, &in);
         else if (strcmp(in.v[0], "ad") == 0)
-                line_ad(w, &in);
+                exec_l2adv(w, &in);
         else if (strcmp(in.v[0], "svc") == 0)
-                line_service(w, &in);
+                exec_service(w, &in);
         else if (strcmp(in.v[0], "slice") == 0)
-                line_slice(w, &in);
+                exec_endpointslice(w, &in);
         else if (strcmp(in.v[0], "node-") == 0)
-                story_gone(w, STORY_NODE, "", in.v[1]);
+                view_script_delete(w, VIEW_SCRIPT_NODE, "", in.v[1]);
         else if (strcmp(in.v[0], "pool-") == 0)
-                story_gone(w, STORY_POOL, "lb", in.v[1]);
+                view_script_delete(w, VIEW_SCRIPT_POOL, "lb", in.v[1]);
         else if (strcmp(in.v[0], "ad-") == 0)
-                story_gone(w, STORY_AD, "lb", in.v[1]);
+                view_script_delete(w, VIEW_SCRIPT_L2ADV, "lb", in.v[1]);
         else if (strcmp(in.v[0], "svc-") == 0)
-                story_gone(w, STORY_SERVICE, "default", in.v[1]);
+                view_script_delete(w, VIEW_SCRIPT_SERVICE, "default", in.v[1]);
         else if (strcmp(in.v[0], "slice-") == 0)
-                story_gone(w, STORY_SLICE, "default", in.v[1]);
+                view_script_delete(w, VIEW_SCRIPT_ENDPOINTSLICE, "default", in.v[1]);
         else if (strcmp(in.v[0], "links") == 0)
-                line_links(w, &in);
+                exec_links(w, &in);
         else if (strcmp(in.v[0], "wait") == 0)
                 w->now_ms += strtoull(in.v[1], NULL, 10);
         else if (strcmp(in.v[0], "members") == 0) {
@@ -456,17 +456,17 @@ void story_obey(struct story *w, const char *line, const char *story)
                 else
                         view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
         } else if (strcmp(in.v[0], "desired") == 0) {
-                story_run(w);
-                story_desired(w->view, text);
+                view_script_run(w);
+                view_script_format_desired(w->view, text);
                 ck_assert_msg(strcmp(text, line + strlen("desired") + (in.n > 1)) == 0,
-                        "%s: desired is \"%s\"", story, text);
+                        "%s: desired is \"%s\"", case_name, text);
         } else if (strcmp(in.v[0], "basic") == 0) {
                 /* The setup that most scripts use: three nodes, one pool and one L2Advertisement. */
-                story_obey(w, "node n1", story);
-                story_obey(w, "node n2", story);
-                story_obey(w, "node n3", story);
-                story_obey(w, "pool p 192.168.1.0/24,10.4.11.0/24,2001:db8::/64", story);
-                story_obey(w, "ad a", story);
+                view_script_exec(w, "node n1", case_name);
+                view_script_exec(w, "node n2", case_name);
+                view_script_exec(w, "node n3", case_name);
+                view_script_exec(w, "pool p 192.168.1.0/24,10.4.11.0/24,2001:db8::/64", case_name);
+                view_script_exec(w, "ad a", case_name);
         } else {
                 ck_abort_msg("no such line: %s", line);
         }

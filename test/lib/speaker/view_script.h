@@ -9,39 +9,39 @@
 #include "common/api/service.h"
 #include "speaker/view/view.h"
 
-#define STORY_OBJECTS_MAX 400
+#define VIEW_SCRIPT_OBJECTS_MAX 400
 
-enum story_kind { STORY_SERVICE, STORY_SLICE, STORY_NODE, STORY_POOL, STORY_AD };
+enum view_script_kind { VIEW_SCRIPT_SERVICE, VIEW_SCRIPT_ENDPOINTSLICE, VIEW_SCRIPT_NODE, VIEW_SCRIPT_POOL, VIEW_SCRIPT_L2ADV };
 
-struct story_object {
-        enum story_kind kind;
+struct view_script_object {
+        enum view_script_kind kind;
         struct object *o;
 };
 
-struct story {
+struct view_script {
         struct view *view;
-        struct story_object objects[STORY_OBJECTS_MAX];
+        struct view_script_object objects[VIEW_SCRIPT_OBJECTS_MAX];
         size_t n;
         uint64_t now_ms;
-        char said[8192];
+        char reported[8192];
         /* NULL-terminated names of the nodes with a live speaker; NULL means all nodes. */
         const char *const *alive;
-        bool lines; /* Not used by the script itself. Read by tests that create views for this script. */
+        bool use_candidate_lists; /* Not used by the script itself. Read by tests that create views for this script. */
         /* If true, only the "take" and "lose" commands change which VIPs are active. If false, every desired
          * VIP without a candidate list becomes active automatically. */
-        bool by_hand;
-        struct desired *taken; /* The desired set at the end of the last run, for automatic activation. */
+        bool manual_activation;
+        struct desired *last_desired; /* The desired set at the end of the last run, for automatic activation. */
 };
 
-bool story_alive(void *ctx, const char *node); /* Callback for struct members. @ctx is the script. */
-int story_feed(struct view *v, enum story_kind kind, const struct object *old, const struct object *now,
+bool view_script_is_alive(void *ctx, const char *node); /* Callback for struct members. @ctx is the script. */
+int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old, const struct object *now,
         uint64_t now_ms);
-void story_put(struct story *w, enum story_kind kind, const char *json);
-void story_gone(struct story *w, enum story_kind kind, const char *ns, const char *name);
-void story_run(struct story *w);
+void view_script_put(struct view_script *w, enum view_script_kind kind, const char *json);
+void view_script_delete(struct view_script *w, enum view_script_kind kind, const char *ns, const char *name);
+void view_script_run(struct view_script *w);
 /* Runs the view, and checks that the changes reported since the last check equal @want. */
-void story_expect(struct story *w, const char *want, const char *story);
+void view_script_expect(struct view_script *w, const char *want, const char *case_name);
 /* Formats the desired set as text, such as "192.168.1.200[eth0]=n1[eth0],n2". */
-void story_desired(const struct view *v, char out[static 512]);
-void story_obey(struct story *w, const char *line, const char *story); /* Executes one line of the script. */
-void story_fini(struct story *w);
+void view_script_format_desired(const struct view *v, char out[static 512]);
+void view_script_exec(struct view_script *w, const char *line, const char *case_name); /* Executes one line of the script. */
+void view_script_fini(struct view_script *w);

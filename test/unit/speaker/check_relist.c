@@ -271,7 +271,7 @@ START_TEST(every_question_is_answered)
         p.fd = lan_socket("b0", true);
         for (unsigned i = 0; i < ASKED_FOR; i++) {
                 ip_of(i, ip);
-                p.len = bench_frame(p.frames[i], ip, "192.0.2.99");
+                p.len = dataplane_fixture_build_request(p.frames[i], ip, "192.0.2.99");
         }
         open_world();
         ck_assert(fake_run_until(&w.loop, all_is_desired, NULL));

@@ -37,21 +37,21 @@ static bool plug(int *ret_b0)
 
 START_TEST(answers_what_it_owns)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.11"), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.12", "192.0.2.10"), 0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.12");
-        (void)bench_until_answered(&b, b0, "192.0.2.12");
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 0);
-        bench_stop(&b);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.11"), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.12", "192.0.2.10"), 0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.12");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.12");
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -80,33 +80,33 @@ static const struct {
         { "cut in the middle", 0, 0, { 0 }, 41, NULL },
 };
 
-static bool counted(struct bench *b, const void *arg)
+static bool counted(struct dataplane_fixture *b, const void *arg)
 {
         char series[128];
 
         (void)snprintf(series, sizeof(series), "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"%s\"}",
                 (const char *)arg);
-        return bench_metric(b, series) == 1;
+        return dataplane_fixture_metric(b, series) == 1;
 }
 
 START_TEST(stays_silent)
 {
         uint8_t frame[128];
-        struct bench b;
+        struct dataplane_fixture b;
         char reason[32];
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start_in_ring(&b);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11", "192.0.2.12");
-        (void)bench_until_answered(&b, b0, "192.0.2.12");
+        dataplane_fixture_start_with_memberlist(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11", "192.0.2.12");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.12");
         while (lan_receive(b0, (uint8_t[2048]){ 0 }) > 0)
                 continue;
-        (void)bench_frame(frame, "192.0.2.10", "192.0.2.77");
+        (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.77");
         memcpy(frame + silent_cases[_i].at, silent_cases[_i].bytes, silent_cases[_i].n);
         lan_send(b0, frame, silent_cases[_i].len ? silent_cases[_i].len : ARP_FRAME_LEN);
-        bench_ask(b0, "192.0.2.12", "192.0.2.77");
+        dataplane_fixture_request(b0, "192.0.2.12", "192.0.2.77");
         for (unsigned i = 0;; i++) {
                 uint8_t got[2048];
                 size_t len = lan_receive(b0, got);
@@ -114,7 +114,7 @@ START_TEST(stays_silent)
 
                 ck_assert_uint_lt(i, 40000);
                 if (len == 0) {
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                         continue;
                 }
                 if (arp_parse(&m, got, len) < 0 || eth_mac_is_broadcast(m.eth_dst))
@@ -124,13 +124,13 @@ START_TEST(stays_silent)
         }
         if (silent_cases[_i].counter) {
                 (void)snprintf(reason, sizeof(reason), "%s", silent_cases[_i].counter);
-                bench_until(&b, counted, reason, silent_cases[_i].name);
+                dataplane_fixture_until(&b, counted, reason, silent_cases[_i].name);
         }
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool conflict_told(struct bench *b, const void *arg)
+static bool conflict_told(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_conflicts > 0;
@@ -139,31 +139,31 @@ static bool conflict_told(struct bench *b, const void *arg)
 START_TEST(reports_conflict)
 {
         uint8_t frame[128];
-        struct bench b;
+        struct dataplane_fixture b;
         struct ip want;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start_in_ring(&b);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start_with_memberlist(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 5; i++) {
-                (void)bench_frame(frame, "192.0.2.10", "192.0.2.10");
+                (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.10");
                 frame[21] = _i == 0 ? ARP_REQUEST : ARP_REPLY;
                 lan_send(b0, frame, ARP_FRAME_LEN);
         }
-        bench_until(&b, conflict_told, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, conflict_told, NULL, "a conflict is told");
         ck_assert_int_eq(ip_parse(&want, "192.0.2.10"), 0);
         ck_assert(ip_equal(&b.conflict.ip, &want));
-        ck_assert_mem_eq(b.conflict.mac, bench_prober, 6);
+        ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
         ck_assert_str_eq(b.conflict.link, "a0");
         /* This reply proves that all five frames have been processed. */
-        (void)bench_until_answered(&b, b0, "192.0.2.11");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         ck_assert_uint_eq(b.n_conflicts, 1);
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.10\"}"), 5);
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.11\"}"), 0);
-        bench_stop(&b);
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.10\"}"), 5);
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.11\"}"), 0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -172,34 +172,34 @@ END_TEST
 START_TEST(defends_and_is_reachable)
 {
         static const uint8_t a0[6] = { 2, 0, 0, 0, 0, 0x0a };
-        struct bench b;
+        struct dataplane_fixture b;
         uint8_t mac[6];
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        while (bench_answered(b0, "192.0.2.10", mac))
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        while (dataplane_fixture_answered(b0, "192.0.2.10", mac))
                 continue;
         if (_i == 0)
-                bench_ask(b0, "192.0.2.10", NULL);
+                dataplane_fixture_request(b0, "192.0.2.10", NULL);
         else
-                bench_ask_at(b0, "192.0.2.10", "192.0.2.77", a0);
-        for (unsigned i = 0; !bench_answered(b0, "192.0.2.10", mac); i++) {
+                dataplane_fixture_request_unicast(b0, "192.0.2.10", "192.0.2.77", a0);
+        for (unsigned i = 0; !dataplane_fixture_answered(b0, "192.0.2.10", mac); i++) {
                 ck_assert_uint_lt(i, 20000);
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         }
         ck_assert_mem_eq(mac, a0, 6);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(announces_at_once)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         uint8_t frame[2048];
         struct arp_msg m;
         unsigned seen = 0;
@@ -207,14 +207,14 @@ START_TEST(announces_at_once)
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         for (unsigned i = 0; seen < 2; i++) { /* Expect both an ARP request and an ARP reply. */
                 size_t len = lan_receive(b0, frame);
 
                 ck_assert_uint_lt(i, 40000);
                 if (len == 0)
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                 else if (arp_parse(&m, frame, len) == 0) {
                         ck_assert_uint_eq(len, ARP_FRAME_LEN);
                         ck_assert_int_eq(m.op, seen == 0 ? ARP_REQUEST : ARP_REPLY);
@@ -222,9 +222,9 @@ START_TEST(announces_at_once)
                         seen++;
                 }
         }
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        bench_until_announced(&b, b0, "192.0.2.11", A0);
-        bench_stop(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_until_announced(&b, b0, "192.0.2.11", A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -233,67 +233,67 @@ END_TEST
 START_TEST(vlan_tags)
 {
         uint8_t frame[160], tagged[160], got[2048];
-        struct bench b;
+        struct dataplane_fixture b;
         size_t len;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        (void)bench_until_answered(&b, b0, "192.0.2.11");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         while (lan_receive(b0, got) > 0)
                 continue;
-        len = bench_frame(frame, "192.0.2.10", "192.0.2.77");
+        len = dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.77");
         memcpy(tagged, frame, 12);
         memcpy(tagged + 12, _i == 0 ? "\x81\x00\x00\x0a" : "\x81\x00\xa0\x00", 4);
         memcpy(tagged + 16, frame + 12, len - 12);
         lan_send(b0, tagged, len + 4);
-        bench_ask(b0, "192.0.2.11", "192.0.2.77");
+        dataplane_fixture_request(b0, "192.0.2.11", "192.0.2.77");
         for (unsigned i = 0;; i++) {
                 struct arp_msg m;
 
                 ck_assert_uint_lt(i, 40000);
                 len = lan_receive(b0, got);
                 if (len == 0)
-                        bench_turn(&b);
-                if (len == 0 || arp_parse(&m, got, len) < 0 || !eth_mac_equal(m.eth_dst, bench_prober))
+                        dataplane_fixture_step(&b);
+                if (len == 0 || arp_parse(&m, got, len) < 0 || !eth_mac_equal(m.eth_dst, dataplane_fixture_client_mac))
                         continue;
                 ck_assert_int_eq(m.spa[3], _i == 0 ? 11 : 10);
                 break;
         }
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(interface_filter)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0, b1;
 
         if (!plug(&b0))
                 return;
         lan_veth("a1", "b1", 1);
         b1 = lan_socket("b1", true);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, "a1", "192.0.2.10", "192.0.2.11");
-        ck_assert_uint_eq(bench_until_answered(&b, b1, "192.0.2.10"), A1);
-        ck_assert_uint_eq(bench_answers_before(&b, b1, "192.0.2.11", "192.0.2.10"), 1);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b1, "192.0.2.10"), A1);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b1, "192.0.2.11", "192.0.2.10"), 1);
         ck_assert_uint_eq(b.n_links, 2);
         /* An interface on which no VIP is allowed has no socket. */
         ck_assert_int_eq(b.links[0].arp, LINK_STATE_UNKNOWN);
         ck_assert_int_eq(b.links[1].arp, LINK_STATE_USABLE);
-        BENCH_OWN(&b, NULL, "192.0.2.11", "192.0.2.12");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.12"), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.10", "192.0.2.12"), 0);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11", "192.0.2.12");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.12"), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.10", "192.0.2.12"), 0);
         /* The VIP is announced on the newly allowed interface. */
-        bench_until_announced(&b, b0, "192.0.2.11", A0);
+        dataplane_fixture_until_announced(&b, b0, "192.0.2.11", A0);
         /* a0 has an open socket for one VIP, but must not reply for the other VIP. */
-        BENCH_OWN(&b, NULL, "192.0.2.11@a1", "192.0.2.13");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.13"), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.11", "192.0.2.13"), 0);
-        ck_assert_uint_eq(bench_answers_before(&b, b1, "192.0.2.11", "192.0.2.13"), 1);
-        bench_stop(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11@a1", "192.0.2.13");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.13"), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.13"), 0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b1, "192.0.2.11", "192.0.2.13"), 1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -310,14 +310,14 @@ static int packet_sockets(void)
         return n;
 }
 
-static bool no_sockets(struct bench *b, const void *arg)
+static bool no_sockets(struct dataplane_fixture *b, const void *arg)
 {
         (void)b;
         (void)arg;
         return packet_sockets() == 0;
 }
 
-static bool links_told(struct bench *b, const void *arg)
+static bool links_told(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_link_events > 0;
@@ -325,66 +325,66 @@ static bool links_told(struct bench *b, const void *arg)
 
 START_TEST(no_address_no_socket)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        bench_until(&b, links_told, NULL, "links are told");
+        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_until(&b, links_told, NULL, "links are told");
         ck_assert_int_eq(packet_sockets(), 0);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(packet_sockets(), 1); /* No socket is opened for IPv6. */
-        ck_assert_double_ge(bench_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
-        ck_assert_double_ge(bench_metric(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}"), 1);
-        ck_assert_double_ge(bench_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), 2);
-        BENCH_OWN(&b, NULL, NULL);
-        bench_until(&b, no_sockets, NULL, "the socket is closed");
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), -1);
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), -1);
-        bench_stop(&b);
+        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
+        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}"), 1);
+        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), 2);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
+        dataplane_fixture_until(&b, no_sockets, NULL, "the socket is closed");
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), -1);
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), -1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool limited(struct bench *b, const void *arg)
+static bool limited(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
-        return bench_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}") > 50;
+        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}") > 50;
 }
 
 START_TEST(one_sender_cannot_have_it_all)
 {
         struct dataplane_conf conf = { .max_sender_s = 20 };
         uint8_t frame[128], got[2048];
-        struct bench b;
+        struct dataplane_fixture b;
         bool other = false;
         size_t len;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, &conf);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, &conf);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 200; i++)
-                bench_ask(b0, "192.0.2.10", "192.0.2.77");
-        bench_until(&b, limited, NULL, "the flood is limited");
-        len = bench_frame(frame, "192.0.2.10", "192.0.2.78");
+                dataplane_fixture_request(b0, "192.0.2.10", "192.0.2.77");
+        dataplane_fixture_until(&b, limited, NULL, "the flood is limited");
+        len = dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.78");
         frame[11] = frame[27] = 9; /* Use the MAC address of a different host. */
         lan_send(b0, frame, len);
         for (unsigned i = 0; i < 40000 && !other; i++) {
                 len = lan_receive(b0, got);
                 if (len == 0)
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                 other = len >= 42 && memcmp(got, frame + 6, 6) == 0;
         }
         ck_assert(other);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool warned(struct bench *b, const void *arg)
+static bool warned(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_warnings > 0;
@@ -395,7 +395,7 @@ START_TEST(without_net_raw)
 {
         struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, 0 };
         struct __user_cap_data_struct caps[2];
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
@@ -405,21 +405,21 @@ START_TEST(without_net_raw)
         caps[0].effective &= ~(1u << CAP_NET_RAW);
         caps[0].permitted &= ~(1u << CAP_NET_RAW);
         ck_assert_int_eq(syscall(SYS_capset, &head, caps), 0);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "fd00::10");
-        bench_until(&b, warned, NULL, "it says so");
-        ck_assert_msg(strstr(b.words, "NET_RAW"), "%s", b.words);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
+        dataplane_fixture_until(&b, warned, NULL, "it says so");
+        ck_assert_msg(strstr(b.last_warning, "NET_RAW"), "%s", b.last_warning);
         for (unsigned i = 0; i < 3000; i++) /* Wait a few seconds, until the second attempt has failed too. */
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         ck_assert_uint_eq(b.n_warnings, 1); /* One warning covers all four sockets. */
         ck_assert(link_health_no_sockets(b.links, b.n_links));
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool is_alive(struct bench *b, const void *want)
+static bool is_alive(struct dataplane_fixture *b, const void *want)
 {
-        return dataplane_is_alive(b->wire) == *(const bool *)want;
+        return dataplane_is_alive(b->dataplane) == *(const bool *)want;
 }
 
 /* The thread hangs while writing a log line to a full pipe. */
@@ -429,37 +429,37 @@ START_TEST(a_thread_that_stands_still)
         const bool yes = true, no = false;
         char text[sizeof(line)];
         int b0, log[2], seen = 0;
-        struct bench b;
+        struct dataplane_fixture b;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, &(struct dataplane_conf){ .node = "n1", .heartbeat_ms = 20 });
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .heartbeat_ms = 20 });
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(pipe2(log, O_NONBLOCK), 0);
         while (write(log[1], line, sizeof(line)) > 0)
                 continue;
         ck_assert_int_eq(fcntl(log[1], F_SETFL, 0), 0);
         log_set_fd(log[1]);
         ck_assert_int_eq(log_set_level("debug"), 0);
-        bench_ask(b0, "192.0.2.10", "192.0.2.77");
+        dataplane_fixture_request(b0, "192.0.2.10", "192.0.2.77");
         /* Both threads are stalled, as after SIGSTOP, so no heartbeat counts as missed. */
         (void)usleep(500000);
-        bench_turn(&b);
-        ck_assert(dataplane_is_alive(b.wire));
-        bench_until(&b, is_alive, &no, "it is missed");
+        dataplane_fixture_step(&b);
+        ck_assert(dataplane_is_alive(b.dataplane));
+        dataplane_fixture_until(&b, is_alive, &no, "it is missed");
         ck_assert_int_eq(log_set_level("info"), 0);
         log_set_fd(1);
         while (read(log[0], text, sizeof(text)) > 0)
                 seen++;
         ck_assert_int_gt(seen, 0);
-        bench_until(&b, is_alive, &yes, "it is back");
-        bench_stop(&b);
+        dataplane_fixture_until(&b, is_alive, &yes, "it is back");
+        dataplane_fixture_stop(&b);
         ck_assert_int_eq(close(log[0]) + close(log[1]), 0);
 }
 END_TEST
 
-static bool is_up(struct bench *b, const void *up)
+static bool is_up(struct dataplane_fixture *b, const void *up)
 {
         return b->n_links == 1 && b->links[0].up == *(const bool *)up;
 }
@@ -469,46 +469,46 @@ START_TEST(without_descriptors)
 {
         const bool up = true, down = false;
         struct rlimit was, none;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        bench_until(&b, is_up, &up, "the link is up");
+        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_until(&b, is_up, &up, "the link is up");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
         none = was;
         none.rlim_cur = (rlim_t)dup(0); /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        bench_until(&b, is_up, &down, "a link without a socket counts as down");
-        BENCH_OWN(&b, NULL, NULL);
-        bench_until(&b, is_up, &up, "a socket that is not needed does not count");
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        bench_until(&b, is_up, &down, "the link is down again");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_until(&b, is_up, &down, "a link without a socket counts as down");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
+        dataplane_fixture_until(&b, is_up, &up, "a socket that is not needed does not count");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_until(&b, is_up, &down, "the link is down again");
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
-        bench_until(&b, is_up, &up, "with a socket it is up");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        bench_stop(&b);
+        dataplane_fixture_until(&b, is_up, &up, "with a socket it is up");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(without_interfaces)
 {
-        struct bench b;
+        struct dataplane_fixture b;
 
         if (!lan_new())
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        bench_until(&b, warned, NULL, "it says so");
-        ck_assert_msg(strstr(b.words, "no usable network interface"), "%s", b.words);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_until(&b, warned, NULL, "it says so");
+        ck_assert_msg(strstr(b.last_warning, "no usable network interface"), "%s", b.last_warning);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         for (unsigned i = 0; i < 300; i++)
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         ck_assert_uint_eq(b.n_warnings, 1);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -527,22 +527,22 @@ START_TEST(close_at_every_step)
         if (!plug(&b0))
                 return;
         for (unsigned step = 0; step < 40; step++) {
-                struct bench b;
+                struct dataplane_fixture b;
                 unsigned n = 0;
 
-                bench_start(&b, NULL);
+                dataplane_fixture_start(&b, NULL);
                 if (step > 0)
-                        BENCH_OWN(&b, NULL, "192.0.2.10", "fd00::10");
+                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
                 for (unsigned i = 0; i < step; i++) {
-                        bench_ask(b0, "192.0.2.10", "192.0.2.77");
+                        dataplane_fixture_request(b0, "192.0.2.10", "192.0.2.77");
                         (void)uv_run(&b.loop, UV_RUN_NOWAIT);
                         (void)usleep(step * 40);
                 }
                 if (step % 3 == 0)
-                        BENCH_OWN(&b, NULL, NULL);
-                dataplane_close(b.wire, noted, &n);
-                dataplane_close(b.wire, noted, &n); /* A second close has no effect. */
-                BENCH_OWN(&b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
+                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
+                dataplane_close(b.dataplane, noted, &n);
+                dataplane_close(b.dataplane, noted, &n); /* A second close has no effect. */
+                DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(n, 1);
@@ -583,7 +583,7 @@ START_TEST(no_memory)
 }
 END_TEST
 
-static bool taken(struct bench *b, const void *arg)
+static bool taken(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_taken > 0;
@@ -598,15 +598,15 @@ START_TEST(no_memory_for_a_set)
         if (!plug(&b0))
                 return;
         for (unsigned n = 0; hit; n++) {
-                struct desired *d = bench_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
-                struct bench b;
+                struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
+                struct dataplane_fixture b;
 
-                bench_start_here(&b);
+                dataplane_fixture_start_inline(&b);
                 alloc_fault_arm(n);
                 engine_set_desired(b.engine, d);
                 hit = alloc_fault_disarm();
-                bench_until(&b, taken, NULL, "the set is in force");
-                bench_stop(&b);
+                dataplane_fixture_until(&b, taken, NULL, "the set is in force");
+                dataplane_fixture_stop(&b);
         }
 }
 END_TEST
@@ -620,7 +620,7 @@ static void write_file(const char *path, const char *text)
         ck_assert_int_eq(fclose(f), 0);
 }
 
-static bool one_link(struct bench *b, const void *arg)
+static bool one_link(struct dataplane_fixture *b, const void *arg)
 {
         return b->n_links == *(const size_t *)arg;
 }
@@ -630,7 +630,7 @@ START_TEST(exclusion_file)
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
         size_t one = 1, two = 2;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
@@ -639,21 +639,21 @@ START_TEST(exclusion_file)
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
         lan_veth("veth1", "b1", 1);
         write_file(path, "announcedInterfacesToExclude: ['^veth.*', '^lo$']\n");
-        bench_start(&b, &conf);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        bench_until(&b, one_link, &one, "one interface is left");
+        dataplane_fixture_start(&b, &conf);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_until(&b, one_link, &one, "one interface is left");
         ck_assert_str_eq(b.links[0].name, "a0");
         write_file(path, "announcedInterfacesToExclude: []\n");
-        bench_until(&b, one_link, &two, "the change is seen");
+        dataplane_fixture_until(&b, one_link, &two, "the change is seen");
         write_file(path, "announcedInterfacesToExclude: ['(']\n");
-        bench_until(&b, warned, NULL, "a broken file is told");
+        dataplane_fixture_until(&b, warned, NULL, "a broken file is told");
         ck_assert_msg(
-                strstr(b.words, path) && strstr(b.words, "announcedInterfacesToExclude[0]"), "%s", b.words);
+                strstr(b.last_warning, path) && strstr(b.last_warning, "announcedInterfacesToExclude[0]"), "%s", b.last_warning);
         ck_assert_uint_eq(b.n_links, 2);
         ck_assert_int_eq(unlink(path), 0);
         ck_assert_int_eq(rmdir(dir), 0);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -663,7 +663,7 @@ START_TEST(exclusion_file_for_root_alone)
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
         size_t one = 1, two = 2;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
@@ -676,16 +676,16 @@ START_TEST(exclusion_file_for_root_alone)
         ck_assert_int_eq(chmod(path, 0400), 0);
         (void)setfsuid(65534);
         if (setfsuid((uid_t)-1) == 65534) { /* A user namespace may not have a second user. */
-                bench_start(&b, &conf);
-                BENCH_OWN(&b, NULL, "192.0.2.10");
-                (void)bench_until_answered(&b, b0, "192.0.2.10");
-                bench_until(&b, one_link, &one, "one interface is left");
-                bench_until(&b, warned, NULL, "it is told");
-                ck_assert_msg(strstr(b.words, path) && strstr(b.words, "0444"), "%s", b.words);
+                dataplane_fixture_start(&b, &conf);
+                DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+                (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+                dataplane_fixture_until(&b, one_link, &one, "one interface is left");
+                dataplane_fixture_until(&b, warned, NULL, "it is told");
+                ck_assert_msg(strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
                 (void)setfsuid(0);
                 ck_assert_int_eq(chmod(path, 0444), 0);
-                bench_until(&b, one_link, &two, "it is read as soon as it may be");
-                bench_stop(&b);
+                dataplane_fixture_until(&b, one_link, &two, "it is read as soon as it may be");
+                dataplane_fixture_stop(&b);
         }
         ck_assert_int_eq(unlink(path), 0);
         ck_assert_int_eq(rmdir(dir), 0);

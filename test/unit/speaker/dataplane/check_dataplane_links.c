@@ -37,7 +37,7 @@ static bool plug(int *ret_b0)
         return true;
 }
 
-static const struct link_state_iface *link_of(const struct bench *b, const char *name)
+static const struct link_state_iface *link_of(const struct dataplane_fixture *b, const char *name)
 {
         for (size_t i = 0; i < b->n_links; i++)
                 if (strcmp(b->links[i].name, name) == 0)
@@ -45,48 +45,48 @@ static const struct link_state_iface *link_of(const struct bench *b, const char 
         return NULL;
 }
 
-static bool is_there(struct bench *b, const void *name)
+static bool is_there(struct dataplane_fixture *b, const void *name)
 {
         return link_of(b, name) != NULL;
 }
 
-static bool is_gone(struct bench *b, const void *name)
+static bool is_gone(struct dataplane_fixture *b, const void *name)
 {
         return link_of(b, name) == NULL;
 }
 
-static bool is_up(struct bench *b, const void *name)
+static bool is_up(struct dataplane_fixture *b, const void *name)
 {
         return link_of(b, name) && link_of(b, name)->up;
 }
 
-static bool is_down(struct bench *b, const void *name)
+static bool is_down(struct dataplane_fixture *b, const void *name)
 {
         return link_of(b, name) && !link_of(b, name)->up;
 }
 
 START_TEST(carrier_comes_back)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 /* A veth interface loses its carrier when its peer goes down. */
-                lan_ip_there("link set b0 down");
-                bench_until(&b, is_down, "a0", "the carrier is lost");
+                lan_ip_remote("link set b0 down");
+                dataplane_fixture_until(&b, is_down, "a0", "the carrier is lost");
                 ck_assert_int_eq(b.links[0].arp, LINK_STATE_NO_CARRIER);
-                lan_ip_there("link set b0 up");
-                bench_until_announced(&b, b0, "192.0.2.10", A0);
-                bench_until(&b, is_up, "a0", "the carrier is back");
+                lan_ip_remote("link set b0 up");
+                dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
+                dataplane_fixture_until(&b, is_up, "a0", "the carrier is back");
                 ck_assert_int_eq(b.links[0].arp, LINK_STATE_USABLE);
-                (void)bench_until_answered(&b, b0, "192.0.2.10");
+                (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         }
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -107,29 +107,29 @@ static void flap(const char *name)
 
 START_TEST(down_and_up)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 lan_ip("link set a0 down");
-                bench_until(&b, is_gone, "a0", "a0 is down");
+                dataplane_fixture_until(&b, is_gone, "a0", "a0 is down");
                 lan_ip("link set a0 up");
-                bench_until_announced(&b, b0, "192.0.2.10", A0);
-                (void)bench_until_answered(&b, b0, "192.0.2.10");
+                dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
+                (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         }
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_socket_reopened_total"), 0);
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_socket_reopened_total"), 0);
         for (unsigned i = 0; i < 20;
                 /* These flaps are usually too brief to be noticed. If many are noticed, the socket is
                  * considered dead. */
                 i++)
                 flap("a0");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        bench_stop(&b);
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -148,23 +148,23 @@ static short flags_of(const char *name)
 /* The carrier flaps while the engine is not running, so the link state is the same before and after. */
 START_TEST(down_and_up_unseen)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start_here(&b);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
+        dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         /* Each round sends both an ARP request and an ARP reply. */
         for (unsigned i = 0; i < 2 * ANNOUNCE_ROUNDS; i++)
-                bench_until_announced(&b, b0, "192.0.2.10", A0);
-        lan_ip_there("link set b0 down");
-        lan_ip_there("link set b0 up");
+                dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
+        lan_ip_remote("link set b0 down");
+        lan_ip_remote("link set b0 up");
         do {
                 (void)usleep(10000);
         } while (!(flags_of("a0") & IFF_RUNNING)); /* The kernel reports the carrier with a delay. */
-        bench_until_announced(&b, b0, "192.0.2.10", A0);
-        bench_stop(&b);
+        dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -217,71 +217,71 @@ END_TEST
 
 START_TEST(changes_its_mac)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         lan_ip("link set a0 address 02:00:00:00:55:66");
-        bench_until_announced(&b, b0, "192.0.2.10", 0x5566);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), 0x5566);
-        bench_stop(&b);
+        dataplane_fixture_until_announced(&b, b0, "192.0.2.10", 0x5566);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), 0x5566);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(is_renamed)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         lan_veth("a1", "b1", 1);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, "lan", "192.0.2.10");
-        bench_until(&b, is_there, "a0", "a0 is known");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "lan", "192.0.2.10");
+        dataplane_fixture_until(&b, is_there, "a0", "a0 is known");
         lan_ip("link set a0 name lan");
-        bench_until_announced(&b, b0, "192.0.2.10", A0);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        (void)bench_until_answered(&b, b0, "192.0.2.11");
+        dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         lan_ip("link set lan name lan0");
-        bench_until(&b, is_there, "lan0", "the new name is known");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_interface_up{interface=\"lan\"}"), -1);
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_interface_up{interface=\"lan0\"}"), 1);
-        bench_stop(&b);
+        dataplane_fixture_until(&b, is_there, "lan0", "the new name is known");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan\"}"), -1);
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan0\"}"), 1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(appears_and_vanishes)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0, b1;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 lan_veth("a1", "b1", 1);
                 b1 = lan_socket("b1", true);
-                ck_assert_uint_eq(bench_until_answered(&b, b1, "192.0.2.10"), A1);
+                ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b1, "192.0.2.10"), A1);
                 lan_ip("link del a1");
-                bench_until(&b, is_gone, "a1", "a1 is gone");
-                ck_assert_double_eq(bench_metric(&b, "metallb_layer2_interface_up{interface=\"a1\"}"), -1);
-                ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
+                dataplane_fixture_until(&b, is_gone, "a1", "a1 is gone");
+                ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"a1\"}"), -1);
+                ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
                 (void)close(b1);
         }
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool all_open(struct bench *b, const void *n)
+static bool all_open(struct dataplane_fixture *b, const void *n)
 {
         size_t open = 0;
 
@@ -290,7 +290,7 @@ static bool all_open(struct bench *b, const void *n)
         return open == *(const size_t *)n;
 }
 
-static bool all_gone(struct bench *b, const void *unused)
+static bool all_gone(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
         return b->n_links == 0;
@@ -300,7 +300,7 @@ static bool all_gone(struct bench *b, const void *unused)
 START_TEST(a_busy_node)
 {
         const size_t n = 40;
-        struct bench b;
+        struct dataplane_fixture b;
         char name[2][16];
         int last;
 
@@ -314,15 +314,15 @@ START_TEST(a_busy_node)
                 lan_ip("link set %s netns THERE up", name[1]);
         }
         last = lan_socket(name[1], true);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::10");
-        bench_until(&b, all_open, &n, "all sockets are open");
-        ck_assert_uint_eq(bench_until_answered(&b, last, "192.0.2.10"), (n - 1) << 8 | 0x0a);
-        ck_assert_uint_eq(bench_until_answered(&b, last, "2001:db8::10"), (n - 1) << 8 | 0x0a);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::10");
+        dataplane_fixture_until(&b, all_open, &n, "all sockets are open");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, last, "192.0.2.10"), (n - 1) << 8 | 0x0a);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, last, "2001:db8::10"), (n - 1) << 8 | 0x0a);
         for (unsigned i = 0; i < n; i++)
                 lan_ip("link del a%u", i);
-        bench_until(&b, all_gone, NULL, "all are gone");
-        bench_stop(&b);
+        dataplane_fixture_until(&b, all_gone, NULL, "all are gone");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -330,7 +330,7 @@ END_TEST
  * first. */
 START_TEST(what_matters_comes_first)
 {
-        struct bench b;
+        struct dataplane_fixture b;
 
         if (!lan_new())
                 return;
@@ -338,71 +338,71 @@ START_TEST(what_matters_comes_first)
         lan_veth("bond0", "b1", 1);
         for (int i = 1; i <= 5; i++)
                 lan_ip("addr add 192.0.2.%d/24 dev bond0", i);
-        bench_start(&b, NULL);
-        bench_until(&b, is_there, "pod1", "both are known");
+        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_until(&b, is_there, "pod1", "both are known");
         ck_assert_str_eq(b.links[0].name, "bond0");
         ck_assert_uint_le(b.links[0].n_subnets, 2); /* One IPv4 subnet, plus fe80::/64. */
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(late_interface_is_announced_on)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0, b1;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, "a1", "192.0.2.10");
-        bench_until(&b, is_up, "a0", "a0 is known");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10");
+        dataplane_fixture_until(&b, is_up, "a0", "a0 is known");
         lan_ip("link add a1 address 02:00:00:00:01:0a type veth peer name b1 netns THERE");
-        lan_ip_there("link set b1 up");
+        lan_ip_remote("link set b1 up");
         b1 = lan_socket("b1", true);
         lan_ip("link set a1 up");
-        bench_until_announced(&b, b1, "192.0.2.10", A1);
-        bench_stop(&b);
+        dataplane_fixture_until_announced(&b, b1, "192.0.2.10", A1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 /* A bridge port does not reply. The bridge replies, with its own MAC address. */
 START_TEST(bridge)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         lan_ip("link add br0 address 02:00:00:00:99:99 type bridge");
         lan_ip("link set br0 up");
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         lan_ip("link set a0 master br0");
-        bench_until(&b, is_gone, "a0", "a0 is a port now");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), 0x9999);
+        dataplane_fixture_until(&b, is_gone, "a0", "a0 is a port now");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), 0x9999);
         lan_ip("link set a0 nomaster");
-        bench_until(&b, is_there, "a0", "a0 is free again");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        bench_stop(&b);
+        dataplane_fixture_until(&b, is_there, "a0", "a0 is free again");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(no_arp_no_answer)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         lan_ip("link set a0 arp off");
-        bench_until(&b, is_gone, "a0", "a0 does not speak");
+        dataplane_fixture_until(&b, is_gone, "a0", "a0 does not speak");
         lan_ip("link set a0 arp on");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        bench_stop(&b);
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -410,30 +410,30 @@ END_TEST
  * second reply. */
 START_TEST(kernel_has_it)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         lan_ip("addr add 192.0.2.10/24 dev a0");
-        for (unsigned i = 0; i < BENCH_WAIT_MS; i++) {
+        for (unsigned i = 0; i < DATAPLANE_FIXTURE_TIMEOUT_MS; i++) {
                 /* Wait until the dataplane thread has seen the address. */
                 if (link_of(&b, "a0") && link_of(&b, "a0")->n_subnets > 1)
                         break;
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         }
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.10", "192.0.2.11"), 1);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.10", "192.0.2.11"), 1);
         ck_assert_double_ge(
-                bench_metric(&b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"kernel\"}"), 1);
-        bench_stop(&b);
+                dataplane_fixture_metric(&b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"kernel\"}"), 1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool sharing(struct bench *b, const void *n)
+static bool sharing(struct dataplane_fixture *b, const void *n)
 {
-        return bench_metric(b, "metallb_layer2_shared_interfaces") == *(const unsigned *)n;
+        return dataplane_fixture_metric(b, "metallb_layer2_shared_interfaces") == *(const unsigned *)n;
 }
 
 /* Puts two NICs on one LAN by making both remote veth ends ports of one bridge. Returns a socket on the
@@ -443,62 +443,62 @@ static int one_segment(void)
         lan_veth("a0", "b0", 0);
         lan_veth("a1", "b1", 1);
         /* The bridge has the client's MAC address, so that it receives the replies. */
-        lan_ip_there("link add br0 address 02:ff:00:00:00:01 type bridge");
-        lan_ip_there("link set b0 master br0");
-        lan_ip_there("link set b1 master br0");
-        lan_ip_there("link set br0 up");
+        lan_ip_remote("link add br0 address 02:ff:00:00:00:01 type bridge");
+        lan_ip_remote("link set b0 master br0");
+        lan_ip_remote("link set b1 master br0");
+        lan_ip_remote("link set br0 up");
         return lan_socket("br0", true);
 }
 
-static bool both_looked(struct bench *b, const void *drops)
+static bool both_looked(struct dataplane_fixture *b, const void *drops)
 {
-        return bench_metric(b, SEGMENT_DROPS) >= *(const double *)drops;
+        return dataplane_fixture_metric(b, SEGMENT_DROPS) >= *(const double *)drops;
 }
 
 /* Both NICs receive both requests, each on its own socket. The NIC that does not reply must have processed
  * the requests before the replies are counted. */
-static void expect_one_answer(struct bench *b, int fd)
+static void expect_one_answer(struct dataplane_fixture *b, int fd)
 {
-        double drops = bench_metric(b, SEGMENT_DROPS) + 2;
+        double drops = dataplane_fixture_metric(b, SEGMENT_DROPS) + 2;
         uint8_t mac[6];
 
-        ck_assert_uint_eq(bench_answers_before(b, fd, "192.0.2.11", "192.0.2.10"), 1);
-        bench_until(b, both_looked, &drops, "the silent card hears the questions");
-        ck_assert(!bench_answered(fd, "192.0.2.11", mac));
+        ck_assert_uint_eq(dataplane_fixture_answers_before(b, fd, "192.0.2.11", "192.0.2.10"), 1);
+        dataplane_fixture_until(b, both_looked, &drops, "the silent card hears the questions");
+        ck_assert(!dataplane_fixture_answered(fd, "192.0.2.11", mac));
 }
 
 START_TEST(two_cards_one_answer)
 {
         unsigned two = 2, none = 0;
-        struct bench b;
+        struct dataplane_fixture b;
         int br0;
 
         if (!lan_new())
                 return;
         br0 = one_segment();
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        bench_until(&b, sharing, &two, "both cards are found on one LAN");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         /* The NIC with the lower interface index replies. */
-        ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A0);
         expect_one_answer(&b, br0);
         ck_assert_uint_eq(b.n_conflicts, 0);
         lan_ip("addr add 192.0.2.2/24 dev a1"); /* Now the NIC on the VIP's subnet replies. */
-        while (bench_until_answered(&b, br0, "192.0.2.10") != A1)
-                bench_turn(&b);
+        while (dataplane_fixture_until_answered(&b, br0, "192.0.2.10") != A1)
+                dataplane_fixture_step(&b);
         expect_one_answer(&b, br0);
         lan_ip("link set a1 down"); /* When the replying NIC goes down, the other NIC takes over at once. */
-        bench_until_announced(&b, br0, "192.0.2.10", A0);
-        ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A0);
-        bench_until(&b, sharing, &none, "what was learnt is forgotten");
+        dataplane_fixture_until_announced(&b, br0, "192.0.2.10", A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A0);
+        dataplane_fixture_until(&b, sharing, &none, "what was learnt is forgotten");
         lan_ip("link set a1 up");
-        bench_until(&b, sharing, &two, "both cards are found again");
+        dataplane_fixture_until(&b, sharing, &two, "both cards are found again");
         /* After a carrier loss, the cable may be plugged into a different LAN. */
-        lan_ip_there("link set b1 down");
-        bench_until(&b, sharing, &none, "what was learnt is forgotten again");
-        lan_ip_there("link set b1 up");
-        bench_until(&b, sharing, &two, "both cards are found for the third time");
-        bench_stop(&b);
+        lan_ip_remote("link set b1 down");
+        dataplane_fixture_until(&b, sharing, &none, "what was learnt is forgotten again");
+        lan_ip_remote("link set b1 up");
+        dataplane_fixture_until(&b, sharing, &two, "both cards are found for the third time");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -508,24 +508,24 @@ START_TEST(a_card_is_moved_to_another_lan)
 {
         const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, none = 0;
-        struct bench b;
+        struct dataplane_fixture b;
         int br0, br1;
 
         if (!lan_new())
                 return;
         br0 = one_segment();
-        bench_start(&b, &often);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        bench_until(&b, sharing, &two, "both cards are found on one LAN");
-        lan_ip_there("link add br1 address 02:ff:00:00:00:01 type bridge");
-        lan_ip_there("link set br1 up");
-        lan_ip_there("link set b1 master br1");
+        dataplane_fixture_start(&b, &often);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
+        lan_ip_remote("link add br1 address 02:ff:00:00:00:01 type bridge");
+        lan_ip_remote("link set br1 up");
+        lan_ip_remote("link set b1 master br1");
         br1 = lan_socket("br1", true);
-        bench_until(&b, sharing, &none, "they are found to be apart");
-        bench_until_announced(&b, br1, "192.0.2.10", A1);
-        ck_assert_uint_eq(bench_until_answered(&b, br1, "192.0.2.10"), A1);
-        ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A0);
-        bench_stop(&b);
+        dataplane_fixture_until(&b, sharing, &none, "they are found to be apart");
+        dataplane_fixture_until_announced(&b, br1, "192.0.2.10", A1);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br1, "192.0.2.10"), A1);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -537,21 +537,21 @@ START_TEST(addresses_of_one_card_only)
         unsigned two = 2, n = 0;
         uint8_t frame[2048];
         struct arp_msg m;
-        struct bench b;
+        struct dataplane_fixture b;
         size_t len;
         int br0;
 
         if (!lan_new())
                 return;
         br0 = one_segment();
-        bench_start(&b, &often);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
-        bench_until(&b, sharing, &two, "both cards are found on one LAN");
+        dataplane_fixture_start(&b, &often);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
+        dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         while (lan_receive(br0, frame) > 0)
                 continue;
         while (n < 5 * 3 * 2) {
                 /* Five seconds of announcements for the three restricted VIPs, two frames each. */
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
                 while ((len = lan_receive(br0, frame)) > 0) {
                         if (arp_parse(&m, frame, len) < 0 || m.sha[4] != A1 >> 8)
                                 continue;
@@ -559,7 +559,7 @@ START_TEST(addresses_of_one_card_only)
                         n++;
                 }
         }
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -571,35 +571,35 @@ START_TEST(a_family_of_one_card_only)
         unsigned two = 2;
         uint8_t frame[2048];
         struct arp_msg m;
-        struct bench b;
+        struct dataplane_fixture b;
         int br0;
 
         if (!lan_new())
                 return;
         br0 = one_segment();
-        bench_start(&b, &once);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        bench_until(&b, sharing, &two, "both cards are found on one LAN");
+        dataplane_fixture_start(&b, &once);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
         for (int part = 0; part < 2; part++) {
                 /* First wait for the IPv4 burst to end, then for the IPv6 bursts. */
                 if (part == 1)
-                        BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::1@a0", "2001:db8::2@a0");
+                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::1@a0", "2001:db8::2@a0");
                 for (uint64_t end = uv_hrtime() + (part ? 2500000000 : 4800000000); uv_hrtime() < end;) {
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                         for (size_t len; (len = lan_receive(br0, frame)) > 0;)
                                 ck_assert(part == 0 || arp_parse(&m, frame, len) < 0 || m.sha[4] != A1 >> 8);
                 }
         }
-        BENCH_OWN(&b, "a1", "192.0.2.10");
-        bench_until_announced(&b, br0, "192.0.2.10", A1);
-        bench_stop(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10");
+        dataplane_fixture_until_announced(&b, br0, "192.0.2.10", A1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool own_heard(struct bench *b, const void *unused)
+static bool own_heard(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
-        return bench_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >= 8;
+        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >= 8;
 }
 
 /* Four NICs on two LANs share two MAC addresses. The sender of a frame cannot be identified, so every NIC
@@ -607,7 +607,7 @@ static bool own_heard(struct bench *b, const void *unused)
 START_TEST(cards_of_one_mac)
 {
         unsigned answers = 0;
-        struct bench b;
+        struct dataplane_fixture b;
         uint8_t mac[6];
         int br0;
 
@@ -618,44 +618,44 @@ START_TEST(cards_of_one_mac)
         lan_veth("a3", "b3", 3);
         lan_ip("link set a2 address 02:00:00:00:00:0a");
         lan_ip("link set a3 address 02:00:00:00:01:0a");
-        lan_ip_there("link add br1 type bridge");
-        lan_ip_there("link set b2 master br1");
-        lan_ip_there("link set b3 master br1");
-        lan_ip_there("link set br1 up");
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        bench_until(&b, own_heard, NULL, "own frames are heard");
-        ck_assert_double_eq(bench_metric(&b, "metallb_layer2_shared_interfaces"), 0);
-        (void)bench_until_answered(&b, br0, "192.0.2.10");
-        while (bench_answered(br0, "192.0.2.10", mac))
+        lan_ip_remote("link add br1 type bridge");
+        lan_ip_remote("link set b2 master br1");
+        lan_ip_remote("link set b3 master br1");
+        lan_ip_remote("link set br1 up");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        dataplane_fixture_until(&b, own_heard, NULL, "own frames are heard");
+        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_shared_interfaces"), 0);
+        (void)dataplane_fixture_until_answered(&b, br0, "192.0.2.10");
+        while (dataplane_fixture_answered(br0, "192.0.2.10", mac))
                 continue;
-        bench_ask(br0, "192.0.2.10", "192.0.2.99");
+        dataplane_fixture_request(br0, "192.0.2.10", "192.0.2.99");
         while (answers < 2) { /* No NIC is silenced on a guess. */
-                bench_turn(&b);
-                answers += bench_answered(br0, "192.0.2.10", mac);
+                dataplane_fixture_step(&b);
+                answers += dataplane_fixture_answered(br0, "192.0.2.10", mac);
         }
         ck_assert_uint_eq(b.n_conflicts, 0);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(allowed_card_answers_alone)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int br0;
 
         if (!lan_new())
                 return;
         br0 = one_segment();
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, "a1", "192.0.2.10", "192.0.2.11");
-        ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A1);
-        ck_assert_uint_eq(bench_answers_before(&b, br0, "192.0.2.11", "192.0.2.10"), 1);
-        bench_stop(&b);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A1);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, br0, "192.0.2.11", "192.0.2.10"), 1);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool both_open(struct bench *b, const void *unused)
+static bool both_open(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
         return b->n_links == 2 && b->links[0].arp == LINK_STATE_USABLE && b->links[1].arp == LINK_STATE_USABLE;
@@ -665,26 +665,26 @@ static bool both_open(struct bench *b, const void *unused)
 START_TEST(macvlan)
 {
         unsigned two = 2, none = 0;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         lan_ip("link add mv0 link a0 address 02:00:00:00:77:77 type macvlan mode bridge");
         lan_ip("link set mv0 up");
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
-        bench_until(&b, sharing, &two, "both are known to share the LAN");
-        bench_until(&b, both_open, NULL, "both have a socket: until then the one that has answers");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
-        BENCH_OWN(&b, "mv0", "192.0.2.10", "192.0.2.11");
-        while (bench_until_answered(&b, b0, "192.0.2.10") != 0x7777)
-                bench_turn(&b);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
+        dataplane_fixture_until(&b, sharing, &two, "both are known to share the LAN");
+        dataplane_fixture_until(&b, both_open, NULL, "both have a socket: until then the one that has answers");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "mv0", "192.0.2.10", "192.0.2.11");
+        while (dataplane_fixture_until_answered(&b, b0, "192.0.2.10") != 0x7777)
+                dataplane_fixture_step(&b);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
         lan_ip("link del mv0");
-        bench_until(&b, sharing, &none, "it is alone again");
-        bench_stop(&b);
+        dataplane_fixture_until(&b, sharing, &none, "it is alone again");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -709,29 +709,29 @@ static void kill_socket(const char *interface, const char *victim, int not_this)
         ck_abort_msg("no packet socket on %s", interface);
 }
 
-static bool reopened(struct bench *b, const void *arg)
+static bool reopened(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
-        return bench_metric(b, "metallb_layer2_socket_reopened_total") == 1;
+        return dataplane_fixture_metric(b, "metallb_layer2_socket_reopened_total") == 1;
 }
 
 START_TEST(dead_socket_is_reopened)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         lan_veth("other", "p1", 1);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, "a0", "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         kill_socket("a0", "other", b0);
         lan_ip("link del other");
-        bench_until(&b, reopened, NULL, "the dead socket is noticed");
-        bench_until_announced(&b, b0, "192.0.2.10", A0);
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        bench_stop(&b);
+        dataplane_fixture_until(&b, reopened, NULL, "the dead socket is noticed");
+        dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -739,17 +739,17 @@ END_TEST
  * VIPs must be answered. */
 START_TEST(churn)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
+        dataplane_fixture_start(&b, NULL);
         for (unsigned i = 0; i < 60; i++) {
                 if (i % 2)
-                        BENCH_OWN(&b, NULL, "192.0.2.10", "fd00::10");
+                        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
                 else
-                        BENCH_OWN(&b, i % 4 ? "a0" : NULL, "192.0.2.10", "192.0.2.11", "fd00::11");
+                        DATAPLANE_FIXTURE_PUBLISH(&b, i % 4 ? "a0" : NULL, "192.0.2.10", "192.0.2.11", "fd00::11");
                 if (i % 10 == 5)
                         lan_veth("a1", "b1", 1);
                 if (i % 10 == 9)
@@ -759,14 +759,14 @@ START_TEST(churn)
                         lan_ip("link set a0 up");
                 }
                 for (unsigned k = 0; k < 20 && i % 15 != 14; k++) {
-                        bench_ask(b0, k % 2 ? "192.0.2.10" : "fd00::10", k % 2 ? "192.0.2.77" : "fd00::77");
-                        bench_turn(&b);
+                        dataplane_fixture_request(b0, k % 2 ? "192.0.2.10" : "fd00::10", k % 2 ? "192.0.2.77" : "fd00::77");
+                        dataplane_fixture_step(&b);
                 }
         }
-        BENCH_OWN(&b, NULL, "192.0.2.10", "fd00::10");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "fd00::10"), A0);
-        bench_stop(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 

@@ -74,7 +74,7 @@ START_TEST(a_thousand_at_once)
         char here[3] = "a0", there[3] = "b0";
         bool seen[MANY] = { false };
         uint64_t begun;
-        struct bench b;
+        struct dataplane_fixture b;
         int fd[2];
 
         if (!lan_new())
@@ -84,19 +84,19 @@ START_TEST(a_thousand_at_once)
                 lan_veth(here, there, i);
         }
         lan_ip("addr add 10.9.100.1/16 dev %s", here);
-        bench_start_here(&b);
+        dataplane_fixture_start_inline(&b);
         engine_set_desired(b.engine, addresses(0));
         for (unsigned i = 0; i < cards; i++) {
                 there[1] = (char)('0' + i);
                 fd[i] = lan_socket(there, true);
-                bench_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
+                dataplane_fixture_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
         }
         begun = uv_hrtime();
         engine_set_desired(b.engine, addresses(MANY));
         while (heard < MANY) {
                 unsigned long before = sent();
 
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
                 ck_assert_uint_le(sent() - before, SLICE);
                 for (uint16_t op; heard < MANY && (op = announced(fd[_i], &ip)) != 0; frames++) {
                         if (ip >= MANY)
@@ -113,7 +113,7 @@ START_TEST(a_thousand_at_once)
         if (getenv("SHOW_TIMES"))
                 printf("%u cards: the last of %u after %.0f ms, %u frames\n", cards, MANY,
                         (double)(uv_hrtime() - begun) / 1e6, frames);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -125,7 +125,7 @@ START_TEST(who_hears_it_may_ask)
         char here[16], there[16];
         unsigned ip = MANY;
         uint8_t mac[6];
-        struct bench b;
+        struct dataplane_fixture b;
         int fd;
 
         if (!lan_new())
@@ -136,21 +136,21 @@ START_TEST(who_hears_it_may_ask)
                 lan_veth(here, there, i);
         }
         fd = lan_socket(there, true);
-        bench_start_here(&b);
+        dataplane_fixture_start_inline(&b);
         engine_set_desired(b.engine, addresses(0));
-        (void)bench_until_answered(&b, fd, "10.9.200.1");
+        (void)dataplane_fixture_until_answered(&b, fd, "10.9.200.1");
         for (uint64_t end = uv_hrtime() + 200000000; uv_hrtime() < end;)
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         while (announced(fd, &ip) != 0)
                 continue;
         engine_set_desired(b.engine, addresses(1));
         while (announced(fd, &ip) == 0 || ip != 0)
                 (void)uv_run(&b.loop, UV_RUN_NOWAIT);
-        bench_ask(fd, "10.9.0.0", "10.9.100.77");
+        dataplane_fixture_request(fd, "10.9.0.0", "10.9.100.77");
         for (uint64_t end = uv_hrtime() + 500000000; uv_hrtime() < end;)
-                bench_turn(&b);
-        ck_assert(bench_answered(fd, "10.9.0.0", mac));
-        bench_stop(&b);
+                dataplane_fixture_step(&b);
+        ck_assert(dataplane_fixture_answered(fd, "10.9.0.0", mac));
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -159,7 +159,7 @@ END_TEST
 START_TEST(a_full_queue)
 {
         unsigned n = 0, ip;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!lan_new())
@@ -167,28 +167,28 @@ START_TEST(a_full_queue)
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         lan_tc("qdisc replace dev a0 root pfifo limit 0");
-        bench_start_here(&b);
+        dataplane_fixture_start_inline(&b);
         engine_set_desired(b.engine, addresses(9));
         for (uint64_t end = uv_hrtime() + 1500000000;
                 uv_hrtime() < end;) /* Longer than the interval between rounds. */
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         ck_assert_uint_eq(announced(b0, &ip), 0);
         lan_tc("qdisc del dev a0 root");
-        for (uint64_t end = uv_hrtime() + (uint64_t)BENCH_WAIT_MS * 1000000;
+        for (uint64_t end = uv_hrtime() + (uint64_t)DATAPLANE_FIXTURE_TIMEOUT_MS * 1000000;
                 n < 10 * ANNOUNCE_ROUNDS && uv_hrtime() < end;) {
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
                 for (uint16_t op; (op = announced(b0, &ip)) != 0;)
                         n += op == ARP_REQUEST;
         }
         ck_assert_uint_eq(n, 10 * ANNOUNCE_ROUNDS);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 /* Builds a partial set from "+ADDRESS" (add) or "-ADDRESS" (remove). */
 static struct desired *change(const char *text)
 {
-        struct desired *d = bench_desired(NULL, (const char *const[]){ text + 1, NULL });
+        struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ text + 1, NULL });
 
         d->is_partial = true;
         d->vips[0].removed = text[0] == '-';
@@ -201,7 +201,7 @@ START_TEST(single_changes)
 {
         static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
                 "+2001:db8::7" };
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!lan_new())
@@ -209,40 +209,40 @@ START_TEST(single_changes)
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         if (_i == 0)
-                bench_start(&b, NULL);
+                dataplane_fixture_start(&b, NULL);
         else
-                bench_start_here(&b);
-        BENCH_OWN(&b, NULL, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
-        (void)bench_until_answered(&b, b0, "10.9.0.0");
+                dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
+        (void)dataplane_fixture_until_answered(&b, b0, "10.9.0.0");
         for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
                 struct desired *d = change(changes[i]);
 
                 if (_i > 0 && i == 0)
                         alloc_fault_arm((unsigned)_i - 1);
                 if (_i == 0)
-                        dataplane_publish(b.wire, d);
+                        dataplane_publish(b.dataplane, d);
                 else
                         engine_set_desired(b.engine, d);
                 (void)alloc_fault_disarm();
         }
-        (void)bench_until_answered(&b, b0, "10.9.7.7");
-        (void)bench_until_answered(&b, b0, "2001:db8::7");
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "10.9.0.0", "10.9.200.1"), 0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "10.9.0.1", "10.9.0.2"), 0);
-        ck_assert(!b.reg || bench_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.0.0\"}") < 0);
-        ck_assert(!b.reg || bench_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
-        bench_stop(&b);
+        (void)dataplane_fixture_until_answered(&b, b0, "10.9.7.7");
+        (void)dataplane_fixture_until_answered(&b, b0, "2001:db8::7");
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "10.9.0.0", "10.9.200.1"), 0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "10.9.0.1", "10.9.0.2"), 0);
+        ck_assert(!b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.0.0\"}") < 0);
+        ck_assert(!b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(a_single_change_says_whether_the_node_is_out)
 {
-        struct bench b;
+        struct dataplane_fixture b;
 
         if (!lan_new())
                 return;
-        bench_start_here(&b);
-        BENCH_OWN(&b, NULL, "10.9.0.0");
+        dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0");
         for (int out = 1; out >= 0; out--) {
                 struct desired *d = change("+10.9.0.1");
                 struct failover_flags flags;
@@ -252,7 +252,7 @@ START_TEST(a_single_change_says_whether_the_node_is_out)
                 (void)failover_get_flags(b.engine->failover, &flags);
                 ck_assert_int_eq(flags.ineligible, out);
         }
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 

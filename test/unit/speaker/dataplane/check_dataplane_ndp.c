@@ -31,29 +31,29 @@ static bool plug(int *ret_b0)
 
 START_TEST(answers_what_it_owns)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "fd00::10", "fd00::11", "192.0.2.10");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "fd00::10"), A0);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::11", "fd00::10"), 1);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::12", "fd00::10"), 0);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11", "192.0.2.10");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 1);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::12", "fd00::10"), 0);
         /* This address has the same low bits as an owned VIP. */
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd01::10", "fd00::10"), 0);
-        ck_assert_double_ge(bench_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
-        BENCH_OWN(&b, NULL, "fd00::10");
-        bench_until_announced(&b, b0, "fd00::10", A0); /* The remaining VIP's announcement burst continues. */
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
-        bench_stop(&b);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd01::10", "fd00::10"), 0);
+        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        dataplane_fixture_until_announced(&b, b0, "fd00::10", A0); /* The remaining VIP's announcement burst continues. */
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 /* Returns the next neighbor advertisement for @vip. Fails the test if none arrives. */
-static struct ndp_msg next_advert(struct bench *b, int fd, const char *vip)
+static struct ndp_msg next_advert(struct dataplane_fixture *b, int fd, const char *vip)
 {
         struct ndp_msg m;
         uint8_t frame[2048];
@@ -64,7 +64,7 @@ static struct ndp_msg next_advert(struct bench *b, int fd, const char *vip)
                 size_t len = lan_receive(fd, frame);
 
                 if (len == 0)
-                        bench_turn(b);
+                        dataplane_fixture_step(b);
                 else if (ndp_parse(&m, frame, len) == 0 && m.type == NDP_ADVERT &&
                         memcmp(m.target, ip.b, 16) == 0)
                         return m;
@@ -78,16 +78,16 @@ START_TEST(unicast_solicitation)
 {
         uint8_t frame[128];
         struct ndp_msg ask, m;
-        struct bench b;
+        struct dataplane_fixture b;
         size_t len;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "fd00::10");
-        (void)bench_until_answered(&b, b0, "fd00::10");
-        len = bench_frame(frame, "fd00::10", "fd00::99");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
+        len = dataplane_fixture_build_request(frame, "fd00::10", "fd00::99");
         ck_assert_int_eq(ndp_parse(&ask, frame, len), 0);
         memcpy(ask.eth_dst, a0_mac, 6);
         memcpy(ask.dst, ask.target, 16);
@@ -96,35 +96,35 @@ START_TEST(unicast_solicitation)
         do {
                 m = next_advert(&b, b0, "fd00::10");
         } while (memcmp(m.dst, ask.src, 16) != 0);
-        ck_assert_mem_eq(m.eth_dst, bench_prober, 6);
+        ck_assert_mem_eq(m.eth_dst, dataplane_fixture_client_mac, 6);
         ck_assert_mem_eq(m.eth_src, a0_mac, 6);
         ck_assert_mem_eq(m.src, ask.target, 16);
         ck_assert_int_eq(m.flags, NDP_SOLICITED | NDP_OVERRIDE);
         ck_assert(m.has_lladdr && eth_mac_equal(m.lladdr, a0_mac));
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 /* A host that runs duplicate address detection must learn that the address is in use (RFC 4862). */
 START_TEST(duplicate_address_probe)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         struct ndp_msg m;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, &(struct dataplane_conf){ .refresh_ms = UINT32_MAX });
-        BENCH_OWN(&b, NULL, "fd00::10");
+        dataplane_fixture_start(&b, &(struct dataplane_conf){ .refresh_ms = UINT32_MAX });
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
         for (unsigned i = 0; i < 5; i++)
                 (void)next_advert(&b, b0, "fd00::10"); /* Consume the initial announcement burst. */
-        bench_ask(b0, "fd00::10", NULL);
+        dataplane_fixture_request(b0, "fd00::10", NULL);
         m = next_advert(&b, b0, "fd00::10");
         ck_assert_int_eq(m.flags, NDP_OVERRIDE);
         ck_assert_mem_eq(m.eth_dst, "\x33\x33\0\0\0\x01", 6);
         ck_assert_mem_eq(m.dst, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -143,42 +143,42 @@ static const struct {
         { "target is multicast", 62, 1, { 0xff }, "malformed" },
 };
 
-static bool counted(struct bench *b, const void *reason)
+static bool counted(struct dataplane_fixture *b, const void *reason)
 {
         char series[128];
 
         (void)snprintf(series, sizeof(series), "metallb_layer2_dropped_total{protocol=\"ndp\",reason=\"%s\"}",
                 (const char *)reason);
-        return bench_metric(b, series) >= 1;
+        return dataplane_fixture_metric(b, series) >= 1;
 }
 
 START_TEST(stays_silent)
 {
         uint8_t frame[128], mac[6];
-        struct bench b;
+        struct dataplane_fixture b;
         size_t len;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "fd00::10", "fd00::11");
-        (void)bench_until_answered(&b, b0, "fd00::10");
-        (void)bench_until_answered(&b, b0, "fd00::11");
-        while (bench_answered(b0, "fd00::11", mac))
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
+        (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
+        (void)dataplane_fixture_until_answered(&b, b0, "fd00::11");
+        while (dataplane_fixture_answered(b0, "fd00::11", mac))
                 continue;
-        len = bench_frame(frame, "fd00::11", "fd00::99");
+        len = dataplane_fixture_build_request(frame, "fd00::11", "fd00::99");
         memcpy(frame + silent_cases[_i].at, silent_cases[_i].bytes, silent_cases[_i].n);
         lan_send(b0, frame, len);
-        (void)bench_answers_before(&b, b0, "fd00::12", "fd00::10");
-        ck_assert_msg(!bench_answered(b0, "fd00::11", mac), "%s: was answered", silent_cases[_i].name);
+        (void)dataplane_fixture_answers_before(&b, b0, "fd00::12", "fd00::10");
+        ck_assert_msg(!dataplane_fixture_answered(b0, "fd00::11", mac), "%s: was answered", silent_cases[_i].name);
         if (silent_cases[_i].counter)
-                bench_until(&b, counted, silent_cases[_i].counter, silent_cases[_i].name);
-        bench_stop(&b);
+                dataplane_fixture_until(&b, counted, silent_cases[_i].counter, silent_cases[_i].name);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool conflict_told(struct bench *b, const void *arg)
+static bool conflict_told(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_conflicts > 0;
@@ -187,23 +187,23 @@ static bool conflict_told(struct bench *b, const void *arg)
 START_TEST(reports_conflict)
 {
         uint8_t frame[NDP_FRAME_LEN];
-        struct bench b;
+        struct dataplane_fixture b;
         struct ip ip;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start_in_ring(&b);
-        BENCH_OWN(&b, NULL, "fd00::10");
-        (void)bench_until_answered(&b, b0, "fd00::10");
+        dataplane_fixture_start_with_memberlist(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         ck_assert_int_eq(ip_parse(&ip, "fd00::10"), 0);
-        ndp_build_announcement(frame, &ip, bench_prober);
+        ndp_build_announcement(frame, &ip, dataplane_fixture_client_mac);
         lan_send(b0, frame, sizeof(frame));
-        bench_until(&b, conflict_told, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, conflict_told, NULL, "a conflict is told");
         ck_assert(ip_equal(&b.conflict.ip, &ip));
-        ck_assert_mem_eq(b.conflict.mac, bench_prober, 6);
+        ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
         ck_assert_str_eq(b.conflict.link, "a0");
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -212,7 +212,7 @@ struct grouping {
         bool member;
 };
 
-static bool grouped(struct bench *b, const void *arg)
+static bool grouped(struct dataplane_fixture *b, const void *arg)
 {
         const struct grouping *g = arg;
         FILE *f = fopen("/proc/net/igmp6", "r");
@@ -228,11 +228,11 @@ static bool grouped(struct bench *b, const void *arg)
         return member == g->member;
 }
 
-static void until_group(struct bench *b, const char *interface, const char *group, bool member)
+static void until_group(struct dataplane_fixture *b, const char *interface, const char *group, bool member)
 {
         const struct grouping g = { interface, group, member };
 
-        bench_until(b, grouped, &g, member ? "the group is joined" : "the group is left");
+        dataplane_fixture_until(b, grouped, &g, member ? "the group is joined" : "the group is left");
 }
 
 #define G10 "ff0200000000000000000001ff000010"
@@ -240,17 +240,17 @@ static void until_group(struct bench *b, const char *interface, const char *grou
 
 START_TEST(joins_groups)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         lan_veth("a1", "b1", 1);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, "a0", "fd00::10", "fd01::10"); /* These two addresses share one solicited-node group. */
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "fd00::10", "fd01::10"); /* These two addresses share one solicited-node group. */
         until_group(&b, "a0", G10, true);
         until_group(&b, "a1", G10, false);
-        BENCH_OWN(&b, NULL, "fd00::10", "fd00::11");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
         until_group(&b, "a1", G10, true);
         until_group(&b, "a1", G11, true);
         until_group(&b, "a0", G11, true);
@@ -266,13 +266,13 @@ START_TEST(joins_groups)
         lan_ip("link set a0 down");
         lan_ip("link set a0 up");
         until_group(&b, "a0", G10, true);
-        (void)bench_until_answered(&b, b0, "fd00::10");
-        BENCH_OWN(&b, NULL, "fd00::11");
+        (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::11");
         until_group(&b, "a0", G10, false);
         until_group(&b, "a1", G10, false);
         until_group(&b, "a1", G11, true);
-        ck_assert_msg(b.n_warnings == 0, "%s", b.words);
-        bench_stop(&b);
+        ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
+        dataplane_fixture_stop(&b);
         until_group(&b, "a0", G11, false);
 }
 END_TEST
@@ -286,15 +286,15 @@ START_TEST(groups_of_a_late_socket)
         if (!plug(&b0))
                 return;
         for (unsigned n = 0; hit; n++) {
-                struct desired *d = bench_desired(NULL, (const char *const[]){ "fd00::10", NULL });
-                struct bench b;
+                struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ "fd00::10", NULL });
+                struct dataplane_fixture b;
 
-                bench_start_here(&b);
+                dataplane_fixture_start_inline(&b);
                 alloc_fault_arm(n);
                 engine_set_desired(b.engine, d);
                 hit = alloc_fault_disarm();
                 until_group(&b, "a0", G10, true);
-                bench_stop(&b);
+                dataplane_fixture_stop(&b);
         }
 }
 END_TEST
@@ -306,7 +306,7 @@ START_TEST(an_interface_that_goes_is_no_fault)
         enum { ADDRESSES = 500, ROUNDS = 25 };
         const char *texts[ADDRESSES + 1] = { NULL };
         char text[ADDRESSES][24];
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
@@ -315,21 +315,21 @@ START_TEST(an_interface_that_goes_is_no_fault)
                 (void)snprintf(text[i], sizeof(text[i]), "fd00::20:%x", i * 16);
                 texts[i] = text[i];
         }
-        bench_start(&b, NULL);
-        bench_own(&b, NULL, texts);
-        (void)bench_until_answered(&b, b0, text[0]);
+        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_publish(&b, NULL, texts);
+        (void)dataplane_fixture_until_answered(&b, b0, text[0]);
         for (unsigned i = 0; i < ROUNDS; i++) {
                 lan_veth("a1", "b1", 1);
                 for (unsigned k = 0; k < i; k++)
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                 lan_ip(i % 2 ? "link del a1" : "link set a1 mtu 1000");
                 for (unsigned k = 0; k < 20; k++)
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                 if (i % 2 == 0)
                         lan_ip("link del a1");
         }
-        ck_assert_msg(b.n_warnings == 0, "%s", b.words);
-        bench_stop(&b);
+        ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -342,7 +342,7 @@ static const struct crowd {
         { 200, "2048" }, /* A socket then holds about thirty groups, and no sizable filter program. */
 };
 
-static bool crowd_is(struct bench *b, const void *n)
+static bool crowd_is(struct dataplane_fixture *b, const void *n)
 {
         FILE *f = fopen("/proc/net/igmp6", "r");
         char line[256], group[40];
@@ -377,7 +377,7 @@ START_TEST(many_groups)
         unsigned files;
         const char **texts = calloc(n + 1, sizeof(char *));
         char(*text)[24] = calloc(n, sizeof(*text)), last[24];
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         ck_assert(texts && text);
@@ -391,24 +391,24 @@ START_TEST(many_groups)
                 texts[i] = text[i];
         }
         (void)snprintf(last, sizeof(last), "%s", text[n - 1]);
-        bench_start(&b, NULL);
-        bench_own(&b, NULL, texts);
-        bench_until(&b, crowd_is, &n, "all groups are joined");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "fd00::10:0"), A0);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, last), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::10:1", last), 0);
+        dataplane_fixture_start(&b, NULL);
+        dataplane_fixture_publish(&b, NULL, texts);
+        dataplane_fixture_until(&b, crowd_is, &n, "all groups are joined");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10:0"), A0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, last), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::10:1", last), 0);
         if (crowds[_i].optmem_max)
                 ck_assert_double_ge(
-                        bench_metric(&b, "metallb_layer2_dropped_total{protocol=\"ndp\",reason=\"unowned\"}"),
+                        dataplane_fixture_metric(&b, "metallb_layer2_dropped_total{protocol=\"ndp\",reason=\"unowned\"}"),
                         1);
-        ck_assert_msg(b.n_warnings == 0, "%s", b.words);
+        ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         files = open_files();
-        BENCH_OWN(&b, NULL, last);
-        bench_until(&b, crowd_is, &one, "all but one are left");
-        bench_own(&b, NULL, texts);
-        bench_until(&b, crowd_is, &n, "all are joined again");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, last);
+        dataplane_fixture_until(&b, crowd_is, &one, "all but one are left");
+        dataplane_fixture_publish(&b, NULL, texts);
+        dataplane_fixture_until(&b, crowd_is, &n, "all are joined again");
         ck_assert_uint_eq(open_files(), files); /* The existing sockets are reused. */
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
         ck_assert(crowd_is(&b, &none));
         free(text);
         free(texts);
@@ -418,16 +418,16 @@ END_TEST
 /* IPv6 is disabled on the node's interface, but the packet socket still sends and receives frames. */
 START_TEST(without_own_address)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         lan_sysctl(false, "net/ipv6/conf/a0/disable_ipv6", "1");
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "fd00::10");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "fd00::10"), A0);
-        bench_stop(&b);
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -454,7 +454,7 @@ START_TEST(real_client_stays_reachable)
 {
         struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_port = htons(9) };
         unsigned counts[3] = { 0, 0, 0 };
-        struct bench b;
+        struct dataplane_fixture b;
         int b0, a0, udp;
 
         if (!plug(&b0))
@@ -462,12 +462,12 @@ START_TEST(real_client_stays_reachable)
         lan_sysctl(true, "net/ipv6/neigh/b0/base_reachable_time_ms", "200");
         lan_sysctl(true, "net/ipv6/neigh/b0/delay_first_probe_time", "0");
         lan_sysctl(true, "net/ipv6/neigh/b0/retrans_time_ms", "300");
-        lan_ip_there("addr add fd00::2/64 dev b0 nodad");
+        lan_ip_remote("addr add fd00::2/64 dev b0 nodad");
         udp = lan_udp6(true);
         a0 = lan_socket("a0", false);
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "fd00::10");
-        (void)bench_until_answered(&b, b0, "fd00::10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
+        (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         ck_assert_int_eq(inet_pton(AF_INET6, "fd00::10", &to.sin6_addr), 1);
         count_client(a0, counts);
         memset(counts, 0, sizeof(counts));
@@ -477,12 +477,12 @@ START_TEST(real_client_stays_reachable)
                 /* May fail while the address is being resolved. */
                 (void)sendto(udp, "x", 1, 0, (struct sockaddr *)&to, sizeof(to));
                 for (unsigned k = 0; k < 10; k++)
-                        bench_turn(&b);
+                        dataplane_fixture_step(&b);
                 count_client(a0, counts);
         }
         ck_assert_uint_gt(counts[2], 3);
         ck_assert_uint_le(counts[0], 1);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 

@@ -16,7 +16,7 @@
 
 #define A0 0x000a
 
-#define OWN_IF_SILENT(b, ...) bench_own_if_silent((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
+#define OWN_IF_SILENT(b, ...) dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
 
 static bool plug(int *ret_b0)
 {
@@ -27,14 +27,14 @@ static bool plug(int *ret_b0)
         return true;
 }
 
-static bool verdicts(struct bench *b, const void *arg)
+static bool verdicts(struct dataplane_fixture *b, const void *arg)
 {
-        return b->n_silent + b->n_answered >= *(const unsigned *)arg;
+        return b->n_unanswered + b->n_answered >= *(const unsigned *)arg;
 }
 
-static void until_verdicts(struct bench *b, unsigned n)
+static void until_verdicts(struct dataplane_fixture *b, unsigned n)
 {
-        bench_until(b, verdicts, &n, "the LAN was asked");
+        dataplane_fixture_until(b, verdicts, &n, "the LAN was asked");
 }
 
 static const struct {
@@ -45,21 +45,21 @@ static const struct {
 START_TEST(nobody_is_there)
 {
         const char *const *ips = family_cases[_i].ips;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
+        dataplane_fixture_start(&b, NULL);
         OWN_IF_SILENT(&b, ips[0], ips[1]);
         until_verdicts(&b, 2);
-        ck_assert_uint_eq(b.n_silent, 2);
-        bench_until_announced(&b, b0, ips[0], 0x0a);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, ips[1]), A0);
+        ck_assert_uint_eq(b.n_unanswered, 2);
+        dataplane_fixture_until_announced(&b, b0, ips[0], 0x0a);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
         OWN_IF_SILENT(&b, ips[1]); /* A VIP that stays in the set is not probed again. */
-        ck_assert_uint_eq(bench_until_answered(&b, b0, ips[1]), A0);
-        ck_assert_uint_eq(b.n_silent, 2);
-        bench_stop(&b);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
+        ck_assert_uint_eq(b.n_unanswered, 2);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -67,30 +67,30 @@ END_TEST
 START_TEST(somebody_is_there)
 {
         const char *const *ips = family_cases[_i].ips;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         if (_i == 0)
-                lan_ip_there("addr add %s/24 dev b0", ips[0]);
+                lan_ip_remote("addr add %s/24 dev b0", ips[0]);
         else
-                lan_ip_there("addr add %s/64 dev b0 nodad", ips[0]);
-        bench_start(&b, NULL);
+                lan_ip_remote("addr add %s/64 dev b0 nodad", ips[0]);
+        dataplane_fixture_start(&b, NULL);
         OWN_IF_SILENT(&b, ips[0], ips[1]);
         until_verdicts(&b, 2);
-        ck_assert_uint_eq(b.n_silent, 1);
+        ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 1);
-        ck_assert_uint_eq(bench_until_answered(&b, b0, ips[1]), A0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, ips[0], ips[1]), 0);
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, ips[0], ips[1]), 0);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        BENCH_OWN(&b, NULL, ips[0], ips[1]); /* A set without probe_first overrides the block. */
-        ck_assert_uint_eq(bench_until_answered(&b, b0, ips[0]), A0);
-        bench_stop(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, ips[0], ips[1]); /* A set without probe_first overrides the block. */
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[0]), A0);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool conflict_told(struct bench *b, const void *arg)
+static bool conflict_told(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_conflicts > 0;
@@ -101,21 +101,21 @@ static bool conflict_told(struct bench *b, const void *arg)
 START_TEST(a_claim_is_no_verdict)
 {
         uint8_t frame[128];
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start_in_ring(&b);
+        dataplane_fixture_start_with_memberlist(&b);
         OWN_IF_SILENT(&b, "192.0.2.10");
         until_verdicts(&b, 1);
-        (void)bench_frame(frame, "192.0.2.10", "192.0.2.10");
+        (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.10");
         lan_send(b0, frame, ARP_FRAME_LEN);
-        bench_until(&b, conflict_told, NULL, "a conflict is told");
-        ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
-        ck_assert_uint_eq(b.n_silent, 1);
+        dataplane_fixture_until(&b, conflict_told, NULL, "a conflict is told");
+        ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
+        ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 0);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -125,13 +125,13 @@ START_TEST(what_is_asked)
         uint8_t frame[2048];
         struct arp_msg m;
         unsigned n = 0;
-        struct bench b;
+        struct dataplane_fixture b;
         size_t len;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
+        dataplane_fixture_start(&b, NULL);
         OWN_IF_SILENT(&b, "192.0.2.11");
         until_verdicts(&b, 1);
         while ((len = lan_receive(b0, frame)) > 0) {
@@ -144,11 +144,11 @@ START_TEST(what_is_asked)
                 n++;
         }
         ck_assert_uint_eq(n, 3);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool has_link(struct bench *b, const void *arg)
+static bool has_link(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_links > 0 && b->links[0].arp == LINK_STATE_USABLE;
@@ -158,36 +158,36 @@ static bool has_link(struct bench *b, const void *arg)
  * sent and the other host answers. */
 START_TEST(an_interface_comes_late)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!lan_new())
                 return;
-        bench_start(&b, NULL);
+        dataplane_fixture_start(&b, NULL);
         OWN_IF_SILENT(&b, "192.0.2.10");
-        bench_turn(&b);
+        dataplane_fixture_step(&b);
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
-        lan_ip_there("addr add 192.0.2.10/24 dev b0");
-        bench_until(&b, has_link, NULL, "a socket is open");
+        lan_ip_remote("addr add 192.0.2.10/24 dev b0");
+        dataplane_fixture_until(&b, has_link, NULL, "a socket is open");
         until_verdicts(&b, 1);
         ck_assert_uint_eq(b.n_answered, 1);
         (void)b0;
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool has_no_socket(struct bench *b, const void *arg)
+static bool has_no_socket(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_links > 0 && b->links[0].ndp == LINK_STATE_NO_SOCKET;
 }
 
-static bool verdict_among_sets(struct bench *b, const void *arg)
+static bool verdict_among_sets(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         OWN_IF_SILENT(b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
-        return b->n_silent > 0;
+        return b->n_unanswered > 0;
 }
 
 /* With each new set, probes wait for sockets that are being opened. They must not wait for a socket that has
@@ -195,23 +195,23 @@ static bool verdict_among_sets(struct bench *b, const void *arg)
 START_TEST(a_failed_socket_holds_up_no_question)
 {
         struct rlimit was, none;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
         none = (struct rlimit){ (rlim_t)dup(0), was.rlim_max }; /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
-        BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::10");
-        bench_until(&b, has_no_socket, NULL, "there is no socket for IPv6");
-        bench_until(&b, verdict_among_sets, NULL, "the LAN was asked");
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::10");
+        dataplane_fixture_until(&b, has_no_socket, NULL, "there is no socket for IPv6");
+        dataplane_fixture_until(&b, verdict_among_sets, NULL, "the LAN was asked");
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -222,53 +222,53 @@ START_TEST(two_ask_at_once)
         static const uint8_t low[6] = { 2, 0, 0, 0, 0, 1 };
         struct arp_msg m = { .op = ARP_REQUEST, .tpa = { 192, 0, 2, 10 } };
         uint8_t frame[ARP_FRAME_LEN];
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         memset(m.eth_dst, 0xff, 6);
         /* The client's MAC address is higher than the local address. */
-        memcpy(m.eth_src, _i == 0 ? low : bench_prober, 6);
+        memcpy(m.eth_src, _i == 0 ? low : dataplane_fixture_client_mac, 6);
         memcpy(m.sha, m.eth_src, 6);
         arp_build(frame, &m);
-        bench_start(&b, NULL);
+        dataplane_fixture_start(&b, NULL);
         OWN_IF_SILENT(&b, "192.0.2.10");
-        while (b.n_silent + b.n_answered == 0) {
+        while (b.n_unanswered + b.n_answered == 0) {
                 /* Keep probing until there is a result, however slow the machine is. */
                 lan_send(b0, frame, sizeof(frame));
-                bench_turn(&b);
+                dataplane_fixture_step(&b);
         }
         ck_assert_uint_eq(b.n_answered, _i == 0 ? 1 : 0);
         if (_i == 0)
-                ck_assert_mem_eq(b.asked_mac, low, 6);
-        bench_stop(&b);
+                ck_assert_mem_eq(b.probe_mac, low, 6);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 /* Closing in any phase of probing must leak nothing. */
 START_TEST(closes_while_asking)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
+        dataplane_fixture_start(&b, NULL);
         OWN_IF_SILENT(&b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
         for (int i = 0; i < 20 * _i; i++)
-                bench_turn(&b);
-        bench_stop(&b);
+                dataplane_fixture_step(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool two_members(struct bench *b, const void *arg)
+static bool two_members(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_members == 2;
 }
 
-static bool resumed(struct bench *b, const void *arg)
+static bool resumed(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_resumed > 0;
@@ -298,27 +298,27 @@ START_TEST(the_machine_has_slept)
         struct memberlist_conf ring = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
         const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };
         struct memberlist *other;
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
         ck_assert_int_eq(log_set_level("error"), 0);
         lan_ip("link set lo up");
-        bench_start(&b, &conf);
+        dataplane_fixture_start(&b, &conf);
         ring.name = "n2";
         ring.bind = peer;
         ck_assert_int_eq(memberlist_new(&other, &b.loop, &ring, NULL), 0);
-        ck_assert_int_eq(dataplane_set_peers(b.wire, &peer, 1), 0);
-        dataplane_publish(b.wire, in_line());
-        bench_until(&b, two_members, NULL, "the other member is known");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1), 0);
+        dataplane_publish(b.dataplane, in_line());
+        dataplane_fixture_until(&b, two_members, NULL, "the other member is known");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_uint_eq(b.n_resumed, 0);
         clock_simulate_suspend(60000);
-        bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_until(&b, resumed, NULL, "the LAN is asked before it goes on");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         memberlist_close(other, NULL, NULL);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
@@ -353,28 +353,28 @@ START_TEST(stood_still)
         const char *alone[] = { "192.0.2.10", NULL };
         struct said b0 = { .answers = 0 }, b1 = b0;
         bool taken = _i == 0;
-        struct bench b;
+        struct dataplane_fixture b;
         int fd0, fd1;
 
         if (!plug(&fd0))
                 return;
         lan_veth("a1", "b1", 1);
         fd1 = lan_socket("b1", true);
-        bench_start_here(&b);
-        engine_set_desired(b.engine, bench_desired(NULL, alone));
-        (void)bench_until_answered(&b, fd0, "192.0.2.10");
-        (void)bench_until_answered(&b, fd1, "192.0.2.10");
+        dataplane_fixture_start_inline(&b);
+        engine_set_desired(b.engine, dataplane_fixture_desired(NULL, alone));
+        (void)dataplane_fixture_until_answered(&b, fd0, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, fd1, "192.0.2.10");
         for (unsigned i = 0; i < 32; i++)
-                bench_ask(fd0, "192.0.2.10", "192.0.2.77");
+                dataplane_fixture_request(fd0, "192.0.2.10", "192.0.2.77");
         if (taken)
-                lan_ip_there("addr add 192.0.2.10/24 dev b0");
+                lan_ip_remote("addr add 192.0.2.10/24 dev b0");
         else
                 lan_ip("link set a1 address 02:00:00:00:55:66");
         (void)usleep(3100000);
         while (lan_receive(fd0, (uint8_t[2048]){ 0 }) + lan_receive(fd1, (uint8_t[2048]){ 0 }) > 0)
                 continue;
-        for (uint64_t end = uv_hrtime() + BENCH_WAIT_MS * 1000000ull; uv_hrtime() < end;) {
-                bench_turn(&b);
+        for (uint64_t end = uv_hrtime() + DATAPLANE_FIXTURE_TIMEOUT_MS * 1000000ull; uv_hrtime() < end;) {
+                dataplane_fixture_step(&b);
                 listen_to(fd0, &b0);
                 listen_to(fd1, &b1);
                 if (taken ? b0.questions >= 3 : b0.announcements >= 2 && b1.moved >= 2)
@@ -384,24 +384,24 @@ START_TEST(stood_still)
         ck_assert(taken ? b0.announcements == 0 : b0.announcements >= 2);
         ck_assert_uint_eq(b1.announcements, 0);
         ck_assert(taken ? b0.questions >= 3 : b1.moved >= 2);
-        bench_stop(&b);
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 
 START_TEST(the_machine_has_slept_without_a_ring)
 {
-        struct bench b;
+        struct dataplane_fixture b;
         int b0;
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, NULL);
-        BENCH_OWN(&b, NULL, "192.0.2.10");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         clock_simulate_suspend(60000);
-        bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
-        (void)bench_until_answered(&b, b0, "192.0.2.10");
-        bench_stop(&b);
+        dataplane_fixture_until(&b, resumed, NULL, "the LAN is asked before it goes on");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_stop(&b);
 }
 END_TEST
 

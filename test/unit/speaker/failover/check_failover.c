@@ -13,50 +13,50 @@
 #define B     "10.0.0.2"
 #define LINES A "=n0,n1,n2 " B "=n1,n2,n0"
 
-static struct dw w;
+static struct failover_fixture w;
 
 static void end(void)
 {
-        dw_fini(&w);
+        failover_fixture_fini(&w);
 }
 
 START_TEST(first_use_is_probed)
 {
-        dw_init(&w, 2, LINES);
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 200);
-        ck_assert_int_eq(dw_owner(&w, A, 1), -1);
-        dw_run(&w, 100);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_FIRST_USE], 1);
-        ck_assert_uint_eq(w.asked, 6);
+        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 200);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
+        failover_fixture_run(&w, 100);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_FIRST_USE], 1);
+        ck_assert_uint_eq(w.n_probes, 6);
 }
 END_TEST
 
 START_TEST(no_probe_when_off)
 {
-        dw_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, LINES);
         w.conf.probes = 0;
-        dw_start(&w, 0);
-        dw_run(&w, 2);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.asked, 0);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 2);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_eq(w.n_probes, 0);
 }
 END_TEST
 
 /* Both heirs ask about the same owner; neither waits for the other, since their shares differ. */
 START_TEST(two_heirs_share_what_was_one_owners)
 {
-        dw_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
+        failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        dw_kill(&w, 0);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 2);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 2);
         ck_assert_uint_lt(w.silent_ms[0], 400);
         ck_assert_uint_lt(w.silent_ms[1], 400);
         ck_assert_uint_eq(w.double_ms[0] + w.double_ms[1], 0);
@@ -66,71 +66,71 @@ END_TEST
 /* n2 gave n0 up, then lost the address to n1: it must still notice that n0 is there again. */
 START_TEST(given_up_is_not_forgotten)
 {
-        dw_init(&w, 3, A "=n1,n0,n2");
+        failover_fixture_init(&w, 3, A "=n1,n0,n2");
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        dw_kill(&w, 1);
-        dw_run(&w, 7000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        dw_start(&w, 1);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 2000);
-        dw_measure(&w);
-        dw_kill(&w, 1);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 7000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 2000);
+        failover_fixture_measure(&w);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0], 0);
-        ck_assert_uint_eq(w.nodes[2].taken[FAILOVER_CAUSE_OWNER_DIED], 1);
+        ck_assert_uint_eq(w.nodes[2].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
 END_TEST
 
 /* Healed before the ring declares anybody dead: the one that yields makes the owner speak. */
 START_TEST(short_split_heals_at_once)
 {
-        dw_three(&w, LINES);
-        w.nodes[1].lan = w.nodes[1].ring = 2;
-        dw_run(&w, 2000);
-        ck_assert(dw_answers(&w, 1, A));
-        w.nodes[1].lan = w.nodes[1].ring = 1;
-        dw_measure(&w);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[1].lan = w.nodes[1].gossip_partition = 2;
+        failover_fixture_run(&w, 2000);
+        ck_assert(failover_fixture_answers(&w, 1, A));
+        w.nodes[1].lan = w.nodes[1].gossip_partition = 1;
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 200);
 }
 END_TEST
 
 START_TEST(killed_owner_is_replaced)
 {
-        dw_three(&w, LINES);
-        dw_kill(&w, 0);
-        dw_run(&w, 600);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].taken[FAILOVER_CAUSE_OWNER_DIED], 1);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 600);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
+        ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
         ck_assert_uint_lt(w.silent_ms[0], 500);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_gt(w.nodes[1].detected_ms, 0);
-        ck_assert_uint_ge(w.nodes[1].asked_ms, 4 * FAILOVER_LIVENESS_GAP_MS);
-        dw_run(&w, 10000); /* and the ring's verdict changes nothing */
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].taken[FAILOVER_CAUSE_OWNER_DIED], 1);
+        ck_assert_uint_ge(w.nodes[1].probed_ms, 4 * FAILOVER_LIVENESS_GAP_MS);
+        failover_fixture_run(&w, 10000); /* and the ring's verdict changes nothing */
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
 END_TEST
 
 START_TEST(both_first_dead)
 {
-        dw_three(&w, LINES);
-        dw_kill(&w, 0);
-        dw_kill(&w, 1);
-        dw_run(&w, 7000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 2);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 7000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 2);
 }
 END_TEST
 
@@ -139,26 +139,26 @@ START_TEST(sets_do_not_delay_it)
 {
         static const char *const sets[] = { LINES " 10.0.0.0=n2,n1", LINES };
 
-        dw_three(&w, LINES);
-        dw_kill(&w, 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_kill(&w, 0);
         for (unsigned i = 0; i < 60; i++) {
-                dw_lines(&w, 1, sets[i % 2]);
-                dw_run(&w, 10);
+                failover_fixture_set_candidates(&w, 1, sets[i % 2]);
+                failover_fixture_run(&w, 10);
         }
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 500);
 }
 END_TEST
 
 START_TEST(returns_by_hand_over)
 {
-        dw_three(&w, LINES);
-        dw_kill(&w, 0);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        dw_start(&w, 0);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
         ck_assert_uint_eq(w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 1);
@@ -167,21 +167,21 @@ END_TEST
 
 START_TEST(returns_after_the_delay)
 {
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0); /* all withhold: nobody does */
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0); /* all withhold: nobody does */
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_ELECTED] + w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 0);
-        dw_kill(&w, 0);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        dw_start(&w, 0);
-        dw_run(&w, 1900);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1900);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
@@ -190,64 +190,64 @@ END_TEST
 /* An address that nobody has yet goes where the election says, also to a node that has just come. */
 START_TEST(new_addresses_are_not_withheld)
 {
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
-        dw_start(&w, 1);
-        dw_start(&w, 2);
-        dw_run(&w, 5000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        w.lines = LINES " 10.0.0.3=n0,n1,n2";
-        dw_start(&w, 0);
-        dw_lines(&w, 1, w.lines);
-        dw_lines(&w, 2, w.lines);
-        dw_run(&w, 500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 0);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_start(&w, 2);
+        failover_fixture_run(&w, 5000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        w.candidates = LINES " 10.0.0.3=n0,n1,n2";
+        failover_fixture_start(&w, 0);
+        failover_fixture_set_candidates(&w, 1, w.candidates);
+        failover_fixture_set_candidates(&w, 2, w.candidates);
+        failover_fixture_run(&w, 500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
 }
 END_TEST
 
 /* It is back before anybody missed it, and wants nothing: somebody else must see that it has nothing any more. */
 START_TEST(quick_restart_leaves_no_hole)
 {
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 10000);
-        dw_measure(&w);
-        dw_kill(&w, 0);
-        dw_run(&w, 20);
-        dw_start(&w, 0);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 10000);
+        failover_fixture_measure(&w);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 20);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 100);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
 START_TEST(stopped_owner_is_replaced_and_asks_first)
 {
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 10000);
-        dw_measure(&w);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 10000);
+        failover_fixture_measure(&w);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 600);
-        dw_measure(&w);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_measure(&w);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
@@ -255,38 +255,38 @@ END_TEST
 
 START_TEST(who_stops_again_and_again_waits_longer)
 {
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 10000);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 10000);
         for (uint64_t delay = 2000; delay <= 8000; delay *= 2) {
-                dw_stop(&w, 0, true);
-                dw_run(&w, 2000);
-                dw_stop(&w, 0, false);
-                dw_run(&w, delay);
-                ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-                dw_run(&w, 1500);
-                ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+                failover_fixture_stop(&w, 0, true);
+                failover_fixture_run(&w, 2000);
+                failover_fixture_stop(&w, 0, false);
+                failover_fixture_run(&w, delay);
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+                failover_fixture_run(&w, 1500);
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         }
-        dw_run(&w, 600000); /* all is forgotten */
-        dw_stop(&w, 0, true);
-        dw_run(&w, 2000);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 4000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 600000); /* all is forgotten */
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 2000);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 4000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
 START_TEST(short_stall_ends_in_the_old_order)
 {
-        dw_three(&w, LINES);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 20);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 400);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_RESUMED], 1);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 20);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 400);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_RESUMED], 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
 }
 END_TEST
@@ -299,16 +299,16 @@ START_TEST(a_stall_with_many_addresses_is_short)
 
         for (unsigned i = 0; i < 1000; i++)
                 p += snprintf(p, (size_t)(lines + sizeof(lines) - p), "10.1.%u.%u=n0,n1 ", i / 250, i % 250);
-        dw_init(&w, 2, lines);
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 2000);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 20);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 1000);
+        failover_fixture_init(&w, 2, lines);
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 2000);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 20);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 1000);
         for (size_t i = 0; i < 1000; i++)
-                answers += failover_state_answers(failover_get_state(w.nodes[0].duty, i));
+                answers += failover_state_answers(failover_get_state(w.nodes[0].failover, i));
         ck_assert_uint_eq(answers, 1000);
 }
 END_TEST
@@ -317,50 +317,50 @@ START_TEST(gossip_cut_moves_nothing)
 {
         struct failover_blocked_vip held;
 
-        dw_three(&w, LINES);
-        w.nodes[0].ring = 2;
-        dw_run(&w, 20000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_eq(w.nodes[1].held, 1);
-        ck_assert(failover_blocked_changed(w.nodes[1].duty) && !failover_blocked_changed(w.nodes[1].duty));
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 1);
+        ck_assert_uint_eq(w.nodes[1].blocked, 1);
+        ck_assert(failover_blocked_changed(w.nodes[1].failover) && !failover_blocked_changed(w.nodes[1].failover));
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
         ck_assert(!held.foreign && held.since_ms > 0);
         ck_assert_str_eq(held.node, "n0");
         ck_assert_mem_eq(held.mac, w.nodes[0].mac, 6);
-        w.nodes[0].ring = 1;
-        dw_run(&w, 3000);
-        ck_assert(failover_blocked_changed(w.nodes[1].duty));
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        w.nodes[0].gossip_partition = 1;
+        failover_fixture_run(&w, 3000);
+        ck_assert(failover_blocked_changed(w.nodes[1].failover));
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         /* and it still notices when the owner really dies */
-        w.nodes[0].ring = 2;
-        dw_run(&w, 8000);
-        dw_kill(&w, 0);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 8000);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
 END_TEST
 
 /* Two heirs that do not reach each other in the ring: the quicker one has it, and the other sees that on the LAN. */
 START_TEST(heirs_meet_on_the_lan)
 {
-        dw_three(&w, LINES);
-        w.nodes[1].ring = 2;
-        dw_run(&w, 800 + 400 * (uint64_t)_i);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_measure(&w);
-        dw_kill(&w, 0);
-        dw_run(&w, 15000);
-        ck_assert_int_ge(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[1].gossip_partition = 2;
+        failover_fixture_run(&w, 800 + 400 * (uint64_t)_i);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_measure(&w);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 15000);
+        ck_assert_int_ge(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
         ck_assert_uint_lt(w.silent_ms[0], 1500);
-        w.nodes[1].ring = 1;
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        w.nodes[1].gossip_partition = 1;
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 50);
 }
 END_TEST
@@ -368,28 +368,28 @@ END_TEST
 /* n0 said good-bye and came again, which the ring has not told: that it left is no reason to take what it has now. */
 START_TEST(who_left_may_be_back)
 {
-        dw_three(&w, LINES);
-        dw_leave(&w, 0);
-        dw_run(&w, 500);
-        dw_kill(&w, 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_leave(&w, 0);
+        failover_fixture_run(&w, 500);
+        failover_fixture_kill(&w, 0);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(failover_update_peer(w.nodes[i].duty, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
+                ck_assert_int_eq(failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
                 w.nodes[i].dead[0] = true;
         }
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        w.nodes[0].ring = 2;
-        dw_start(&w, 0);
-        dw_lines(&w, 0, "10.0.0.3=n0");
-        dw_run(&w, 2000);
-        dw_lines(&w, 1, LINES " 10.0.0.3=n1,n0");
-        dw_run(&w, 500);
-        ck_assert(!dw_answers(&w, 1, "10.0.0.3"));
-        dw_run(&w, 2500);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 0);
-        dw_kill(&w, 0);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 1);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_start(&w, 0);
+        failover_fixture_set_candidates(&w, 0, "10.0.0.3=n0");
+        failover_fixture_run(&w, 2000);
+        failover_fixture_set_candidates(&w, 1, LINES " 10.0.0.3=n1,n0");
+        failover_fixture_run(&w, 500);
+        ck_assert(!failover_fixture_answers(&w, 1, "10.0.0.3"));
+        failover_fixture_run(&w, 2500);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
 }
 END_TEST
 
@@ -398,32 +398,32 @@ START_TEST(next_in_line_is_the_witness)
         const char *owner = NULL;
         unsigned n = 0;
 
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         for (size_t i = 0; i < 3; i++)
-                n += failover_should_selftest(w.nodes[i].duty, 0, &owner);
+                n += failover_should_selftest(w.nodes[i].failover, 0, &owner);
         ck_assert_uint_eq(n, 1);
-        ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
+        ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
         ck_assert_str_eq(owner, "n0");
-        ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[0].mac));
-        ck_assert(!failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[2].mac));
-        ck_assert(!failover_is_owner_mac(w.nodes[1].duty, 0, (const uint8_t[]){ 2, 9, 9, 9, 9, 9 }));
-        dw_kill(&w, 0);
-        dw_run(&w, 100); /* it misses pings: not the time to test */
-        ck_assert(!failover_should_selftest(w.nodes[1].duty, 0, &owner));
-        dw_run(&w, 10000);
-        ck_assert(failover_should_selftest(w.nodes[2].duty, 0, &owner));
+        ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[0].mac));
+        ck_assert(!failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
+        ck_assert(!failover_is_owner_mac(w.nodes[1].failover, 0, (const uint8_t[]){ 2, 9, 9, 9, 9, 9 }));
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 100); /* it misses pings: not the time to test */
+        ck_assert(!failover_should_selftest(w.nodes[1].failover, 0, &owner));
+        failover_fixture_run(&w, 10000);
+        ck_assert(failover_should_selftest(w.nodes[2].failover, 0, &owner));
         ck_assert_str_eq(owner, "n1");
 }
 END_TEST
 
 START_TEST(proxy_does_not_hold_for_long)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         w.proxy = true;
-        dw_kill(&w, 0);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].held, 1);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_uint_eq(w.nodes[1].blocked, 1);
         ck_assert_uint_gt(w.silent_ms[0], FAILOVER_BLOCK_TIMEOUT_MS / 2);
         ck_assert_uint_lt(w.silent_ms[0], FAILOVER_BLOCK_TIMEOUT_MS);
 }
@@ -431,17 +431,17 @@ END_TEST
 
 START_TEST(split_lan_heals)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = w.nodes[0].lan = 2;
-        dw_run(&w, 8000);
-        ck_assert_int_eq(dw_owner(&w, A, 2), 0);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, B, 2), 0);
-        dw_measure(&w);
-        w.nodes[0].ring = w.nodes[0].lan = 1;
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
+        failover_fixture_run(&w, 8000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 2), 0);
+        failover_fixture_measure(&w);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 1;
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 500);
         ck_assert_uint_lt(w.double_ms[1], 500);
         ck_assert_uint_eq(w.silent_ms[0], 0);
@@ -450,13 +450,13 @@ END_TEST
 
 START_TEST(the_new_one_knew_first)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 2, A "=n2,n1 " B "=n1,n2,n0");
-        dw_run(&w, 20 + 5 * (uint64_t)_i);
-        dw_lines(&w, 0, A "=n2,n1 " B "=n1,n2,n0");
-        dw_lines(&w, 1, A "=n2,n1 " B "=n1,n2,n0");
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 2, A "=n2,n1 " B "=n1,n2,n0");
+        failover_fixture_run(&w, 20 + 5 * (uint64_t)_i);
+        failover_fixture_set_candidates(&w, 0, A "=n2,n1 " B "=n1,n2,n0");
+        failover_fixture_set_candidates(&w, 1, A "=n2,n1 " B "=n1,n2,n0");
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 300);
 }
@@ -465,49 +465,49 @@ END_TEST
 /* Shorter than the ring needs to give anybody up. */
 START_TEST(split_lan_heals_soon)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = w.nodes[0].lan = 2;
-        dw_run(&w, 600 + 50 * (uint64_t)_i);
-        ck_assert_int_eq(dw_owner(&w, A, 2), 0);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_measure(&w);
-        w.nodes[0].ring = w.nodes[0].lan = 1;
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
+        failover_fixture_run(&w, 600 + 50 * (uint64_t)_i);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_measure(&w);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 1;
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 500);
 }
 END_TEST
 
 START_TEST(split_lan_heals_and_gossip_does_not)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = w.nodes[0].lan = 2;
-        dw_run(&w, 600 + 400 * (uint64_t)_i);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
+        failover_fixture_run(&w, 600 + 400 * (uint64_t)_i);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         w.nodes[0].lan = 1;
-        dw_run(&w, 3000);
-        dw_measure(&w);
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 3000);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
-        dw_kill(&w, 0);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
 END_TEST
 
 START_TEST(split_lan_heals_again_and_again)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         for (int i = 0; i < 4; i++) {
-                w.nodes[0].ring = w.nodes[0].lan = 2;
-                dw_run(&w, 1200);
-                ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-                dw_measure(&w);
-                w.nodes[0].ring = w.nodes[0].lan = 1;
-                dw_run(&w, 1500);
-                ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+                w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
+                failover_fixture_run(&w, 1200);
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+                failover_fixture_measure(&w);
+                w.nodes[0].gossip_partition = w.nodes[0].lan = 1;
+                failover_fixture_run(&w, 1500);
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
                 ck_assert_uint_lt(w.double_ms[0], 500);
                 ck_assert_uint_eq(w.silent_ms[0], 0);
         }
@@ -516,40 +516,40 @@ END_TEST
 
 START_TEST(leaving_is_a_hand_over)
 {
-        dw_three(&w, LINES);
-        dw_leave(&w, 0);
-        dw_run(&w, 1000);
-        ck_assert(failover_is_idle(w.nodes[0].duty));
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].taken[FAILOVER_CAUSE_HANDOVER], 1);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_leave(&w, 0);
+        failover_fixture_run(&w, 1000);
+        ck_assert(failover_is_idle(w.nodes[0].failover));
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_HANDOVER], 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
-        ck_assert(w.nodes[0].handed_ms >= 200 &&
-                w.nodes[0].handed_ms < 210); /* in which gossip brings it here */
+        ck_assert(w.nodes[0].handover_ms >= 200 &&
+                w.nodes[0].handover_ms < 210); /* in which gossip brings it here */
 }
 END_TEST
 
 /* One that somebody has recorded, or made up. */
 START_TEST(a_false_good_bye_moves_nothing)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(failover_update_peer(w.nodes[i].duty, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
-                dw_run(&w, 1000);
+                ck_assert_int_eq(failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
+                failover_fixture_run(&w, 1000);
         }
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0], 0);
 }
 END_TEST
 
 START_TEST(nobody_to_hand_over_to)
 {
-        dw_init(&w, 1, A "=n0");
-        dw_start(&w, 0);
-        dw_run(&w, 1000);
-        dw_leave(&w, 0);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_init(&w, 1, A "=n0");
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_leave(&w, 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
@@ -557,26 +557,26 @@ START_TEST(election_moves_it)
 {
         static const char other[] = A "=n2,n1 " B "=n1,n2,n0";
 
-        dw_three(&w, LINES);
-        dw_lines(&w, 0, other); /* the owner hears first ... */
-        dw_run(&w, 300);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_lines(&w, 2, other);
-        dw_lines(&w, 1, other);
-        dw_run(&w, 100);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 0, other); /* the owner hears first ... */
+        failover_fixture_run(&w, 300);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_set_candidates(&w, 2, other);
+        failover_fixture_set_candidates(&w, 1, other);
+        failover_fixture_run(&w, 100);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
-        dw_run(&w, 3000);
-        dw_lines(&w, 0, LINES); /* ... or last */
-        dw_lines(&w, 1, LINES);
-        dw_run(&w, 400);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_run(&w, 5000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_lines(&w, 2, LINES);
-        dw_run(&w, 5000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 3000);
+        failover_fixture_set_candidates(&w, 0, LINES); /* ... or last */
+        failover_fixture_set_candidates(&w, 1, LINES);
+        failover_fixture_run(&w, 400);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 5000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_set_candidates(&w, 2, LINES);
+        failover_fixture_run(&w, 5000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 400);
 }
@@ -584,12 +584,12 @@ END_TEST
 
 START_TEST(differing_views_end_with_one)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0"); /* and n0 never hears of it */
-        dw_run(&w, 20000);
-        ck_assert_int_ge(dw_owner(&w, A, 1), 0);
-        dw_measure(&w);
-        dw_run(&w, 20000);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0"); /* and n0 never hears of it */
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_ge(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 20000);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
 }
 END_TEST
@@ -597,14 +597,14 @@ END_TEST
 /* n0 holds because n2 had another view. Once n2 knows better, neither waits for the other's silence. */
 START_TEST(who_hands_over_does_not_hold_its_successor)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
-        dw_run(&w, 5000 + 100 * (uint64_t)_i);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        dw_measure(&w);
-        dw_lines(&w, 2, LINES);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
+        failover_fixture_run(&w, 5000 + 100 * (uint64_t)_i);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        failover_fixture_measure(&w);
+        failover_fixture_set_candidates(&w, 2, LINES);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 100);
 }
@@ -613,17 +613,17 @@ END_TEST
 /* n0 holds because n2 had another view, and n2 ends or loses its link: it says so, and n0 does not wait for its next look. */
 START_TEST(who_is_held_for_gives_away)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
-        dw_run(&w, 5000 + 100 * (uint64_t)(_i / 2));
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        dw_measure(&w);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
+        failover_fixture_run(&w, 5000 + 100 * (uint64_t)(_i / 2));
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        failover_fixture_measure(&w);
         if (_i % 2)
-                dw_leave(&w, 2);
+                failover_fixture_leave(&w, 2);
         else
-                dw_link(&w, 2, false);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+                failover_fixture_set_link(&w, 2, false);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.silent_ms[0], 220); /* what is said of oneself is heard after 200 ms here */
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
@@ -634,67 +634,67 @@ START_TEST(heirs_of_what_is_answered_for)
         const char *names[4];
         size_t n;
 
-        dw_init(&w, 4, A "=n0,n1,n2 " B "=n0,n2,n1 10.0.0.3=n0,n1,n2 10.0.0.4=n3,n2");
+        failover_fixture_init(&w, 4, A "=n0,n1,n2 " B "=n0,n2,n1 10.0.0.3=n0,n1,n2 10.0.0.4=n3,n2");
         for (size_t i = 0; i < 4; i++)
-                dw_start(&w, i);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 4), 0);
-        dw_run(&w, 1000);
-        n = failover_get_successors(w.nodes[0].duty, names, 4);
+                failover_fixture_start(&w, i);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 0);
+        failover_fixture_run(&w, 1000);
+        n = failover_get_successors(w.nodes[0].failover, names, 4);
         ck_assert_uint_eq(n, 2);
         ck_assert_str_eq(names[0], "n1");
         ck_assert_str_eq(names[1], "n2");
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 1), 1);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[3].duty, names, 4), 1);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[1].duty, names, 4), 0);
-        dw_leave(&w, 0);
-        dw_run(&w, 20);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 4), 2); /* not heard yet */
-        dw_run(&w, 1000);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 4), 0);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 1), 1);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[3].failover, names, 4), 1);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[1].failover, names, 4), 0);
+        failover_fixture_leave(&w, 0);
+        failover_fixture_run(&w, 20);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 2); /* not heard yet */
+        failover_fixture_run(&w, 1000);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 0);
 }
 END_TEST
 
 START_TEST(a_crash_loop_waits_longer)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         w.conf.failback_ms = 2000;
         w.conf.initial_failback_ms = 6000;
-        dw_kill(&w, 0);
-        dw_run(&w, 2000);
-        dw_start(&w, 0);
-        dw_run(&w, 5500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_stop(&w, 0, true); /* and to stand still is one more time */
-        dw_run(&w, 2000);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 11500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_run(&w, 2500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 2000);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 5500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_stop(&w, 0, true); /* and to stand still is one more time */
+        failover_fixture_run(&w, 2000);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 11500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 2500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
 START_TEST(withdrawn_at_once)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 0, B "=n1,n2,n0");
-        ck_assert(!dw_answers(&w, 0, A));
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 0, B "=n1,n2,n0");
+        ck_assert(!failover_fixture_answers(&w, 0, A));
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_WITHDRAWN], 1);
 }
 END_TEST
 
 START_TEST(lost_link_moves_it)
 {
-        dw_three(&w, LINES);
-        dw_link(&w, 0, false);
-        dw_run(&w, 400);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_link(&w, 0, false);
+        failover_fixture_run(&w, 400);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 300);
-        dw_link(&w, 0, true);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_set_link(&w, 0, true);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 END_TEST
@@ -702,59 +702,59 @@ END_TEST
 /* Nothing can be asked, perhaps for days. One address is its own, and the other one's owner has died. */
 START_TEST(without_a_cable_it_rarely_tries)
 {
-        dw_init(&w, 2, A "=n0,n1 " B "=n1,n0");
-        dw_start(&w, 0);
-        dw_run(&w, 1000);
-        w.nodes[1].linkless = true;
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        dw_kill(&w, 0);
-        dw_run(&w, 10000);
-        w.asked = 0;
-        dw_run(&w, 10000);
-        ck_assert_uint_lt(w.asked, 100);
-        dw_link(&w, 1, true);
-        dw_run(&w, 600);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        failover_fixture_init(&w, 2, A "=n0,n1 " B "=n1,n0");
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1000);
+        w.nodes[1].no_carrier = true;
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 10000);
+        w.n_probes = 0;
+        failover_fixture_run(&w, 10000);
+        ck_assert_uint_lt(w.n_probes, 100);
+        failover_fixture_set_link(&w, 1, true);
+        failover_fixture_run(&w, 600);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
 }
 END_TEST
 
 /* ... but packet sockets are open in a moment. */
 START_TEST(who_starts_tries_again_at_once)
 {
-        dw_init(&w, 1, A "=n0");
-        w.nodes[0].linkless = true;
-        dw_start(&w, 0);
-        dw_run(&w, 40);
-        dw_link(&w, 0, true);
-        dw_run(&w, FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS + 15);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_init(&w, 1, A "=n0");
+        w.nodes[0].no_carrier = true;
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 40);
+        failover_fixture_set_link(&w, 0, true);
+        failover_fixture_run(&w, FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS + 15);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
 START_TEST(without_gossip_everybody_lives)
 {
-        dw_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, LINES);
         w.conf.use_memberlist = false;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        dw_kill(&w, 0);
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), -1);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
 }
 END_TEST
 
 START_TEST(no_line_is_ours)
 {
-        dw_init(&w, 1, A "=n0");
-        dw_start(&w, 0);
-        w.lines = A "=";
-        dw_lines(&w, 0, A "=");
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_init(&w, 1, A "=n0");
+        failover_fixture_start(&w, 0);
+        w.candidates = A "=";
+        failover_fixture_set_candidates(&w, 0, A "=");
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
@@ -762,47 +762,47 @@ START_TEST(random_life)
 {
         unsigned seed = (unsigned)_i * 7919u + 1;
 
-        dw_init(&w, 4, A "=n0,n1,n2,n3 " B "=n2,n3,n1,n0");
+        failover_fixture_init(&w, 4, A "=n0,n1,n2,n3 " B "=n2,n3,n1,n0");
         w.conf.failback_ms = _i % 2 ? 2000 : 0;
         for (size_t i = 0; i < 4; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
         for (unsigned step = 0; step < 20; step++) {
                 size_t i = (size_t)rand_r(&seed) % 4;
 
                 switch (rand_r(&seed) % 5) {
                 case 0:
-                        if (w.nodes[i].duty)
-                                dw_kill(&w, i);
+                        if (w.nodes[i].failover)
+                                failover_fixture_kill(&w, i);
                         break;
                 case 1:
-                        if (w.nodes[i].duty && !w.nodes[i].stopped)
-                                dw_stop(&w, i, true);
+                        if (w.nodes[i].failover && !w.nodes[i].stopped)
+                                failover_fixture_stop(&w, i, true);
                         break;
-                case 2: w.nodes[i].ring = 1 + rand_r(&seed) % 2; break;
+                case 2: w.nodes[i].gossip_partition = 1 + rand_r(&seed) % 2; break;
                 case 3:
-                        if (w.nodes[i].duty && w.nodes[i].stopped)
-                                dw_stop(&w, i, false);
+                        if (w.nodes[i].failover && w.nodes[i].stopped)
+                                failover_fixture_stop(&w, i, false);
                         break;
                 case 4:
-                        if (!w.nodes[i].duty)
-                                dw_start(&w, i);
+                        if (!w.nodes[i].failover)
+                                failover_fixture_start(&w, i);
                         break;
                 }
-                dw_run(&w, (uint64_t)rand_r(&seed) % 3000);
+                failover_fixture_run(&w, (uint64_t)rand_r(&seed) % 3000);
         }
         for (size_t i = 0; i < 4; i++) {
-                w.nodes[i].ring = 1;
-                if (w.nodes[i].duty && w.nodes[i].stopped)
-                        dw_stop(&w, i, false);
-                if (!w.nodes[i].duty)
-                        dw_start(&w, i);
+                w.nodes[i].gossip_partition = 1;
+                if (w.nodes[i].failover && w.nodes[i].stopped)
+                        failover_fixture_stop(&w, i, false);
+                if (!w.nodes[i].failover)
+                        failover_fixture_start(&w, i);
         }
-        dw_run(&w, 15000);
-        ck_assert_msg(dw_owner(&w, A, 1) == 0, "round %d: %d", _i, dw_owner(&w, A, 1));
-        ck_assert_msg(dw_owner(&w, B, 1) == 2, "round %d: %d", _i, dw_owner(&w, B, 1));
-        dw_measure(&w);
-        dw_run(&w, 5000);
+        failover_fixture_run(&w, 15000);
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "round %d: %d", _i, failover_fixture_owner(&w, A, 1));
+        ck_assert_msg(failover_fixture_owner(&w, B, 1) == 2, "round %d: %d", _i, failover_fixture_owner(&w, B, 1));
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 5000);
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1] + w.double_ms[0] + w.double_ms[1], 0);
 }
 END_TEST

@@ -7,11 +7,11 @@
 #define A "10.0.0.1"
 #define B "10.0.0.2"
 
-static struct dw w;
+static struct failover_fixture w;
 
 static void end(void)
 {
-        dw_fini(&w);
+        failover_fixture_fini(&w);
 }
 
 static const struct {
@@ -34,51 +34,51 @@ START_TEST(strangers_are_met)
         bool holds = strangers[_i].owner < 0;
         struct failover_blocked_vip held;
 
-        dw_init(&w, 2, A "=n0,n1");
+        failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.policy = strangers[_i].policy;
         if (!strangers[_i].while_owning)
-                w.stranger = A;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        w.stranger = A;
+                w.foreign_ip = A;
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        w.foreign_ip = A;
         if (strangers[_i].while_owning)
-                failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
-        dw_run(&w, 10000);
+                failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+        failover_fixture_run(&w, 10000);
         ck_assert_msg(
-                dw_owner(&w, A, 1) == strangers[_i].owner, "%s: %d", strangers[_i].what, dw_owner(&w, A, 1));
+                failover_fixture_owner(&w, A, 1) == strangers[_i].owner, "%s: %d", strangers[_i].what, failover_fixture_owner(&w, A, 1));
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_msg(w.nodes[0].defied == !holds, "%s: what is said of it", strangers[_i].what);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].duty, &held, 1), holds);
+        ck_assert_msg(w.nodes[0].conflicts_while_active == !holds, "%s: what is said of it", strangers[_i].what);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), holds);
         ck_assert(!holds || (held.foreign && !held.node && w.now_ms - held.since_ms > 5000));
-        ck_assert(failover_blocked_changed(w.nodes[0].duty));
-        w.stranger = NULL; /* it goes away */
-        dw_run(&w, 10000);
-        ck_assert(failover_blocked_changed(w.nodes[0].duty) == holds);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].duty, &held, 1), 0);
-        ck_assert_msg(dw_owner(&w, A, 1) == 0, "%s: freed", strangers[_i].what);
+        ck_assert(failover_blocked_changed(w.nodes[0].failover));
+        w.foreign_ip = NULL; /* it goes away */
+        failover_fixture_run(&w, 10000);
+        ck_assert(failover_blocked_changed(w.nodes[0].failover) == holds);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 0);
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "%s: freed", strangers[_i].what);
 }
 END_TEST
 
 /* Only its first node hears the stranger; then another node takes the address, or nobody is to have it. */
 START_TEST(what_was_held_is_so_no_more)
 {
-        dw_init(&w, 2, A "=n0,n1");
-        w.nodes[0].lan = w.stranger_lan = 2;
-        w.stranger = A;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 5000);
+        failover_fixture_init(&w, 2, A "=n0,n1");
+        w.nodes[0].lan = w.foreign_lan = 2;
+        w.foreign_ip = A;
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 5000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_uint_eq(w.nodes[0].passed, 0);
+        ck_assert_uint_eq(w.nodes[0].reassigned, 0);
         if (_i == 0) {
-                dw_link(&w, 0, false);
-                dw_run(&w, 5000);
-                ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+                failover_fixture_set_link(&w, 0, false);
+                failover_fixture_run(&w, 5000);
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         } else {
-                dw_lines(&w, 0, B "=n1");
+                failover_fixture_set_candidates(&w, 0, B "=n1");
         }
-        ck_assert_uint_eq(w.nodes[0].passed, 1);
+        ck_assert_uint_eq(w.nodes[0].reassigned, 1);
 }
 END_TEST
 
@@ -101,19 +101,19 @@ START_TEST(strangers_are_met_after_a_stall)
         const char *what = after_stalls[_i].what;
         bool lost = after_stalls[_i].owner < 0;
 
-        dw_init(&w, 2, A "=n0,n1");
+        failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.policy = after_stalls[_i].policy;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        w.stranger = A;
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        w.foreign_ip = A;
         if (after_stalls[_i].met)
-                failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 20);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 500);
-        ck_assert_msg(dw_owner(&w, A, 1) == after_stalls[_i].owner, "%s: %d", what, dw_owner(&w, A, 1));
+                failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 20);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 500);
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == after_stalls[_i].owner, "%s: %d", what, failover_fixture_owner(&w, A, 1));
         ck_assert_msg(w.nodes[0].lost[FAILOVER_CAUSE_FOREIGN_HOST] == lost, "%s: what is said of it", what);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
@@ -124,22 +124,22 @@ START_TEST(a_move_without_a_ring_blames_nobody)
 {
         struct failover_blocked_vip held;
 
-        dw_init(&w, 2, A "=n0,n1");
+        failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = false;
         w.conf.policy = _i % 2 ? FAILOVER_POLICY_WARN : FAILOVER_POLICY_DEFEND;
-        w.lines = A "=";
-        w.nodes[1].ring = 2;
-        dw_start(&w, 0);
-        w.lines = B "=";
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        dw_lines(&w, 1, A "= " B "=");
-        dw_run(&w, 20 + 100 * (uint64_t)_i);
-        ck_assert(failover_get_blocked(w.nodes[1].duty, &held, 1) == 0 || !held.foreign);
-        dw_lines(&w, 0, B "=");
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        w.candidates = A "=";
+        w.nodes[1].gossip_partition = 2;
+        failover_fixture_start(&w, 0);
+        w.candidates = B "=";
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        failover_fixture_set_candidates(&w, 1, A "= " B "=");
+        failover_fixture_run(&w, 20 + 100 * (uint64_t)_i);
+        ck_assert(failover_get_blocked(w.nodes[1].failover, &held, 1) == 0 || !held.foreign);
+        failover_fixture_set_candidates(&w, 0, B "=");
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 600);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts, 0);
@@ -149,41 +149,41 @@ END_TEST
 /* The same where n1 runs MetalLB's speaker, which asks nobody and announces at once. */
 START_TEST(a_move_to_metallb_without_a_ring_blames_nobody)
 {
-        dw_init(&w, 2, A "=n0,n1");
+        failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = false;
         w.conf.policy = (enum failover_policy)(_i % 3);
-        w.lines = A "=";
-        dw_start(&w, 0);
-        w.nodes[1].foreign = true;
-        w.nodes[1].ring = 2;
-        w.lines = "";
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        dw_lines(&w, 1, A "=n1");
-        dw_run(&w, 20 + 100 * (uint64_t)_i);
-        ck_assert(dw_answers(&w, 1, A));
-        dw_lines(&w, 0, "");
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[0].strangers, 0);
+        w.candidates = A "=";
+        failover_fixture_start(&w, 0);
+        w.nodes[1].legacy = true;
+        w.nodes[1].gossip_partition = 2;
+        w.candidates = "";
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_set_candidates(&w, 1, A "=n1");
+        failover_fixture_run(&w, 20 + 100 * (uint64_t)_i);
+        ck_assert(failover_fixture_answers(&w, 1, A));
+        failover_fixture_set_candidates(&w, 0, "");
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[0].foreign_claims, 0);
 }
 END_TEST
 
 /* Another node had it for a moment of which the owner's API tells nothing; clients have heard that one. With a ring and without. */
 START_TEST(a_passing_claim_is_announced_over)
 {
-        dw_init(&w, 2, A "=n0,n1");
+        failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = _i == 0;
-        dw_start(&w, 0);
+        failover_fixture_start(&w, 0);
         if (w.conf.use_memberlist)
-                dw_start(&w, 1);
-        dw_run(&w, 5000);
-        w.nodes[0].again = 0;
-        failover_on_announcement(w.nodes[0].duty, 0, w.nodes[1].mac, w.now_ms);
-        dw_run(&w, w.conf.use_memberlist ? 10 : 2500);
-        ck_assert_uint_eq(w.nodes[0].again, 1);
-        dw_run(&w, 20000);
-        ck_assert_uint_eq(w.nodes[0].again, 1);
+                failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 5000);
+        w.nodes[0].reannounced = 0;
+        failover_on_announcement(w.nodes[0].failover, 0, w.nodes[1].mac, w.now_ms);
+        failover_fixture_run(&w, w.conf.use_memberlist ? 10 : 2500);
+        ck_assert_uint_eq(w.nodes[0].reannounced, 1);
+        failover_fixture_run(&w, 20000);
+        ck_assert_uint_eq(w.nodes[0].reannounced, 1);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
 }
 END_TEST
@@ -192,19 +192,19 @@ START_TEST(a_claim_without_a_ring_is_told_of_later)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
 
-        dw_init(&w, 1, A "=");
+        failover_fixture_init(&w, 1, A "=");
         w.conf.use_memberlist = false;
         w.conf.policy = (enum failover_policy)_i;
-        dw_start(&w, 0);
-        dw_run(&w, 1000);
-        w.stranger = A;
-        failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
-        dw_run(&w, 1900);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1000);
+        w.foreign_ip = A;
+        failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+        failover_fixture_run(&w, 1900);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_run(&w, 200);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 200);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_int_eq(dw_owner(&w, A, 1), _i == FAILOVER_POLICY_YIELD ? -1 : 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i == FAILOVER_POLICY_YIELD ? -1 : 0);
 }
 END_TEST
 
@@ -213,29 +213,29 @@ START_TEST(a_stall_without_a_ring)
 {
         bool moved = _i == 1;
 
-        dw_init(&w, 2, A "=");
+        failover_fixture_init(&w, 2, A "=");
         w.conf.use_memberlist = false;
-        dw_start(&w, 0);
-        w.nodes[1].ring = 2;
-        w.lines = B "=";
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        dw_stop(&w, 0, true);
+        failover_fixture_start(&w, 0);
+        w.nodes[1].gossip_partition = 2;
+        w.candidates = B "=";
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_stop(&w, 0, true);
         if (moved)
-                dw_lines(&w, 1, A "= " B "=");
-        dw_run(&w, 3000);
-        dw_measure(&w);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), moved);
+                failover_fixture_set_candidates(&w, 1, A "= " B "=");
+        failover_fixture_run(&w, 3000);
+        failover_fixture_measure(&w);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), moved);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_lt(w.silent_ms[0], 200);
-        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_RESUMED], !moved);
+        ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_RESUMED], !moved);
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_CONFLICT], moved);
         if (moved)
-                dw_lines(&w, 0, B "=");
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), moved);
+                failover_fixture_set_candidates(&w, 0, B "=");
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), moved);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts, 0);
 }
 END_TEST
@@ -245,19 +245,19 @@ START_TEST(a_stranger_is_told_of_later_without_a_ring)
         bool warn = _i == 1;
         struct failover_blocked_vip held;
 
-        dw_init(&w, 1, A "=");
+        failover_fixture_init(&w, 1, A "=");
         w.conf.use_memberlist = false;
         w.conf.policy = warn ? FAILOVER_POLICY_WARN : FAILOVER_POLICY_DEFEND;
-        w.stranger = A;
-        dw_start(&w, 0);
-        dw_run(&w, 1000);
+        w.foreign_ip = A;
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
-        ck_assert(failover_blocked_changed(w.nodes[0].duty));
-        dw_run(&w, 2000);
+        ck_assert(failover_blocked_changed(w.nodes[0].failover));
+        failover_fixture_run(&w, 2000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert(failover_blocked_changed(w.nodes[0].duty));
-        ck_assert_int_eq(dw_owner(&w, A, 1), warn ? 0 : -1);
-        ck_assert(warn || (failover_get_blocked(w.nodes[0].duty, &held, 1) == 1 && held.foreign));
+        ck_assert(failover_blocked_changed(w.nodes[0].failover));
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), warn ? 0 : -1);
+        ck_assert(warn || (failover_get_blocked(w.nodes[0].failover, &held, 1) == 1 && held.foreign));
 }
 END_TEST
 
@@ -267,17 +267,17 @@ START_TEST(who_has_come_delays_a_warning)
         const struct node_meta m = { .native = true };
         uint8_t bytes[NODE_META_MAX];
 
-        dw_init(&w, 1, A "=n0");
+        failover_fixture_init(&w, 1, A "=n0");
         w.conf.policy = FAILOVER_POLICY_WARN;
-        w.stranger = A;
-        dw_start(&w, 0);
-        ck_assert_int_eq(failover_update_peer(w.nodes[0].duty, "n1", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
+        w.foreign_ip = A;
+        failover_fixture_start(&w, 0);
+        ck_assert_int_eq(failover_update_peer(w.nodes[0].failover, "n1", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
                                  w.now_ms),
                 0);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), -1);
-        dw_run(&w, 1500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
 END_TEST

@@ -14,14 +14,14 @@
 #define C "10.0.0.3"
 #define D "10.0.0.4"
 
-static struct dw w;
+static struct failover_fixture w;
 static int turn; /* of a loop test */
 static bool two_networks; /* nodes announce on another one than that of their own addresses */
 
 static void end(void)
 {
         two_networks = false;
-        dw_fini(&w);
+        failover_fixture_fini(&w);
 }
 
 /* The kernel has told who is at its MAC: that of the interface which has the node's own address. */
@@ -29,28 +29,28 @@ static void know_macs(void)
 {
         for (size_t i = 0; i < w.n; i++)
                 for (size_t k = 0; k < w.n; k++)
-                        if (w.nodes[i].duty && w.nodes[k].foreign) {
+                        if (w.nodes[i].failover && w.nodes[k].legacy) {
                                 const char name[] = { 'n', (char)('0' + k), '\0' };
                                 uint8_t mac[1][6];
 
                                 memcpy(mac[0], w.nodes[k].mac, 6);
                                 mac[0][1] = two_networks;
-                                ck_assert_int_eq(failover_set_peer_macs(w.nodes[i].duty, name, mac, 1), 0);
+                                ck_assert_int_eq(failover_set_peer_macs(w.nodes[i].failover, name, mac, 1), 0);
                         }
 }
 
 static void start(size_t i, bool foreign)
 {
-        w.nodes[i].foreign = foreign;
-        dw_start(&w, i);
-        dw_run(&w, 200);
+        w.nodes[i].legacy = foreign;
+        failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 200);
         know_macs();
 }
 
 static void expect(const char *step, const char *ip, int owner)
 {
-        ck_assert_msg(dw_owner(&w, ip, 1) == owner, "round %d, %s: %s is node %d's, not %d's", turn, step, ip,
-                dw_owner(&w, ip, 1), owner);
+        ck_assert_msg(failover_fixture_owner(&w, ip, 1) == owner, "round %d, %s: %s is node %d's, not %d's", turn, step, ip,
+                failover_fixture_owner(&w, ip, 1), owner);
 }
 
 #define LINES A "=n0,n1,n2 " B "=n1,n2,n0 " C "=n2,n0,n1 " D "=n0,n2,n1"
@@ -58,7 +58,7 @@ static void expect(const char *step, const char *ip, int owner)
 /* Everybody has his own, and where one of two nodes is ours, an address has moved without a moment of two or of none. */
 static void settled(const char *step)
 {
-        dw_run(&w, 3000);
+        failover_fixture_run(&w, 3000);
         expect(step, A, 0);
         expect(step, B, 1);
         expect(step, C, 2);
@@ -68,8 +68,8 @@ static void settled(const char *step)
                         "round %d, %s: address %zu: %d ms of two, %d ms of none", turn, step, v + 1,
                         (int)w.double_ms[v], (int)w.silent_ms[v]);
         for (size_t i = 0; i < 3; i++)
-                ck_assert_uint_eq(w.nodes[i].held + w.nodes[i].conflicts + w.nodes[i].kept, 0);
-        dw_measure(&w);
+                ck_assert_uint_eq(w.nodes[i].blocked + w.nodes[i].conflicts + w.nodes[i].handovers_delayed, 0);
+        failover_fixture_measure(&w);
 }
 
 /* MetalLB's process ends some time after its good-bye, and acts on what it hears some time after that. Nodes are
@@ -80,32 +80,32 @@ START_TEST(speakers_are_rolled_in_and_back)
         bool down = _i >= 20;
 
         turn = _i;
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
         w.conf.probes = _i % 4 == 3 ? 0 : FAILOVER_CONFLICT_PROBES;
-        w.foreign_ms = slow_ms[_i % 5];
+        w.legacy_delay_ms = slow_ms[_i % 5];
         for (size_t i = 0; i < 3; i++)
                 start(i, true);
-        dw_run(&w, 1000);
-        dw_measure(&w);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
         for (size_t k = 0; k < 3; k++) {
                 size_t i = down ? 2 - k : k;
 
-                dw_bye(&w, i);
-                dw_run(&w, w.foreign_ms + 100 + 17 * (uint64_t)_i);
-                dw_kill(&w, i);
-                dw_run(&w, 1000);
+                failover_fixture_send_leave(&w, i);
+                failover_fixture_run(&w, w.legacy_delay_ms + 100 + 17 * (uint64_t)_i);
+                failover_fixture_kill(&w, i);
+                failover_fixture_run(&w, 1000);
                 start(i, false);
                 settled("ours has come");
         }
         for (size_t k = 0; k < 3; k++) {
                 size_t i = down ? 2 - k : k;
 
-                dw_leave(&w, i);
-                dw_run(&w, 150);
-                dw_bye(&w, i);
-                dw_run(&w, 1000);
-                dw_kill(&w, i);
+                failover_fixture_leave(&w, i);
+                failover_fixture_run(&w, 150);
+                failover_fixture_send_leave(&w, i);
+                failover_fixture_run(&w, 1000);
+                failover_fixture_kill(&w, i);
                 start(i, true);
                 settled("theirs is back");
         }
@@ -133,19 +133,19 @@ START_TEST(links_count_among_ours)
         char lines[64];
 
         (void)snprintf(lines, sizeof(lines), A "=%s", choices[_i].line);
-        dw_init(&w, 3, lines);
+        failover_fixture_init(&w, 3, lines);
         if (choices[_i].linkless >= 0)
-                w.nodes[choices[_i].linkless].linkless = true;
+                w.nodes[choices[_i].linkless].no_carrier = true;
         if (choices[_i].elsewhere >= 0)
-                w.nodes[choices[_i].elsewhere].elsewhere = true;
+                w.nodes[choices[_i].elsewhere].other_subnet = true;
         for (int i = 0; i < 3; i++)
                 start((size_t)i, i == choices[_i].foreign);
-        dw_run(&w, 6000);
+        failover_fixture_run(&w, 6000);
         if (choices[_i].leaves >= 0) {
-                dw_leave(&w, (size_t)choices[_i].leaves);
-                dw_run(&w, 150);
-                dw_bye(&w, (size_t)choices[_i].leaves);
-                dw_run(&w, 1000);
+                failover_fixture_leave(&w, (size_t)choices[_i].leaves);
+                failover_fixture_run(&w, 150);
+                failover_fixture_send_leave(&w, (size_t)choices[_i].leaves);
+                failover_fixture_run(&w, 1000);
         }
         expect(choices[_i].what, A, choices[_i].owner);
 }
@@ -154,19 +154,19 @@ END_TEST
 /* A node of ours that came back leaves to another one of ours what that has. */
 START_TEST(ours_wait_for_ours)
 {
-        dw_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
+        failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
         w.conf.failback_ms = 2000;
         start(2, true);
         start(1, false);
-        dw_run(&w, 3000);
+        failover_fixture_run(&w, 3000);
         expect("before", A, 1);
         expect("before", B, 2);
-        dw_measure(&w);
+        failover_fixture_measure(&w);
         start(0, false);
-        dw_run(&w, 1000);
+        failover_fixture_run(&w, 1000);
         expect("at once", B, 0);
         expect("not yet", A, 1);
-        dw_run(&w, 2000);
+        failover_fixture_run(&w, 2000);
         expect("then", A, 0);
         for (size_t v = 0; v < 2; v++)
                 ck_assert_msg(w.double_ms[v] < 20 && w.silent_ms[v] < 50, "%zu: %d ms of two, %d ms of none",
@@ -185,19 +185,19 @@ START_TEST(a_second_network_blames_nobody)
         size_t first = moves[_i].first;
 
         two_networks = true;
-        dw_init(&w, 2, lines[1]);
-        w.foreign_ms = 100;
+        failover_fixture_init(&w, 2, lines[1]);
+        w.legacy_delay_ms = 100;
         start(1, true);
         start(0, false);
-        dw_run(&w, 5000);
+        failover_fixture_run(&w, 5000);
         for (int to = 1; to >= 0; to--) {
-                dw_lines(&w, first, lines[!to]);
-                dw_run(&w, moves[_i].later_ms);
-                dw_lines(&w, !first, lines[!to]);
-                dw_run(&w, 5000);
+                failover_fixture_set_candidates(&w, first, lines[!to]);
+                failover_fixture_run(&w, moves[_i].later_ms);
+                failover_fixture_set_candidates(&w, !first, lines[!to]);
+                failover_fixture_run(&w, 5000);
                 expect("then", A, to);
         }
-        ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[0].strangers, 0);
+        ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[0].foreign_claims, 0);
 }
 END_TEST
 
@@ -209,44 +209,44 @@ START_TEST(strangers_are_met)
         struct failover_blocked_vip held;
 
         two_networks = _i >= 3;
-        dw_init(&w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2"); /* 2: it might have had the address */
+        failover_fixture_init(&w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2"); /* 2: it might have had the address */
         start(2, true);
         start(1, false);
-        dw_run(&w, 4000);
-        w.stranger = owning ? NULL : A;
+        failover_fixture_run(&w, 4000);
+        w.foreign_ip = owning ? NULL : A;
         if (!owning)
-                dw_kill(&w, 1);
+                failover_fixture_kill(&w, 1);
         start(0, false);
-        dw_run(&w, 6000);
+        failover_fixture_run(&w, 6000);
         if (owning) {
-                w.stranger = A;
-                failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
-                dw_run(&w, 2100);
-                ck_assert_uint_eq(w.nodes[0].strangers, 1);
+                w.foreign_ip = A;
+                failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+                failover_fixture_run(&w, 2100);
+                ck_assert_uint_eq(w.nodes[0].foreign_claims, 1);
         }
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_uint_eq(w.nodes[0].held, 0);
+        ck_assert_uint_eq(w.nodes[0].blocked, 0);
         expect("then", A, owning ? 0 : -1);
-        ck_assert(owning || (failover_get_blocked(w.nodes[0].duty, &held, 1) == 1 && held.foreign));
+        ck_assert(owning || (failover_get_blocked(w.nodes[0].failover, &held, 1) == 1 && held.foreign));
 }
 END_TEST
 
 /* It has another view of the cluster, or none, and goes on. That is said once, and then we wait for it. */
 START_TEST(who_does_not_give_up_is_held_for)
 {
-        dw_init(&w, 2, A "=n0,n1");
-        w.foreign_ms = 10000;
+        failover_fixture_init(&w, 2, A "=n0,n1");
+        w.legacy_delay_ms = 10000;
         start(1, true);
-        dw_run(&w, 11000);
-        dw_measure(&w);
+        failover_fixture_run(&w, 11000);
+        failover_fixture_measure(&w);
         start(0, false);
-        dw_run(&w, 1500);
-        ck_assert_uint_eq(w.nodes[0].held, 0);
-        dw_run(&w, 4000);
-        ck_assert_uint_eq(w.nodes[0].held, 1);
-        dw_run(&w, 6000);
+        failover_fixture_run(&w, 1500);
+        ck_assert_uint_eq(w.nodes[0].blocked, 0);
+        failover_fixture_run(&w, 4000);
+        ck_assert_uint_eq(w.nodes[0].blocked, 1);
+        failover_fixture_run(&w, 6000);
         expect("then", A, 0);
-        ck_assert_uint_eq(w.nodes[0].held, 1);
+        ck_assert_uint_eq(w.nodes[0].blocked, 1);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_lt(w.silent_ms[0], 1500);
@@ -256,19 +256,19 @@ END_TEST
 /* ... and so it is after a good-bye, when its process does not end, or the good-bye was an old one that somebody sent again. */
 START_TEST(a_good_bye_is_not_believed)
 {
-        dw_init(&w, 3, A "=n0,n1,n2");
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
         start(0, true);
         start(1, false);
         start(2, false);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        dw_bye(&w, 0);
-        dw_run(&w, 20000);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        failover_fixture_send_leave(&w, 0);
+        failover_fixture_run(&w, 20000);
         expect("it goes on", A, 0);
-        ck_assert_uint_eq(w.nodes[1].held, 1);
+        ck_assert_uint_eq(w.nodes[1].blocked, 1);
         ck_assert_uint_eq(w.silent_ms[0] + w.double_ms[0], 0);
-        dw_kill(&w, 0);
-        dw_run(&w, 1500);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1500);
         expect("it has ended", A, 1);
 }
 END_TEST
@@ -281,17 +281,17 @@ START_TEST(very_many_move_at_once)
 
         for (unsigned i = 0; i < 1000; i++)
                 p += snprintf(p, (size_t)(lines + sizeof(lines) - p), "10.1.%u.%u=n0,n1 ", i / 250, i % 250);
-        dw_init(&w, 2, lines);
-        w.foreign_ms = 100;
+        failover_fixture_init(&w, 2, lines);
+        w.legacy_delay_ms = 100;
         start(1, true);
-        dw_run(&w, 1000);
-        dw_measure(&w);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
         start(0, false);
-        dw_run(&w, 100);
+        failover_fixture_run(&w, 100);
         for (size_t i = 0; i < 1000; i++)
-                answers += failover_state_answers(failover_get_state(w.nodes[0].duty, i));
+                answers += failover_state_answers(failover_get_state(w.nodes[0].failover, i));
         ck_assert_uint_eq(answers, 1000);
-        for (size_t v = 0; v < DW_VIPS; v++)
+        for (size_t v = 0; v < FAILOVER_FIXTURE_VIPS; v++)
                 ck_assert_msg(w.silent_ms[v] < 50 && w.double_ms[v] <= 110, "%zu: %d, %d", v,
                         (int)w.silent_ms[v], (int)w.double_ms[v]);
 }
@@ -303,43 +303,43 @@ START_TEST(random_life)
         unsigned seed = (unsigned)_i * 7919u + 1;
 
         turn = _i;
-        dw_init(&w, 4, A "=n0,n1,n2,n3 " B "=n2,n3,n1,n0 " C "=n3,n0,n2,n1");
+        failover_fixture_init(&w, 4, A "=n0,n1,n2,n3 " B "=n2,n3,n1,n0 " C "=n3,n0,n2,n1");
         w.conf.failback_ms = _i % 2 ? 2000 : 0;
-        w.foreign_ms = (uint64_t)rand_r(&seed) % 300;
+        w.legacy_delay_ms = (uint64_t)rand_r(&seed) % 300;
         for (size_t i = 0; i < 4; i++)
                 start(i, i == 3 || (i == 1 && _i % 3 == 0));
         for (unsigned step = 0; step < 20; step++) {
                 size_t i = (size_t)rand_r(&seed) % 4;
-                struct dw_node *n = &w.nodes[i];
+                struct failover_fixture_node *n = &w.nodes[i];
                 unsigned what = (unsigned)rand_r(&seed) % 6;
 
-                if (!n->duty)
-                        start(i, n->foreign);
+                if (!n->failover)
+                        start(i, n->legacy);
                 else if (what == 0)
-                        dw_kill(&w, i);
+                        failover_fixture_kill(&w, i);
                 else if (what == 1)
-                        n->ring = 1 + rand_r(&seed) % 2;
+                        n->gossip_partition = 1 + rand_r(&seed) % 2;
                 else if (what == 2)
                         n->lan = 1 + rand_r(&seed) % 2;
                 else if (what == 3 && n->left_ms == 0)
-                        dw_bye(&w, i);
-                else if (what > 3 && !n->foreign)
-                        dw_stop(&w, i, !n->stopped);
-                dw_run(&w, (uint64_t)rand_r(&seed) % 3000);
+                        failover_fixture_send_leave(&w, i);
+                else if (what > 3 && !n->legacy)
+                        failover_fixture_stop(&w, i, !n->stopped);
+                failover_fixture_run(&w, (uint64_t)rand_r(&seed) % 3000);
         }
         for (size_t i = 0; i < 4; i++) {
-                w.nodes[i].ring = w.nodes[i].lan = 1;
+                w.nodes[i].gossip_partition = w.nodes[i].lan = 1;
                 if (w.nodes[i].left_ms != 0)
-                        dw_kill(&w, i);
-                if (!w.nodes[i].duty)
-                        start(i, w.nodes[i].foreign);
+                        failover_fixture_kill(&w, i);
+                if (!w.nodes[i].failover)
+                        start(i, w.nodes[i].legacy);
                 if (w.nodes[i].stopped)
-                        dw_stop(&w, i, false);
+                        failover_fixture_stop(&w, i, false);
         }
         know_macs();
-        dw_run(&w, 15000);
-        dw_measure(&w);
-        dw_run(&w, 5000);
+        failover_fixture_run(&w, 15000);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 5000);
         expect("in the end", A, 0);
         expect("in the end", B, 2);
         expect("in the end", C, 3);

@@ -11,37 +11,37 @@
 #define LINES       A "=n0,n1,n2"
 #define N0_EXCLUDED A "=n1,n2"
 
-static struct dw w;
+static struct failover_fixture w;
 
 static void end(void)
 {
-        dw_fini(&w);
+        failover_fixture_fini(&w);
 }
 
 static void shake(size_t i, bool shaky)
 {
-        w.nodes[i].shaky = shaky;
-        dw_link(&w, i, true);
+        w.nodes[i].dampened = shaky;
+        failover_fixture_set_link(&w, i, true);
 }
 
 static void shake_all(void)
 {
         for (size_t i = 0; i < 3; i++)
                 shake(i, true);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_measure(&w);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_measure(&w);
 }
 
 static void exclude(size_t i, bool out, const char *lines)
 {
-        w.nodes[i].out = out;
-        dw_lines(&w, i, lines);
+        w.nodes[i].ineligible = out;
+        failover_fixture_set_candidates(&w, i, lines);
 }
 
 static void expect_smoothly_at(int node)
 {
-        ck_assert_int_eq(dw_owner(&w, A, 1), node);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), node);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
@@ -49,24 +49,24 @@ static void expect_smoothly_at(int node)
 /* A switch has restarted, and one of its ports stays down. Gossip has a network of its own. */
 START_TEST(a_shaky_link_is_better_than_none)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         shake_all();
-        dw_link(&w, 0, false);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_set_link(&w, 0, false);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 300);
 }
 END_TEST
 
 START_TEST(a_trusted_link_is_better_than_a_shaky_one)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         shake_all();
         shake(2, false);
-        dw_run(&w, 1000);
+        failover_fixture_run(&w, 1000);
         expect_smoothly_at(2);
         shake(0, false);
-        dw_run(&w, 1000);
+        failover_fixture_run(&w, 1000);
         expect_smoothly_at(0);
 }
 END_TEST
@@ -74,13 +74,13 @@ END_TEST
 /* It is heard by clients, and the others may not be. */
 START_TEST(a_shaky_link_on_the_subnet_is_better_than_one_elsewhere)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         for (size_t i = 1; i < 3; i++) {
-                w.nodes[i].elsewhere = true;
-                dw_link(&w, i, true);
+                w.nodes[i].other_subnet = true;
+                failover_fixture_set_link(&w, i, true);
         }
         shake(0, true);
-        dw_run(&w, 10000);
+        failover_fixture_run(&w, 10000);
         expect_smoothly_at(0);
 }
 END_TEST
@@ -88,56 +88,56 @@ END_TEST
 /* n0 is to give it away: its line has changed (0), or it is no longer in it. Nobody else is told. */
 START_TEST(on_shaky_links_it_is_kept_too)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         shake_all();
-        dw_lines(&w, 0, _i == 0 ? A "=n1,n0,n2" : N0_EXCLUDED);
-        dw_run(&w, 60000);
+        failover_fixture_set_candidates(&w, 0, _i == 0 ? A "=n1,n0,n2" : N0_EXCLUDED);
+        failover_fixture_run(&w, 60000);
         expect_smoothly_at(0);
-        ck_assert_uint_eq(w.nodes[0].kept, 1);
+        ck_assert_uint_eq(w.nodes[0].handovers_delayed, 1);
 }
 END_TEST
 
 START_TEST(who_is_out_is_passed_over)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         w.partial = _i;
         exclude(0, true, N0_EXCLUDED);
-        dw_run(&w, 1000);
+        failover_fixture_run(&w, 1000);
         expect_smoothly_at(1);
         exclude(0, false, LINES);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_HANDOVER] + w.nodes[1].taken[FAILOVER_CAUSE_HANDOVER], 2);
-        ck_assert_uint_eq(w.nodes[1].held, 0);
+        ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_HANDOVER] + w.nodes[1].acquired[FAILOVER_CAUSE_HANDOVER], 2);
+        ck_assert_uint_eq(w.nodes[1].blocked, 0);
 }
 END_TEST
 
 /* n0 was excluded and has not heard that it is no more. n1 has, and dies. For n2 it is n0's. */
 START_TEST(who_thinks_it_is_out_is_not_waited_for)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         for (size_t i = 0; i < 3; i++)
                 exclude(i, i == 0, N0_EXCLUDED);
-        dw_run(&w, 1000);
-        dw_lines(&w, 1, LINES);
-        dw_lines(&w, 2, LINES);
-        dw_run(&w, 10000);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_set_candidates(&w, 1, LINES);
+        failover_fixture_set_candidates(&w, 2, LINES);
+        failover_fixture_run(&w, 10000);
         expect_smoothly_at(1);
-        dw_kill(&w, 1);
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_uint_lt(w.silent_ms[0], 1000);
 }
 END_TEST
 
 START_TEST(where_all_think_so_it_is_kept)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         exclude(2, true, A "=n0,n1");
         exclude(1, true, A "=n0,n2");
         exclude(0, true, N0_EXCLUDED);
-        dw_run(&w, 60000);
+        failover_fixture_run(&w, 60000);
         expect_smoothly_at(0);
 }
 END_TEST
@@ -146,17 +146,17 @@ END_TEST
  * stands before n1. n0 dies at any time between two of the questions. */
 START_TEST(who_gives_away_holds_up_nobody)
 {
-        dw_three(&w, LINES " " B "=n2,n0,n1");
-        dw_lines(&w, 0, LINES);
+        failover_fixture_start_three(&w, LINES " " B "=n2,n0,n1");
+        failover_fixture_set_candidates(&w, 0, LINES);
         if (_i % 2 == 0)
                 exclude(2, true, A "=n0,n1 " B "=n0,n1");
         else
                 shake(2, true);
-        dw_run(&w, 2000 + 100 * (uint64_t)(_i / 2));
-        dw_kill(&w, 0);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        failover_fixture_run(&w, 2000 + 100 * (uint64_t)(_i / 2));
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 400);
         ck_assert_uint_eq(w.silent_ms[1], 0);
 }
@@ -165,11 +165,11 @@ END_TEST
 /* The same for an heir that has just started, and asks before its first use. */
 START_TEST(nor_its_own_heir)
 {
-        dw_three(&w, A "=n0,n1");
-        dw_kill(&w, 1);
+        failover_fixture_start_three(&w, A "=n0,n1");
+        failover_fixture_kill(&w, 1);
         shake(0, true);
-        dw_start(&w, 1);
-        dw_run(&w, 2000);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 2000);
         expect_smoothly_at(1);
 }
 END_TEST
@@ -177,16 +177,16 @@ END_TEST
 /* It answers on the LAN before it has answered a ping, and is gone again. */
 START_TEST(who_returns_for_a_moment_is_not_waited_for_long)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = w.nodes[0].lan = 2;
-        dw_run(&w, 700);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
+        failover_fixture_run(&w, 700);
         w.nodes[0].lan = 1;
-        dw_run(&w, 1200);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_kill(&w, 0);
-        dw_measure(&w);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 1200);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 600);
 }
 END_TEST
@@ -194,27 +194,27 @@ END_TEST
 /* Gossip has been cut for a while, and then the owner stands still. */
 START_TEST(an_old_hold_lasts_a_second)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = 2;
-        dw_run(&w, 3000);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 750);
-        ck_assert(!dw_answers(&w, 1, A));
-        dw_run(&w, 300);
-        ck_assert(dw_answers(&w, 1, A));
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 3000);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 750);
+        ck_assert(!failover_fixture_answers(&w, 1, A));
+        failover_fixture_run(&w, 300);
+        ck_assert(failover_fixture_answers(&w, 1, A));
 }
 END_TEST
 
 /* Each has heard that the other one is excluded, and takes it from n0. */
 START_TEST(two_heirs_agree_within_a_second)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 1, A "=n1");
-        dw_run(&w, 100 * (uint64_t)_i);
-        dw_lines(&w, 2, A "=n2");
-        dw_lines(&w, 0, N0_EXCLUDED);
-        dw_run(&w, 10000);
-        ck_assert_int_gt(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 1, A "=n1");
+        failover_fixture_run(&w, 100 * (uint64_t)_i);
+        failover_fixture_set_candidates(&w, 2, A "=n2");
+        failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_gt(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 1000);
 }
 END_TEST
@@ -248,24 +248,24 @@ START_TEST(whatever_each_has_heard)
         struct rng rng = { (uint64_t)_i };
         int owner;
 
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         for (unsigned n = 0; n < 8; n++) {
                 size_t i = rng_below(&rng, 3);
 
                 if (rng_below(&rng, 4) == 0)
-                        shake(i, !w.nodes[i].shaky);
+                        shake(i, !w.nodes[i].dampened);
                 else
                         hears_anything(i, &rng);
-                dw_run(&w, rng_below(&rng, 3000));
+                failover_fixture_run(&w, rng_below(&rng, 3000));
         }
-        dw_run(&w, 2000);
-        owner = dw_owner(&w, A, 1);
+        failover_fixture_run(&w, 2000);
+        owner = failover_fixture_owner(&w, A, 1);
         ck_assert_int_ge(owner, 0);
-        dw_kill(&w, (size_t)owner);
-        dw_measure(&w);
-        dw_run(&w, 8000);
-        if (w.nodes[(owner + 1) % 3].out && w.nodes[(owner + 2) % 3].out)
-                ck_assert_int_eq(dw_owner(&w, A, 1), -1);
+        failover_fixture_kill(&w, (size_t)owner);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 8000);
+        if (w.nodes[(owner + 1) % 3].ineligible && w.nodes[(owner + 2) % 3].ineligible)
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
         else
                 ck_assert_uint_lt(w.silent_ms[0], 800);
 }

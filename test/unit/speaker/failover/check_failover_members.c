@@ -12,41 +12,41 @@
 #define B     "10.0.0.2"
 #define LINES A "=n0,n1,n2 " B "=n1,n2,n0"
 
-static struct dw w;
+static struct failover_fixture w;
 
 static void end(void)
 {
-        dw_fini(&w);
+        failover_fixture_fini(&w);
 }
 
 /* Gossip is cut and the LAN is not. The ring gives the others up, and the control loop takes them out of the lines. Then the
  * owner stands still for so long that the address is taken over. */
 START_TEST(the_dead_are_no_strangers)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = 2;
-        dw_run(&w, 8000);
-        dw_lines(&w, 0, A "=n0 " B "=n0");
-        dw_lines(&w, 1, A "=n1,n2 " B "=n1,n2");
-        dw_lines(&w, 2, A "=n1,n2 " B "=n1,n2");
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_stop(&w, 0, true);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_lines(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2"); /* nobody is forgotten by it */
-        dw_measure(&w);
-        dw_stop(&w, 0, false);
-        dw_run(&w, 20000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 8000);
+        failover_fixture_set_candidates(&w, 0, A "=n0 " B "=n0");
+        failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2");
+        failover_fixture_set_candidates(&w, 2, A "=n1,n2 " B "=n1,n2");
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2"); /* nobody is forgotten by it */
+        failover_fixture_measure(&w);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts, 0);
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_CONFLICT], 1);
-        w.nodes[0].ring = 1;
+        w.nodes[0].gossip_partition = 1;
         for (size_t i = 0; i < 3; i++)
-                dw_lines(&w, i, LINES);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+                failover_fixture_set_candidates(&w, i, LINES);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 END_TEST
@@ -54,55 +54,55 @@ END_TEST
 /* n2 believes that n1 has taken over from n0, which the ring has for dead, and then hears nothing of n1 either. */
 START_TEST(who_answers_is_the_holder)
 {
-        dw_init(&w, 3, A "=n0,n1,n2");
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        w.nodes[0].ring = 2;
-        dw_run(&w, 8000);
-        w.nodes[1].ring = 3;
-        dw_run(&w, 20000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 8000);
+        w.nodes[1].gossip_partition = 3;
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
-        dw_kill(&w, 0);
-        dw_run(&w, 3000);
-        ck_assert_int_ge(dw_owner(&w, A, 1), 1);
-        w.nodes[1].ring = w.nodes[2].ring = 1;
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_measure(&w);
-        dw_kill(&w, 1); /* n2 knows that it is n1's now */
-        dw_run(&w, 600);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_ge(failover_fixture_owner(&w, A, 1), 1);
+        w.nodes[1].gossip_partition = w.nodes[2].gossip_partition = 1;
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_measure(&w);
+        failover_fixture_kill(&w, 1); /* n2 knows that it is n1's now */
+        failover_fixture_run(&w, 600);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
 }
 END_TEST
 
 /* The control loops on both sides know no line with the others any more when the LAN heals. */
 START_TEST(a_healed_lan_knows_who_was_first)
 {
-        dw_three(&w, LINES);
-        w.nodes[0].ring = w.nodes[0].lan = 2;
-        dw_run(&w, 8000);
-        dw_lines(&w, 0, A "=n0 " B "=n0");
-        dw_lines(&w, 1, A "=n1,n2 " B "=n1,n2");
-        dw_lines(&w, 2, A "=n1,n2 " B "=n1,n2");
-        dw_run(&w, 1000 + 100 * (uint64_t)_i);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, B, 2), 0);
-        dw_measure(&w);
+        failover_fixture_start_three(&w, LINES);
+        w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
+        failover_fixture_run(&w, 8000);
+        failover_fixture_set_candidates(&w, 0, A "=n0 " B "=n0");
+        failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2");
+        failover_fixture_set_candidates(&w, 2, A "=n1,n2 " B "=n1,n2");
+        failover_fixture_run(&w, 1000 + 100 * (uint64_t)_i);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 2), 0);
+        failover_fixture_measure(&w);
         w.nodes[0].lan = 1;
-        w.nodes[0].ring = 1 + _i % 2;
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        w.nodes[0].gossip_partition = 1 + _i % 2;
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 1200);
         ck_assert_uint_lt(w.double_ms[1], 1200);
         for (size_t i = 0; i < 3; i++)
-                dw_lines(&w, i, LINES);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+                failover_fixture_set_candidates(&w, i, LINES);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
 }
 END_TEST
@@ -115,28 +115,28 @@ START_TEST(a_healed_lan_gives_all_back)
         static const char *const own = "10.0.0.1=n0 10.0.0.2=n0 10.0.0.3=n0 10.0.0.4=n0";
         static const char *const without = "10.0.0.1=n1 10.0.0.2=n1 10.0.0.3=n1 10.0.0.4=n1";
 
-        dw_init(&w, 2, with);
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        w.nodes[0].ring = 2;
-        dw_run(&w, 8000);
-        dw_lines(&w, 0, own);
-        dw_lines(&w, 1, without);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.4", 1), 0);
+        failover_fixture_init(&w, 2, with);
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 8000);
+        failover_fixture_set_candidates(&w, 0, own);
+        failover_fixture_set_candidates(&w, 1, without);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.4", 1), 0);
         w.nodes[0].lan = 2;
-        dw_run(&w, 3000);
+        failover_fixture_run(&w, 3000);
         for (unsigned i = 1; i <= 4; i++)
-                ck_assert(dw_answers(
+                ck_assert(failover_fixture_answers(
                         &w, 1, (const char[][9]){ "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4" }[i - 1]));
-        ck_assert_uint_le(failover_deadline(w.nodes[1].duty), w.now_ms + 1000);
-        dw_measure(&w);
+        ck_assert_uint_le(failover_deadline(w.nodes[1].failover), w.now_ms + 1000);
+        failover_fixture_measure(&w);
         w.nodes[0].lan = 1;
-        dw_run(&w, 6000);
+        failover_fixture_run(&w, 6000);
         for (size_t i = 0; i < 4; i++)
                 ck_assert_uint_lt(w.double_ms[i], 1200);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.4", 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.4", 1), 0);
 }
 END_TEST
 
@@ -146,24 +146,24 @@ START_TEST(the_first_in_line_is_forgotten_last)
         static const char *const lines[] = { A "=n0,n2,n3,n4,n5", A "=n0,n3,n4,n5", A "=n0,n4,n5",
                 A "=n0,n5" };
 
-        dw_init(&w, 6, A "=n0,n1,n2,n3,n4,n5");
+        failover_fixture_init(&w, 6, A "=n0,n1,n2,n3,n4,n5");
         for (size_t i = 0; i < 6; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
         for (size_t dead = 1; dead <= 4; dead++) {
-                dw_kill(&w, dead);
-                dw_run(&w, 7000);
-                dw_lines(&w, 0, lines[dead - 1]);
-                dw_lines(&w, 5, lines[dead - 1]);
+                failover_fixture_kill(&w, dead);
+                failover_fixture_run(&w, 7000);
+                failover_fixture_set_candidates(&w, 0, lines[dead - 1]);
+                failover_fixture_set_candidates(&w, 5, lines[dead - 1]);
         }
-        w.nodes[5].ring = w.nodes[5].lan = 2;
-        dw_run(&w, 8000);
-        dw_lines(&w, 5, A "=n5");
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 2), 5);
+        w.nodes[5].gossip_partition = w.nodes[5].lan = 2;
+        failover_fixture_run(&w, 8000);
+        failover_fixture_set_candidates(&w, 5, A "=n5");
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 5);
         w.nodes[5].lan = 1;
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
@@ -173,14 +173,14 @@ START_TEST(an_old_miss_is_forgotten)
         const char *owner;
         unsigned asked;
 
-        dw_three(&w, LINES);
-        failover_on_ping_missed(w.nodes[1].duty, "n0", 1, w.now_ms);
-        dw_run(&w, 3000);
-        asked = w.asked;
-        dw_run(&w, 5000);
-        ck_assert_uint_eq(w.asked, asked);
-        ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_on_ping_missed(w.nodes[1].failover, "n0", 1, w.now_ms);
+        failover_fixture_run(&w, 3000);
+        asked = w.n_probes;
+        failover_fixture_run(&w, 5000);
+        ck_assert_uint_eq(w.n_probes, asked);
+        ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
@@ -190,7 +190,7 @@ static void joins_without_macs(size_t at, const char *node, bool ours)
         const struct node_meta none = { .native = ours };
         uint8_t bytes[NODE_META_MAX];
         size_t n = ours ? node_meta_encode(bytes, &none) : 0;
-        struct failover *d = w.nodes[at].duty;
+        struct failover *d = w.nodes[at].failover;
 
         if (!ours)
                 ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_DEAD, NULL, w.now_ms), 0);
@@ -202,19 +202,19 @@ START_TEST(who_has_just_come_is_no_stranger)
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0, 9 };
         bool ours = _i & 1, again = _i & 2;
 
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         joins_without_macs(0, again ? "n2" : "n3", ours);
-        failover_on_announcement(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
+        failover_on_announcement(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms);
         if (ours)
-                failover_tick(w.nodes[0].duty, w.now_ms);
-        failover_on_announcement(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
+                failover_tick(w.nodes[0].failover, w.now_ms);
+        failover_on_announcement(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
-        dw_run(&w, 4000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 4000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         if (!ours)
                 return;
-        ck_assert(again != failover_is_foreign_host(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms));
-        failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms); /* by now it would have told */
+        ck_assert(again != failover_is_foreign_host(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms));
+        failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms); /* by now it would have told */
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
 END_TEST
@@ -224,22 +224,22 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
 {
         struct failover_blocked_vip held;
 
-        dw_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, LINES);
         for (size_t i = 1; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        w.nodes[0].ring = 2;
-        dw_start(&w, 0);
-        dw_run(&w, 6000 + 500 * (uint64_t)_i); /* wherever between two questions to a stranger */
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].duty, &held, 1), 2);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 6000 + 500 * (uint64_t)_i); /* wherever between two questions to a stranger */
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 2);
         ck_assert(held.foreign);
-        dw_measure(&w);
-        w.nodes[0].ring = 1;
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
-        dw_run(&w, 8000);
+        failover_fixture_measure(&w);
+        w.nodes[0].gossip_partition = 1;
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
+        failover_fixture_run(&w, 8000);
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1], 0);
         ck_assert_uint_lt(w.double_ms[0] + w.double_ms[1], 10);
 }
@@ -248,20 +248,20 @@ END_TEST
 /* While n2 hands over to n1, a late announcement of n0's comes in. It changes nothing about whom n2 watches. */
 START_TEST(who_announces_late_is_not_the_owner)
 {
-        dw_init(&w, 3, A "=n1,n2,n0");
-        dw_start(&w, 0);
-        dw_start(&w, 2);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        dw_start(&w, 1);
-        failover_tick(w.nodes[2].duty, w.now_ms);
-        ck_assert_int_eq(failover_get_state(w.nodes[2].duty, 0), FAILOVER_YIELDING);
-        failover_on_announcement(w.nodes[2].duty, 0, w.nodes[0].mac, w.now_ms);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_kill(&w, 1);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
+        failover_fixture_init(&w, 3, A "=n1,n2,n0");
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 2);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        failover_fixture_start(&w, 1);
+        failover_tick(w.nodes[2].failover, w.now_ms);
+        ck_assert_int_eq(failover_get_state(w.nodes[2].failover, 0), FAILOVER_YIELDING);
+        failover_on_announcement(w.nodes[2].failover, 0, w.nodes[0].mac, w.now_ms);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
 }
 END_TEST
 
@@ -270,17 +270,17 @@ END_TEST
 /* n0 is told by the API that the address is not its any more, and the API server dies before it tells anybody else. */
 START_TEST(who_is_told_first_goes_on)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 0, N0_EXCLUDED);
-        dw_run(&w, 4000);
-        ck_assert_uint_eq(w.nodes[0].kept, 0);
-        dw_run(&w, 60000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.nodes[0].kept, 1);
-        dw_lines(&w, 1, N0_EXCLUDED);
-        dw_lines(&w, 2, N0_EXCLUDED);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
+        failover_fixture_run(&w, 4000);
+        ck_assert_uint_eq(w.nodes[0].handovers_delayed, 0);
+        failover_fixture_run(&w, 60000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_eq(w.nodes[0].handovers_delayed, 1);
+        failover_fixture_set_candidates(&w, 1, N0_EXCLUDED);
+        failover_fixture_set_candidates(&w, 2, N0_EXCLUDED);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
@@ -289,59 +289,59 @@ END_TEST
 /* ... or n1 dies, whose it is to be, and for n2 it is still n0's. */
 START_TEST(whom_it_is_kept_for_dies)
 {
-        dw_three(&w, LINES);
-        dw_lines(&w, 0, N0_EXCLUDED);
-        dw_run(&w, 10000);
-        dw_kill(&w, 1);
-        dw_run(&w, 20000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
+        failover_fixture_run(&w, 10000);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        dw_kill(&w, 2); /* nobody is left who may */
-        dw_run(&w, 20000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), -1);
+        failover_fixture_kill(&w, 2); /* nobody is left who may */
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
 }
 END_TEST
 
 /* Whether n1 has begun cannot be heard: it would on another LAN. */
 START_TEST(nothing_is_kept_for_who_is_not_heard)
 {
-        dw_init(&w, 3, LINES);
-        w.nodes[1].elsewhere = w.nodes[2].elsewhere = true;
+        failover_fixture_init(&w, 3, LINES);
+        w.nodes[1].other_subnet = w.nodes[2].other_subnet = true;
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        dw_lines(&w, 0, N0_EXCLUDED);
-        dw_run(&w, 4000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_run(&w, 2000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), -1);
-        ck_assert_uint_eq(w.nodes[0].kept, 0);
-        ck_assert_uint_eq(w.nodes[0].handed_ms, UINT32_MAX);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
+        failover_fixture_run(&w, 4000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
+        ck_assert_uint_eq(w.nodes[0].handovers_delayed, 0);
+        ck_assert_uint_eq(w.nodes[0].handover_ms, UINT32_MAX);
 }
 END_TEST
 
 /* The LAN was in two and gossip was not. Each side keeps the address for the other one when the LAN heals. */
 START_TEST(two_who_keep_it_for_each_other)
 {
-        dw_three(&w, LINES);
+        failover_fixture_start_three(&w, LINES);
         w.nodes[0].lan = 2;
-        dw_lines(&w, 0, N0_EXCLUDED);
-        dw_lines(&w, 1, N0_EXCLUDED);
-        dw_run(&w, 3000);
-        dw_lines(&w, 1, A "=n0,n2 " B "=n1,n2");
-        dw_run(&w, 2000 + 470 * (uint64_t)_i);
-        ck_assert_int_eq(failover_get_state(w.nodes[0].duty, 0), FAILOVER_YIELDING);
-        ck_assert_int_eq(failover_get_state(w.nodes[1].duty, 0), FAILOVER_YIELDING);
+        failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
+        failover_fixture_set_candidates(&w, 1, N0_EXCLUDED);
+        failover_fixture_run(&w, 3000);
+        failover_fixture_set_candidates(&w, 1, A "=n0,n2 " B "=n1,n2");
+        failover_fixture_run(&w, 2000 + 470 * (uint64_t)_i);
+        ck_assert_int_eq(failover_get_state(w.nodes[0].failover, 0), FAILOVER_YIELDING);
+        ck_assert_int_eq(failover_get_state(w.nodes[1].failover, 0), FAILOVER_YIELDING);
         w.nodes[0].lan = 1;
-        dw_measure(&w);
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 9000);
-        dw_lines(&w, 1, N0_EXCLUDED);
-        dw_lines(&w, 2, N0_EXCLUDED);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_set_candidates(&w, 1, N0_EXCLUDED);
+        failover_fixture_set_candidates(&w, 2, N0_EXCLUDED);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
 }
 END_TEST
@@ -353,43 +353,43 @@ START_TEST(two_who_differ_compare)
         struct failover_blocked_vip held;
         uint8_t bytes[NODE_META_MAX];
 
-        dw_three(&w, LINES);
-        ck_assert_int_eq(failover_update_peer(w.nodes[1].duty, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
+        failover_fixture_start_three(&w, LINES);
+        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
                                  w.now_ms),
                 0);
-        dw_run(&w, 500);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 1);
+        failover_fixture_run(&w, 500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
         ck_assert_str_eq(held.node, "n0");
-        dw_run(&w, 4000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 0);
+        failover_fixture_run(&w, 4000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 0);
 }
 END_TEST
 
 /* They were too far behind in line to know of each other's place, and all others died. */
 START_TEST(two_without_a_place_meet)
 {
-        dw_init(&w, 2, LINES);
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
+        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
         for (size_t i = 0; i < 2; i++)
-                w.nodes[i].ring = w.nodes[i].lan = (int)i + 1;
-        dw_run(&w, 100000); /* and what came before them in line is forgotten */
-        dw_lines(&w, 0, "10.0.0.9=n0");
-        dw_lines(&w, 1, "10.0.0.9=n1");
-        dw_run(&w, 1000);
-        dw_lines(&w, 0, A "=n0 " B "=n0");
-        dw_lines(&w, 1, A "=n1 " B "=n1");
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, A, 2), 1);
+                w.nodes[i].gossip_partition = w.nodes[i].lan = (int)i + 1;
+        failover_fixture_run(&w, 100000); /* and what came before them in line is forgotten */
+        failover_fixture_set_candidates(&w, 0, "10.0.0.9=n0");
+        failover_fixture_set_candidates(&w, 1, "10.0.0.9=n1");
+        failover_fixture_run(&w, 1000);
+        failover_fixture_set_candidates(&w, 0, A "=n0 " B "=n0");
+        failover_fixture_set_candidates(&w, 1, A "=n1 " B "=n1");
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 1);
         w.nodes[1].lan = 1;
-        dw_measure(&w);
-        dw_run(&w, 4000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 0);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 4000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1], 0);
         ck_assert_uint_lt(w.double_ms[0], 3000);
         ck_assert_uint_lt(w.double_ms[1], 3000);
@@ -401,27 +401,27 @@ START_TEST(a_machine_gets_another_name)
 {
         const char *owner;
 
-        dw_init(&w, 3, A "=n0,n2,n1");
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        dw_kill(&w, 0);
-        dw_run(&w, 7000);
+        failover_fixture_init(&w, 3, A "=n0,n2,n1");
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 7000);
         memcpy(w.nodes[2].mac, w.nodes[0].mac, sizeof(w.nodes[2].mac));
-        dw_start(&w, 2);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
+        failover_fixture_start(&w, 2);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         for (int i = 0; i < 2; i++) {
-                ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
+                ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
                 ck_assert_str_eq(owner, "n2");
-                ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[2].mac));
+                ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
                 w.now_ms += 3600000;
-                dw_lines(&w, 1, A "=n2,n1"); /* n0 is forgotten */
-                dw_run(&w, 1000);
+                failover_fixture_set_candidates(&w, 1, A "=n2,n1"); /* n0 is forgotten */
+                failover_fixture_run(&w, 1000);
         }
-        dw_start(&w, 0); /* two machines that have the same MAC: it stays with the one that lived */
-        dw_run(&w, 1000);
-        ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[2].mac));
+        failover_fixture_start(&w, 0); /* two machines that have the same MAC: it stays with the one that lived */
+        failover_fixture_run(&w, 1000);
+        ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
 }
 END_TEST
 
@@ -430,22 +430,22 @@ START_TEST(who_cannot_hear_does_not_judge)
 {
         const char *owner;
 
-        dw_init(&w, 2, A "=n0,n1");
-        w.nodes[1].elsewhere = true;
+        failover_fixture_init(&w, 2, A "=n0,n1");
+        w.nodes[1].other_subnet = true;
         w.nodes[1].lan = 2;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        ck_assert(!failover_should_selftest(w.nodes[1].duty, 0, &owner));
-        w.nodes[0].ring = 2;
-        dw_run(&w, 2000);
-        ck_assert(!dw_answers(&w, 1, A));
-        w.nodes[0].ring = 1;
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_kill(&w, 0);
-        dw_run(&w, 6000);
-        ck_assert(dw_answers(&w, 1, A));
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        ck_assert(!failover_should_selftest(w.nodes[1].failover, 0, &owner));
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 2000);
+        ck_assert(!failover_fixture_answers(&w, 1, A));
+        w.nodes[0].gossip_partition = 1;
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 6000);
+        ck_assert(failover_fixture_answers(&w, 1, A));
 }
 END_TEST
 
@@ -458,48 +458,48 @@ START_TEST(a_common_lan_is_enough)
         uint8_t bytes[NODE_META_MAX];
         const char *owner;
 
-        dw_init(&w, 2, A "=n0,n1");
-        w.nodes[1].elsewhere = true;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(failover_update_peer(w.nodes[1].duty, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
+        failover_fixture_init(&w, 2, A "=n0,n1");
+        w.nodes[1].other_subnet = true;
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
                                  w.now_ms),
                 0);
-        dw_run(&w, 1000);
-        ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
-        dw_kill(&w, 0);
-        dw_run(&w, 600);
-        ck_assert(dw_answers(&w, 1, A));
+        failover_fixture_run(&w, 1000);
+        ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 600);
+        ck_assert(failover_fixture_answers(&w, 1, A));
 }
 END_TEST
 
 /* n0 has flapped and wants nothing for a minute. n1, which had its address, starts again, and n2 has taken it by then. */
 START_TEST(who_has_come_hears_who_has_it)
 {
-        dw_init(&w, 3, A "=n0,n1,n2");
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
         w.conf.failback_ms = 2000;
-        dw_start(&w, 1);
-        dw_start(&w, 2);
-        dw_run(&w, 3000);
+        failover_fixture_start(&w, 1);
+        failover_fixture_start(&w, 2);
+        failover_fixture_run(&w, 3000);
         w.conf.initial_failback_ms = 60000;
-        dw_start(&w, 0);
+        failover_fixture_start(&w, 0);
         w.conf.initial_failback_ms = 0;
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_kill(&w, 1);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        dw_measure(&w);
-        dw_start(&w, 1);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        failover_on_announcement(w.nodes[1].duty, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        dw_kill(&w, 2);
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        failover_fixture_measure(&w);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        failover_on_announcement(w.nodes[1].failover, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_kill(&w, 2);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
 }
 END_TEST
@@ -508,7 +508,7 @@ static void knows_mac(size_t at, const char *node)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
 
-        ck_assert_int_eq(failover_set_peer_macs(w.nodes[at].duty, node, macs, 1), 0);
+        ck_assert_int_eq(failover_set_peer_macs(w.nodes[at].failover, node, macs, 1), 0);
 }
 
 /* One of MetalLB's owns what it owns, is cut from gossip, and the ring, the lines and the addresses go on without it. The
@@ -517,36 +517,36 @@ START_TEST(a_foreign_owner_is_held_for)
 {
         struct failover_blocked_vip held;
 
-        dw_init(&w, 3, LINES);
-        w.nodes[0].foreign = true;
+        failover_fixture_init(&w, 3, LINES);
+        w.nodes[0].legacy = true;
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_measure(&w);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_measure(&w);
         knows_mac(1, "n0");
         knows_mac(2, "n0");
         knows_mac(1, "n2"); /* that one tells its own */
-        ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[0].mac));
-        w.nodes[0].ring = 2;
-        dw_run(&w, 8000);
-        dw_lines(&w, 0, LINES " 10.0.0.3=n0");
-        dw_run(&w, 1000);
-        dw_lines(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
-        dw_lines(&w, 2, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
-        dw_run(&w, 10000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 0);
+        ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[0].mac));
+        w.nodes[0].gossip_partition = 2;
+        failover_fixture_run(&w, 8000);
+        failover_fixture_set_candidates(&w, 0, LINES " 10.0.0.3=n0");
+        failover_fixture_run(&w, 1000);
+        failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
+        failover_fixture_set_candidates(&w, 2, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
-        ck_assert_uint_ge(w.nodes[1].held, 1);
-        ck_assert_uint_ge(failover_get_blocked(w.nodes[1].duty, &held, 1), 1);
+        ck_assert_uint_ge(w.nodes[1].blocked, 1);
+        ck_assert_uint_ge(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
         ck_assert(!held.foreign);
         ck_assert_str_eq(held.node, "n0");
-        dw_kill(&w, 0);
-        dw_run(&w, 1600);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 1);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1600);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
 }
 END_TEST
 
@@ -555,11 +555,11 @@ START_TEST(macs_without_memory)
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
         struct failover *d;
 
-        dw_init(&w, 2, LINES);
-        w.nodes[0].foreign = true;
-        dw_start(&w, 0);
-        dw_start(&w, 1);
-        d = w.nodes[1].duty;
+        failover_fixture_init(&w, 2, LINES);
+        w.nodes[0].legacy = true;
+        failover_fixture_start(&w, 0);
+        failover_fixture_start(&w, 1);
+        d = w.nodes[1].failover;
         ck_assert(!failover_is_owner_mac(d, 0, w.nodes[0].mac));
         alloc_fault_arm(0);
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), -ENOMEM);
@@ -567,7 +567,7 @@ START_TEST(macs_without_memory)
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), 0);
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 0), 0); /* nothing learned: as before */
         ck_assert_int_eq(failover_set_peer_macs(d, "n9", macs, 1), 0);
-        dw_run(&w, 1000);
+        failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(d, 0, w.nodes[0].mac));
 }
 END_TEST
@@ -575,22 +575,22 @@ END_TEST
 /* It lives and knows nothing of the cluster: the API is out of its reach. */
 START_TEST(who_knows_no_lines_is_given_nothing)
 {
-        dw_three(&w, LINES);
-        dw_kill(&w, 0);
-        dw_run(&w, 1000);
-        dw_measure(&w);
-        w.blind = true;
-        dw_start(&w, 0);
-        dw_run(&w, 20000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        failover_fixture_start_three(&w, LINES);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
+        w.start_without_set = true;
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 20000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         for (size_t i = 1; i < 3; i++)
-                dw_lines(&w, i, LINES " 10.0.0.3=n0,n1,n2");
-        dw_run(&w, 500);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 1);
-        dw_lines(&w, 0, LINES " 10.0.0.3=n0,n1,n2");
-        dw_run(&w, 3000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, "10.0.0.3", 1), 0);
+                failover_fixture_set_candidates(&w, i, LINES " 10.0.0.3=n0,n1,n2");
+        failover_fixture_run(&w, 500);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
+        failover_fixture_set_candidates(&w, 0, LINES " 10.0.0.3=n0,n1,n2");
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
@@ -603,18 +603,18 @@ START_TEST(a_kept_set_is_a_set)
         struct failover_flags flags;
         struct ip ip;
 
-        dw_init(&w, 1, A "=n0");
-        w.blind = true;
-        dw_start(&w, 0);
-        ck_assert(w.nodes[0].told.leaving);
+        failover_fixture_init(&w, 1, A "=n0");
+        w.start_without_set = true;
+        failover_fixture_start(&w, 0);
+        ck_assert(w.nodes[0].advertised_flags.leaving);
         ck_assert_int_eq(ip_parse(&ip, A), 0);
         ck_assert_int_eq(desired_new(&set, 1), 0);
         ck_assert_int_eq(desired_add(set, &ip, NULL, 0), 0);
         set->vips[0].probe_first = true;
         desired_seal(set);
-        ck_assert_int_eq(failover_set_desired(w.nodes[0].duty, set, w.now_ms), 0);
-        ck_assert(failover_get_flags(w.nodes[0].duty, &flags) && !flags.leaving);
-        dw_kill(&w, 0);
+        ck_assert_int_eq(failover_set_desired(w.nodes[0].failover, set, w.now_ms), 0);
+        ck_assert(failover_get_flags(w.nodes[0].failover, &flags) && !flags.leaving);
+        failover_fixture_kill(&w, 0);
 }
 END_TEST
 

@@ -44,34 +44,34 @@ static const struct {
 
 START_TEST(joins_and_leaves)
 {
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         if (ways[_i].key)
                 r.keys = one_key(ways[_i].key);
         r.label = ways[_i].label;
         r.tuning.compress = ways[_i].compress;
         for (unsigned i = 0; i < 3; i++)
-                loopring_open(&r, i);
+                loopback_members_open(&r, i);
         ck_assert(!memberlist_initial_join_done(r.m[1].g));
         ck_assert_int_eq(memberlist_set_meta(r.m[0].g, (const uint8_t *)"zero", 4), 0);
-        loopring_peers(&r, 1, 0, 3);
-        loopring_peers(&r, 2, 0, 1);
+        loopback_members_peers(&r, 1, 0, 3);
+        loopback_members_peers(&r, 2, 0, 1);
         for (unsigned i = 0; i < 3; i++)
                 for (unsigned who = 0; who < 3; who++)
-                        loopring_until_status(&r, i, who, SWIM_ALIVE);
+                        loopback_members_until_status(&r, i, who, SWIM_ALIVE);
         ck_assert(memberlist_initial_join_done(r.m[1].g) && memberlist_initial_join_done(r.m[2].g) && !memberlist_initial_join_done(r.m[0].g));
         ck_assert_uint_eq(r.m[0].n_events[SWIM_JOIN], 2);
 
         memberlist_leave(r.m[2].g, 5000, NULL, NULL);
-        loopring_until_status(&r, 0, 2, SWIM_LEFT);
-        loopring_until_status(&r, 1, 2, SWIM_LEFT);
-        loopring_close(&r, 1); /* close without leaving */
-        loopring_until_status(&r, 0, 1, SWIM_DEAD);
+        loopback_members_until_status(&r, 0, 2, SWIM_LEFT);
+        loopback_members_until_status(&r, 1, 2, SWIM_LEFT);
+        loopback_members_close(&r, 1); /* close without leaving */
+        loopback_members_until_status(&r, 0, 1, SWIM_DEAD);
         ck_assert_uint_eq(r.m[0].n_events[SWIM_LEAVE], 2);
         ck_assert_int_eq(
-                loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") <= 0, 1);
-        loopring_fini(&r);
+                loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") <= 0, 1);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -79,82 +79,82 @@ END_TEST
  * dials no peer, so the others do not see it. */
 START_TEST(quiet_until_it_begins)
 {
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        loopring_close(&r, 1);
-        loopring_until_status(&r, 0, 1, SWIM_DEAD);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_close(&r, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_DEAD);
         r.quiet = true;
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_peers(&r, 0, 0, 2);
-        loopring_run(&r, 1500);
-        ck_assert_int_eq(loopring_status(&r, 0, 1), SWIM_DEAD);
-        ck_assert_int_eq(loopring_status(&r, 1, 0), -1);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_peers(&r, 0, 0, 2);
+        loopback_members_run(&r, 1500);
+        ck_assert_int_eq(loopback_members_status(&r, 0, 1), SWIM_DEAD);
+        ck_assert_int_eq(loopback_members_status(&r, 1, 0), -1);
         ck_assert(!memberlist_initial_join_done(r.m[1].g));
         memberlist_start(r.m[1].g);
         memberlist_start(r.m[1].g);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        loopring_until_status(&r, 1, 0, SWIM_ALIVE);
-        loopring_fini(&r);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 START_TEST(meta_goes_round)
 {
-        struct loopring r;
+        struct loopback_members r;
         struct swim_member m;
         uint8_t meta[MEMBERLIST_META_MAX];
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         memset(meta, 'x', sizeof(meta));
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         ck_assert_int_eq(memberlist_set_meta(r.m[1].g, meta, sizeof(meta)), 0);
         ck_assert_int_eq(memberlist_set_meta(r.m[1].g, meta, sizeof(meta) + 1), -E2BIG);
         while (r.m[0].n_events[SWIM_UPDATE] == 0)
-                loopring_run(&r, 20);
+                loopback_members_run(&r, 20);
         ck_assert(swim_find_member(memberlist_swim(r.m[0].g), "m1", &m));
         ck_assert(m.n_meta == sizeof(meta) && memcmp(m.meta, meta, sizeof(meta)) == 0);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 static void on_left(void *ctx)
 {
-        ((struct loopring_member *)ctx)->n_left++;
+        ((struct loopback_members_node *)ctx)->n_left++;
 }
 
-static bool left(struct loopring *r, const void *arg)
+static bool left(struct loopback_members *r, const void *arg)
 {
         return r->m[*(const unsigned *)arg].n_left == 1;
 }
 
 START_TEST(leaving_ends)
 {
-        struct loopring r;
+        struct loopback_members r;
         unsigned one = 1, two = 2;
 
-        loopring_init(&r);
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_open(&r, 2); /* has no peers, so its leave completes at once */
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_open(&r, 2); /* has no peers, so its leave completes at once */
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         memberlist_leave(r.m[1].g, 10000, on_left, &r.m[1]);
         memberlist_leave(r.m[1].g, 10000, on_left, &r.m[1]);
         memberlist_leave(r.m[2].g, 10000, on_left, &r.m[2]);
         ck_assert_uint_eq(r.m[1].n_left + r.m[2].n_left, 0); /* the callback never runs inside the call */
-        loopring_until(&r, left, &one, "m1 to have left");
-        loopring_until(&r, left, &two, "m2 to have left");
-        loopring_until_status(&r, 0, 1, SWIM_LEFT);
-        loopring_fini(&r);
+        loopback_members_until(&r, left, &one, "m1 to have left");
+        loopback_members_until(&r, left, &two, "m2 to have left");
+        loopback_members_until_status(&r, 0, 1, SWIM_LEFT);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -162,29 +162,29 @@ END_TEST
  * incarnation starts at 1 again. */
 START_TEST(peers_come_and_come_back)
 {
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
-        loopring_open(&r, 0);
-        loopring_peers(&r, 0, 0, 3);
-        loopring_run(&r, 100);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
+        loopback_members_peers(&r, 0, 0, 3);
+        loopback_members_run(&r, 100);
         ck_assert(memberlist_initial_join_done(r.m[0].g)); /* all peers were tried */
-        loopring_open(&r, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        loopring_close(&r, 1);
-        loopring_until_status(&r, 0, 1, SWIM_DEAD);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        loopring_until_status(&r, 1, 0, SWIM_ALIVE);
-        ck_assert_int_ge((int)loopring_metric(&r, 0, "metallb_memberlist_joins_total{result=\"failed\"}"), 2);
-        loopring_fini(&r);
+        loopback_members_open(&r, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_close(&r, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_DEAD);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);
+        ck_assert_int_ge((int)loopback_members_metric(&r, 0, "metallb_memberlist_joins_total{result=\"failed\"}"), 2);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 /* ---- Keys ---- */
 
-static bool warned(struct loopring *r, const void *arg)
+static bool warned(struct loopback_members *r, const void *arg)
 {
         return r->m[*(const unsigned *)arg].n_warnings > 0;
 }
@@ -202,26 +202,26 @@ START_TEST(strangers_stay_out)
                 { 0, 0, "one", "two", false },
                 { 0, 0, "one", NULL, false },
         };
-        struct loopring r;
+        struct loopback_members r;
         unsigned one = 0;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.label = rows[_i].label_a;
         r.keys = rows[_i].a ? one_key(rows[_i].a) : (struct keyring){ .n = 0 };
-        loopring_open(&r, 0);
+        loopback_members_open(&r, 0);
         r.label = rows[_i].label_b;
         r.keys = rows[_i].b ? one_key(rows[_i].b) : (struct keyring){ .n = 0 };
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
         if (rows[_i].says)
-                loopring_until(&r, warned, &one, "a warning");
-        loopring_run(&r, 300);
-        ck_assert_int_eq(loopring_status(&r, 0, 1), -1);
-        ck_assert_int_eq(loopring_status(&r, 1, 0), -1);
+                loopback_members_until(&r, warned, &one, "a warning");
+        loopback_members_run(&r, 300);
+        ck_assert_int_eq(loopback_members_status(&r, 0, 1), -1);
+        ck_assert_int_eq(loopback_members_status(&r, 1, 0), -1);
         ck_assert_int_ge(
-                (int)loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}"), 1);
+                (int)loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}"), 1);
         ck_assert(memberlist_initial_join_done(r.m[1].g)); /* the only peer was tried */
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -229,11 +229,11 @@ END_TEST
  * warnings. */
 START_TEST(outsiders_are_named_once_a_minute)
 {
-        struct loopring r;
+        struct loopback_members r;
         struct memberlist *g;
 
-        loopring_init(&r);
-        loopring_open(&r, 0);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
         g = r.m[0].g;
         for (unsigned i = 0; i < 20; i++) {
                 memberlist_warn(g, MEMBERLIST_WARN_PEER, "10.0.0.%u sends nonsense", i);
@@ -244,43 +244,43 @@ START_TEST(outsiders_are_named_once_a_minute)
                 ck_assert_str_eq(r.m[0].last_warning, i == 0 ? "10.0.0.0 sends nonsense" : "another version");
         }
         ck_assert_uint_eq(r.m[0].n_warnings, 2);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 START_TEST(key_changes_under_way)
 {
         struct keyring old = one_key('o'), new = one_key('n'), both = old;
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.keys = old;
         for (unsigned i = 0; i < 3; i++)
-                loopring_open(&r, i);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_peers(&r, 2, 0, 1);
-        loopring_until_status(&r, 1, 2, SWIM_ALIVE);
+                loopback_members_open(&r, i);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_peers(&r, 2, 0, 1);
+        loopback_members_until_status(&r, 1, 2, SWIM_ALIVE);
         ck_assert_int_eq(keyring_add(&both, &new.keys[0]), 0);
         for (int step = 0; step < 3; step++) {
                 if (step == 1)
                         ck_assert_int_eq(keyring_use(&both, &new.keys[0]), 0);
                 for (unsigned i = 0; i < 3; i++) {
                         memberlist_set_keys(r.m[i].g, step < 2 ? &both : &new);
-                        loopring_run(&r, 300); /* three probe intervals and many gossip rounds */
+                        loopback_members_run(&r, 300); /* three probe intervals and many gossip rounds */
                 }
         }
         for (unsigned i = 0; i < 3; i++) {
-                ck_assert_int_eq(loopring_status(&r, i, (i + 1) % 3), SWIM_ALIVE);
-                ck_assert(loopring_metric(&r, i, "metallb_memberlist_dropped_total{reason=\"decryption\"}") ==
+                ck_assert_int_eq(loopback_members_status(&r, i, (i + 1) % 3), SWIM_ALIVE);
+                ck_assert(loopback_members_metric(&r, i, "metallb_memberlist_dropped_total{reason=\"decryption\"}") ==
                         0);
-                ck_assert(loopring_metric(&r, i,
+                ck_assert(loopback_members_metric(&r, i,
                                   "metallb_memberlist_bytes_total{direction=\"in\",transport=\"udp\"}") > 0);
         }
         r.keys = new;
-        loopring_open(&r, 3);
-        loopring_peers(&r, 3, 0, 1);
-        loopring_until_status(&r, 2, 3, SWIM_ALIVE);
-        loopring_fini(&r);
+        loopback_members_open(&r, 3);
+        loopback_members_peers(&r, 3, 0, 1);
+        loopback_members_until_status(&r, 2, 3, SWIM_ALIVE);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -289,40 +289,40 @@ END_TEST
 START_TEST(starts_while_the_key_changes)
 {
         struct keyring both = one_key('o'), new = one_key('n');
-        struct loopring r;
+        struct loopback_members r;
         double lost;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.keys = both;
         ck_assert_int_eq(keyring_stage(&both, &new.keys[0]), 1);
         for (unsigned i = 0; i < 3; i++) {
-                loopring_open(&r, i);
-                loopring_peers(&r, i, 0, i);
+                loopback_members_open(&r, i);
+                loopback_members_peers(&r, i, 0, i);
                 memberlist_set_keys(r.m[i].g, &both);
         }
-        loopring_until_status(&r, 1, 2, SWIM_ALIVE);
+        loopback_members_until_status(&r, 1, 2, SWIM_ALIVE);
         r.keys = new;
-        loopring_open(&r, 3);
-        loopring_peers(&r, _i ? 3 : 0, 0, 4);
+        loopback_members_open(&r, 3);
+        loopback_members_peers(&r, _i ? 3 : 0, 0, 4);
         for (unsigned i = 0; i < 3; i++) {
-                loopring_until_status(&r, 3, i, SWIM_ALIVE);
-                loopring_until_status(&r, i, 3, SWIM_ALIVE);
+                loopback_members_until_status(&r, 3, i, SWIM_ALIVE);
+                loopback_members_until_status(&r, i, 3, SWIM_ALIVE);
         }
         ck_assert(memberlist_initial_join_done(r.m[_i ? 3 : 0].g));
-        loopring_run(&r, 300);
-        lost = loopring_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
-        loopring_run(&r, 1000);
+        loopback_members_run(&r, 300);
+        lost = loopback_members_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
+        loopback_members_run(&r, 1000);
         ck_assert_uint_eq(r.m[3].n_events[SWIM_LEAVE], 0);
-        ck_assert(loopring_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
+        ck_assert(loopback_members_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
         ck_assert_int_eq(keyring_use(&both, &new.keys[0]), 0);
         for (unsigned i = 0; i < 3; i++)
                 memberlist_set_keys(r.m[i].g, &both);
-        loopring_run(&r, 300);
+        loopback_members_run(&r, 300);
         /* Drop the old key on one member, to check that no peer still encrypts with it. */
         memberlist_set_keys(r.m[0].g, &new);
-        loopring_run(&r, 1000);
-        ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == 0);
-        loopring_fini(&r);
+        loopback_members_run(&r, 1000);
+        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == 0);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -334,47 +334,47 @@ START_TEST(peers_of_both_eras)
         struct keyring ours = { .n = 0 }, theirs = { .n = 1 };
         bool newer = _i & 1, we_dial = _i & 2;
         struct keyring_key key;
-        struct loopring r;
+        struct loopback_members r;
         double lost;
 
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"secret", 6), 0);
         ck_assert_int_eq(keyring_use(&ours, &key), 0);
         theirs.keys[0].n = 32;
         memcpy(theirs.keys[0].bytes, newer ? key.sha256 : key.bytes, 32);
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.keys = ours;
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
         r.keys = theirs;
-        loopring_open(&r, 2);
-        loopring_open(&r, 3);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_peers(&r, 3, 2, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        loopring_until_status(&r, 2, 3, SWIM_ALIVE);
-        loopring_peers(&r, we_dial ? 1 : 3, 0, 4); /* only one member dials, from either group */
+        loopback_members_open(&r, 2);
+        loopback_members_open(&r, 3);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_peers(&r, 3, 2, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_until_status(&r, 2, 3, SWIM_ALIVE);
+        loopback_members_peers(&r, we_dial ? 1 : 3, 0, 4); /* only one member dials, from either group */
         for (unsigned i = 0; i < 4; i++)
                 for (unsigned who = 0; who < 4; who++)
-                        loopring_until_status(&r, i, who, SWIM_ALIVE);
+                        loopback_members_until_status(&r, i, who, SWIM_ALIVE);
         ck_assert(memberlist_initial_join_done(r.m[we_dial ? 1 : 3].g));
-        loopring_run(&r, 300);
-        lost = loopring_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
-        loopring_run(&r, 1000); /* ten probe intervals and fifty gossip rounds */
+        loopback_members_run(&r, 300);
+        lost = loopback_members_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
+        loopback_members_run(&r, 1000); /* ten probe intervals and fifty gossip rounds */
         for (unsigned i = 0; i < 4; i++) {
                 for (unsigned who = 0; who < 4; who++)
-                        ck_assert_int_eq(loopring_status(&r, i, who), SWIM_ALIVE);
+                        ck_assert_int_eq(loopback_members_status(&r, i, who), SWIM_ALIVE);
                 ck_assert_uint_eq(r.m[i].n_events[SWIM_LEAVE], 0);
         }
-        ck_assert(loopring_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
-        loopring_fini(&r);
+        ck_assert(loopback_members_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 /* ---- Misbehaving peers ---- */
 
-static int dial_member(struct loopring *r, unsigned i)
+static int dial_member(struct loopback_members *r, unsigned i)
 {
-        struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(LOOPRING_PORT) };
+        struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(LOOPBACK_MEMBERS_PORT) };
         int fd = socket(AF_INET, SOCK_STREAM, 0);
 
         memcpy(&sa.sin_addr, r->m[i].at.ip.b, 4);
@@ -383,7 +383,7 @@ static int dial_member(struct loopring *r, unsigned i)
         return fd;
 }
 
-static bool has_end(struct loopring *r, const void *arg)
+static bool has_end(struct loopback_members *r, const void *arg)
 {
         char c[1000];
         ssize_t n;
@@ -399,50 +399,50 @@ static bool has_end(struct loopring *r, const void *arg)
  * join. */
 START_TEST(a_thousand_connections)
 {
-        struct loopring r;
+        struct loopback_members r;
         int *fds = calloc(1000, sizeof(*fds)), n_open = 0;
         char c;
 
         ck_assert_ptr_nonnull(fds);
-        loopring_init(&r);
-        loopring_open(&r, 0);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
         for (int i = 0; i < 1000; i++) {
                 fds[i] = dial_member(&r, 0);
                 if (i % 50 == 0)
-                        loopring_run(&r, 10);
+                        loopback_members_run(&r, 10);
         }
-        loopring_run(&r, 200);
+        loopback_members_run(&r, 200);
         ck_assert_uint_eq(r.m[0].g->n_inbound, MEMBERLIST_CONNS_PER_IP);
-        loopring_open(&r, 1); /* dials from a different address */
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_open(&r, 1); /* dials from a different address */
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         for (int i = 0; i < 1000; i++) {
                 n_open += recv(fds[i], &c, 1, MSG_DONTWAIT) < 0 && errno == EAGAIN;
                 (void)close(fds[i]);
         }
         ck_assert_int_eq(n_open, MEMBERLIST_CONNS_PER_IP);
-        ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}") >=
+        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}") >=
                 1000 - MEMBERLIST_CONNS_PER_IP);
         free(fds);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 START_TEST(silence_ends_a_connection)
 {
-        struct loopring r;
+        struct loopback_members r;
         int fd;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.tuning.tcp_timeout = 200;
-        loopring_open(&r, 0);
+        loopback_members_open(&r, 0);
         fd = dial_member(&r, 0);
         ck_assert_int_eq(send(fd, "\x06\x83", 2, 0), 2);
-        loopring_until(&r, has_end, &fd, "the deadline");
+        loopback_members_until(&r, has_end, &fd, "the deadline");
         ck_assert_uint_eq(r.m[0].g->n_inbound, 0);
         ck_assert_uint_eq(r.m[0].g->buffered, 0);
         (void)close(fd);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -450,7 +450,7 @@ END_TEST
  * released. */
 START_TEST(streams_hold_a_bounded_sum)
 {
-        struct loopring r;
+        struct loopback_members r;
         int fds[4];
         size_t chunk = 1 << 20, sent[4] = { 0 };
         char *zeros = calloc(1, chunk);
@@ -458,9 +458,9 @@ START_TEST(streams_hold_a_bounded_sum)
 
         ck_assert_ptr_nonnull(zeros);
         memcpy(zeros, "\x0a\x01\x3f\xff\xff", 5); /* header of a 20 MiB encrypted message */
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.keys = one_key('k');
-        loopring_open(&r, 0);
+        loopback_members_open(&r, 0);
         for (int i = 0; i < 4; i++)
                 fds[i] = dial_member(&r, 0);
         for (int round = 0; round < 4000 && !cut; round++) {
@@ -471,17 +471,17 @@ START_TEST(streams_hold_a_bounded_sum)
                         cut |= n < 0 && errno != EAGAIN;
                         sent[i] += n > 0 ? (size_t)n : 0;
                 }
-                loopring_run(&r, 1);
+                loopback_members_run(&r, 1);
                 ck_assert_uint_le(r.m[0].g->buffered, MEMBERLIST_BUFFERED_MAX);
         }
         ck_assert(cut);
         for (int i = 0; i < 4; i++)
                 (void)close(fds[i]);
         while (r.m[0].g->n_inbound > 0)
-                loopring_run(&r, 10);
+                loopback_members_run(&r, 10);
         ck_assert_uint_eq(r.m[0].g->buffered, 0);
         free(zeros);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -493,15 +493,15 @@ START_TEST(rubbish)
                 "\x09\x80", "GET /" };
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT, bomb = BUF_INIT;
         uint8_t *zeros = calloc(1, 1 << 24);
-        struct loopring r;
+        struct loopback_members r;
         int udp = socket(AF_INET, SOCK_DGRAM, 0);
-        struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(LOOPRING_PORT) };
+        struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(LOOPBACK_MEMBERS_PORT) };
 
-        loopring_init(&r);
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         ck_assert_ptr_nonnull(zeros);
         ck_assert_int_eq(lzw_encode(&lzw, zeros, 1 << 24), 0);
         ck_assert_uint_lt(lzw.len, 65000);
@@ -512,27 +512,27 @@ START_TEST(rubbish)
                 (void)sendto(udp, zeros, 65507, 0, (struct sockaddr *)&sa, sizeof(sa));
                 (void)sendto(udp, zeros, 0, 0, (struct sockaddr *)&sa, sizeof(sa));
                 (void)sendto(udp, "\x0c\1\2\3\4\5", 6, 0, (struct sockaddr *)&sa, sizeof(sa));
-                loopring_run(&r, 5);
+                loopback_members_run(&r, 5);
         }
         for (size_t i = 0; i < ARRAY_LEN(streams); i++) {
                 int fd = dial_member(&r, 0);
 
                 (void)send(fd, streams[i], strlen(streams[i]) + 1, MSG_NOSIGNAL);
                 (void)shutdown(fd, SHUT_WR);
-                loopring_until(&r, has_end, &fd, "the end of a connection");
+                loopback_members_until(&r, has_end, &fd, "the end of a connection");
                 (void)close(fd);
         }
-        ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"crc\"}") >= 1);
-        ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") >= 1);
-        ck_assert_int_eq(loopring_status(&r, 0, 1), SWIM_ALIVE);
-        ck_assert_int_eq(loopring_status(&r, 1, 0), SWIM_ALIVE);
+        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"crc\"}") >= 1);
+        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") >= 1);
+        ck_assert_int_eq(loopback_members_status(&r, 0, 1), SWIM_ALIVE);
+        ck_assert_int_eq(loopback_members_status(&r, 1, 0), SWIM_ALIVE);
         (void)close(udp);
         free(zeros);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
-static bool is_crowded(struct loopring *r, const void *arg)
+static bool is_crowded(struct loopback_members *r, const void *arg)
 {
         return swim_member_count(memberlist_swim(r->m[0].g)) >= *(const size_t *)arg;
 }
@@ -546,14 +546,14 @@ START_TEST(crowds_of_fakes)
         CLEANUP(buf_fini) struct buf wire = BUF_INIT;
         const uint8_t nonce[PACKET_NONCE_LEN] = { 0 };
         size_t full = 20000, sent = 0;
-        struct loopring r;
+        struct loopback_members r;
         int fd;
 
-        loopring_init(&r);
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_init(&r);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         ck_assert_int_eq(memberlist_push_pull_encode(&list, false, 30000), 0);
         for (unsigned i = 0; i < 30000; i++) {
                 const uint8_t addr[4] = { 127, 255, (uint8_t)(i >> 8), (uint8_t)i };
@@ -573,15 +573,15 @@ START_TEST(crowds_of_fakes)
                 ssize_t n = send(fd, wire.p + sent, wire.len - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
 
                 sent += n > 0 ? (size_t)n : 0;
-                loopring_run(&r, 1);
+                loopback_members_run(&r, 1);
         }
-        loopring_until(&r, is_crowded, &full, "a crowd");
-        loopring_run(&r, 1000);
+        loopback_members_until(&r, is_crowded, &full, "a crowd");
+        loopback_members_run(&r, 1000);
         ck_assert_uint_eq(swim_member_count(memberlist_swim(r.m[0].g)), full);
-        ck_assert_uint_ge(r.m[0].n_lost, 1);
-        ck_assert_int_eq(loopring_status(&r, 0, 1), SWIM_ALIVE);
+        ck_assert_uint_ge(r.m[0].n_resyncs, 1);
+        ck_assert_int_eq(loopback_members_status(&r, 0, 1), SWIM_ALIVE);
         (void)close(fd);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -589,28 +589,28 @@ END_TEST
 
 START_TEST(refuses_bad_orders)
 {
-        struct loopring r;
+        struct loopback_members r;
         struct memberlist *g = NULL;
         struct err e = { "" };
         char label[300];
-        struct memberlist_conf c = { .name = "", .bind = loopring_addr(0).ip, .tuning = tuning_lan };
+        struct memberlist_conf c = { .name = "", .bind = loopback_members_addr(0).ip, .tuning = tuning_lan };
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.name = "n";
         c.bind = (struct ip){ IP_V4, { 0 } };
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
-        c.bind = loopring_addr(0).ip;
+        c.bind = loopback_members_addr(0).ip;
         memset(label, 'l', sizeof(label));
         label[256] = '\0';
         c.label = label;
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.label = NULL;
         ck_assert_ptr_null(g);
-        loopring_open(&r, 0);
-        ck_assert_int_eq(loopring_try_open(&r, 0), -EADDRINUSE);
+        loopback_members_open(&r, 0);
+        ck_assert_int_eq(loopback_members_try_open(&r, 0), -EADDRINUSE);
         ck_assert_int_eq(memberlist_set_peers(r.m[0].g, &r.m[0].at, MEMBERLIST_PEERS_MAX + 1), -E2BIG);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -618,40 +618,40 @@ END_TEST
  * event. */
 START_TEST(closes_at_any_step)
 {
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.keys = one_key('k');
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 2);
-        loopring_peers(&r, 0, 0, 2);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 2);
+        loopback_members_peers(&r, 0, 0, 2);
         for (int step = 0; step < _i; step++)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         if (_i % 3 == 1)
                 memberlist_leave(r.m[0].g, 1000, on_left, &r.m[0]);
-        loopring_close(&r, 0);
-        loopring_run(&r, 20);
+        loopback_members_close(&r, 0);
+        loopback_members_run(&r, 20);
         ck_assert_uint_eq(r.m[0].n_closed, 1);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
         ck_assert_uint_eq(r.m[1].n_closed, 1);
 }
 END_TEST
 
 START_TEST(closes_inside_an_event)
 {
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         for (unsigned i = 0; i < 4; i++) {
-                loopring_open(&r, i);
+                loopback_members_open(&r, i);
                 r.m[i].close_at_event = i == 0 ? (unsigned)_i : 0;
         }
         for (unsigned i = 1; i < 4; i++)
-                loopring_peers(&r, i, 0, 1);
+                loopback_members_peers(&r, i, 0, 1);
         while (r.m[0].n_closed == 0)
-                loopring_run(&r, 5);
-        loopring_fini(&r);
+                loopback_members_run(&r, 5);
+        loopback_members_fini(&r);
         ck_assert_uint_eq(r.m[0].n_closed, 1);
 }
 END_TEST
@@ -659,21 +659,21 @@ END_TEST
 START_TEST(no_memory_at_the_start)
 {
         for (unsigned n = 0;; n++) {
-                struct loopring r;
+                struct loopback_members r;
                 int rc;
 
-                loopring_init(&r);
+                loopback_members_init(&r);
                 ck_assert_int_eq(metrics_new(&r.m[0].reg), 0);
                 alloc_fault_arm(n);
-                rc = loopring_try_open(&r, 0);
+                rc = loopback_members_try_open(&r, 0);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(rc, 0);
-                        loopring_fini(&r);
+                        loopback_members_fini(&r);
                         break;
                 }
                 /* The member also works if a metric could not be allocated. */
                 ck_assert(rc == 0 || rc == -ENOMEM);
-                loopring_fini(&r);
+                loopback_members_fini(&r);
         }
 }
 END_TEST
@@ -682,23 +682,23 @@ END_TEST
  * some iterations wait for it; the others check that everything can be closed. */
 START_TEST(no_memory_under_way)
 {
-        struct loopring r;
+        struct loopback_members r;
 
-        loopring_init(&r);
+        loopback_members_init(&r);
         r.keys = one_key('k');
-        loopring_open(&r, 0);
-        loopring_open(&r, 1);
-        loopring_peers(&r, 1, 0, 1);
+        loopback_members_open(&r, 0);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
         alloc_fault_arm((unsigned)_i);
         /* No libcheck calls here, because libcheck exits if an allocation fails. */
         for (int turn = 0; turn < 30; turn++)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         (void)alloc_fault_disarm();
         if (_i % 8 == 0) {
-                loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-                loopring_until_status(&r, 1, 0, SWIM_ALIVE);
+                loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+                loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);
         }
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
@@ -715,7 +715,7 @@ static void keep_words(void *ctx, const char *words)
 /* The address may belong to an interface that comes up later, or to another node by misconfiguration. */
 START_TEST(binds_to_an_address_to_come)
 {
-        struct loopring r;
+        struct loopback_members r;
         char said[256] = "";
         struct memberlist_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
         struct memberlist *g = NULL;
@@ -724,35 +724,35 @@ START_TEST(binds_to_an_address_to_come)
         c.port = (uint16_t)(20000 + getpid() % 20000);
         c.ctx = said;
         c.warning = keep_words;
-        loopring_init(&r);
+        loopback_members_init(&r);
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), 0);
         (void)uv_run(&r.loop, UV_RUN_ONCE);
         ck_assert_str_eq(said,
                 "this node does not have the ring's address, 192.0.2.1: no other speaker hears it until it does");
         memberlist_close(g, NULL, NULL);
         (void)uv_run(&r.loop, UV_RUN_DEFAULT);
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 
 /* 0.0.0.0 cannot be advertised, so peers reach the member at its separate advertise address. */
 START_TEST(listens_on_all_addresses)
 {
-        struct loopring r;
-        struct memberlist_conf c = { .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopring_addr(0).ip };
-        struct swim_addr at = loopring_addr(0);
+        struct loopback_members r;
+        struct memberlist_conf c = { .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopback_members_addr(0).ip };
+        struct swim_addr at = loopback_members_addr(0);
         struct swim_member m;
 
         at.port = c.port = (uint16_t)(20000 + getpid() % 20000);
-        loopring_init(&r);
+        loopback_members_init(&r);
         c.tuning = r.tuning;
         ck_assert_int_eq(memberlist_new(&r.m[0].g, &r.loop, &c, NULL), 0);
-        loopring_open(&r, 1);
+        loopback_members_open(&r, 1);
         ck_assert_int_eq(memberlist_set_peers(r.m[1].g, &at, 1), 0);
-        loopring_until_status(&r, 1, 0, SWIM_ALIVE);
-        loopring_until_status(&r, 0, 1, SWIM_ALIVE);
+        loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         ck_assert(swim_find_member(memberlist_swim(r.m[1].g), "m0", &m) && ip_equal(&m.addr.ip, &at.ip));
-        loopring_fini(&r);
+        loopback_members_fini(&r);
 }
 END_TEST
 

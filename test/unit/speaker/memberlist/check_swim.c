@@ -58,37 +58,37 @@ static const struct rule {
         { "left, dead stays dead", SWIM_DEAD, MEMBERLIST_MSG_DEAD, 6, true, SWIM_DEAD, 5, NO_EVENT, false },
 };
 
-static struct swimbox *ring_of_five(int had)
+static struct swim_fixture *ring_of_five(int had)
 {
-        struct swimbox *b = box_new(NULL, 0);
+        struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         for (unsigned k = 2; k < 5; k++)
-                box_alive(b, k, 1);
+                swim_fixture_alive(b, k, 1);
         if (had >= 0)
-                box_alive(b, 1, 5);
+                swim_fixture_alive(b, 1, 5);
         if (had == SWIM_SUSPECT)
-                box_suspect(b, 1, 5, 3);
+                swim_fixture_suspect(b, 1, 5, 3);
         else if (had == SWIM_DEAD || had == SWIM_LEFT)
-                box_dead(b, 1, 5, had == SWIM_LEFT ? 1 : 3);
-        box_run(b, 20); /* Run until the pending broadcasts have been sent. */
-        while (b->n_datagrams == 0 || box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n4", -1) < 4)
-                box_run(b, 200);
-        box_run(b, 400);
-        box_clear(b);
+                swim_fixture_dead(b, 1, 5, had == SWIM_LEFT ? 1 : 3);
+        swim_fixture_run(b, 20); /* Run until the pending broadcasts have been sent. */
+        while (b->n_datagrams == 0 || swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n4", -1) < 4)
+                swim_fixture_run(b, 200);
+        swim_fixture_run(b, 400);
+        swim_fixture_clear(b);
         return b;
 }
 
 START_TEST(rule)
 {
         const struct rule *t = &rules[_i];
-        CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
-        struct memberlist_msg m = box_alive_msg(1, t->incarnation);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(t->had);
+        struct memberlist_msg m = swim_fixture_alive_msg(1, t->incarnation);
         struct swim_member now;
 
         m.type = t->type;
-        m.from = box_bytes(t->from_itself ? "n1" : "n2");
-        box_give(b, 2, &m);
-        now = box_member(b, 1);
+        m.from = swim_fixture_bytes(t->from_itself ? "n1" : "n2");
+        swim_fixture_deliver(b, 2, &m);
+        now = swim_fixture_member(b, 1);
         ck_assert_msg((now.name != NULL) == (t->status >= 0), "%s", t->name);
         if (now.name) {
                 ck_assert_msg((int)now.status == t->status, "%s: is %d", t->name, (int)now.status);
@@ -97,10 +97,10 @@ START_TEST(rule)
         ck_assert_msg(b->n_events == (t->event == NO_EVENT ? 0 : 1), "%s: %zu events", t->name, b->n_events);
         if (b->n_events > 0)
                 ck_assert_msg((int)b->events[0].type == t->event, "%s", t->name);
-        box_run(b, 450);
-        ck_assert_msg((box_n_sent(b, t->type, "n1", -1) > 0) == t->told, "%s: told", t->name);
+        swim_fixture_run(b, 450);
+        ck_assert_msg((swim_fixture_n_sent(b, t->type, "n1", -1) > 0) == t->told, "%s: told", t->name);
         if (t->told)
-                ck_assert_uint_eq(box_sent(b, 0, t->type, "n1", -1)->m.incarnation, t->incarnation);
+                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, t->type, "n1", -1)->m.incarnation, t->incarnation);
 }
 END_TEST
 
@@ -126,76 +126,76 @@ static const struct self_rule {
 START_TEST(about_us)
 {
         const struct self_rule *t = &self_rules[_i];
-        CLEANUP(box_freep) struct swimbox *b = ring_of_five(-1);
-        struct memberlist_msg m = box_alive_msg(0, t->incarnation);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(-1);
+        struct memberlist_msg m = swim_fixture_alive_msg(0, t->incarnation);
         struct swim_stats counts;
 
         m.type = t->type;
-        m.from = box_bytes("n2");
+        m.from = swim_fixture_bytes("n2");
         if (t->other_meta)
-                m.meta = box_bytes("x");
-        box_give(b, 2, &m);
+                m.meta = swim_fixture_bytes("x");
+        swim_fixture_deliver(b, 2, &m);
         swim_get_stats(b->s, &counts);
-        ck_assert_uint_eq(box_member(b, 0).incarnation, t->now);
-        ck_assert_int_eq(box_member(b, 0).status, SWIM_ALIVE);
-        ck_assert_uint_eq(box_member(b, 0).n_meta, 0);
-        ck_assert_uint_eq(box_n_events(b, SWIM_REFUTED, "n0"), t->now > 1);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, t->now);
+        ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_ALIVE);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).n_meta, 0);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_REFUTED, "n0"), t->now > 1);
         ck_assert_uint_eq(counts.refutations, t->now > 1);
         ck_assert_uint_eq(counts.health, t->now > 1);
         /* The accuser gets an alive message at once, even if its accusation was outdated. */
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), t->type != MEMBERLIST_MSG_ALIVE);
-        box_clear(b);
-        box_run(b, 450);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->now > 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), t->type != MEMBERLIST_MSG_ALIVE);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 450);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->now > 1);
         if (t->now > 1)
-                ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation, t->now);
+                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation, t->now);
 }
 END_TEST
 
 START_TEST(suspicion_ends_in_death)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        const struct box_event *dead;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        const struct swim_fixture_event *dead;
         uint64_t began;
 
-        box_ring(b, 10);
+        swim_fixture_add_members(b, 10);
         began = b->now_ms;
-        box_suspect(b, 1, 1, 2);
+        swim_fixture_suspect(b, 1, 1, 2);
         /* A repeat by the same accuser is not a confirmation and is not gossiped again. */
-        box_suspect(b, 1, 1, 2);
-        box_run(b, 2000);
-        ck_assert_int_eq(box_member(b, 1).status, SWIM_SUSPECT);
-        ck_assert_uint_eq(box_n_events(b, SWIM_SUSPECTED, "n1"), 1);
-        box_suspect(b, 1, 1, 3);
-        box_run(b, 200);
-        box_clear(b);
-        box_suspect(b, 1, 1, 4);
-        while (!(dead = box_event(b, 0, SWIM_LEAVE, "n1")))
-                box_run(b, 10);
+        swim_fixture_suspect(b, 1, 1, 2);
+        swim_fixture_run(b, 2000);
+        ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_SUSPECT);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_SUSPECTED, "n1"), 1);
+        swim_fixture_suspect(b, 1, 1, 3);
+        swim_fixture_run(b, 200);
+        swim_fixture_clear(b);
+        swim_fixture_suspect(b, 1, 1, 4);
+        while (!(dead = swim_fixture_find_event(b, 0, SWIM_LEAVE, "n1")))
+                swim_fixture_run(b, 10);
         ck_assert_int_eq(dead->status, SWIM_DEAD);
         ck_assert_uint_ge(dead->at_ms - began, 4000);
         ck_assert_uint_le(dead->at_ms - began, 4050);
-        box_run(b, 500);
-        ck_assert_uint_gt(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", -1), 0);
-        ck_assert_uint_gt(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", -1), 0);
-        ck_assert_int_eq(memcmp(box_sent(b, 0, MEMBERLIST_MSG_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
+        swim_fixture_run(b, 500);
+        ck_assert_uint_gt(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", -1), 0);
+        ck_assert_uint_gt(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", -1), 0);
+        ck_assert_int_eq(memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
 }
 END_TEST
 
 START_TEST(refutation_ends_suspicion)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 3);
-        box_suspect(b, 1, 1, 2);
+        swim_fixture_add_members(b, 3);
+        swim_fixture_suspect(b, 1, 1, 2);
         for (int i = 0; i < 100; i++) {
-                box_run(b, 100);
-                box_ack_all(b);
+                swim_fixture_run(b, 100);
+                swim_fixture_ack_all(b);
                 if (i == 30)
-                        box_alive(b, 1, 2);
+                        swim_fixture_alive(b, 1, 2);
         }
-        ck_assert_int_eq(box_member(b, 1).status, SWIM_ALIVE);
-        ck_assert_uint_eq(box_n_events(b, SWIM_LEAVE, "n1"), 0);
+        ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_ALIVE);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_LEAVE, "n1"), 0);
 }
 END_TEST
 
@@ -223,33 +223,33 @@ static const struct sanity {
 START_TEST(sane_members_only)
 {
         const struct sanity *t = &sanities[_i];
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         uint8_t bytes[600];
-        struct memberlist_msg m = box_alive_msg(1, 1);
+        struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
 
         memset(bytes, 'z', sizeof(bytes));
         m.node = (struct memberlist_bytes){ bytes, t->n_name };
         m.addr = (struct memberlist_bytes){ bytes, t->n_addr };
         m.meta = (struct memberlist_bytes){ bytes, t->n_meta };
         m.vsn = (struct memberlist_bytes){ t->vsn, 6 };
-        box_give(b, 1, &m);
+        swim_fixture_deliver(b, 1, &m);
         ck_assert_msg(swim_member_count(b->s) == (t->known ? 2 : 1), "%s", t->name);
 }
 END_TEST
 
 START_TEST(names_are_bytes)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct memberlist_msg m = box_alive_msg(1, 1);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
 
         /* As a C string, this name would equal "a". */
         m.node = (struct memberlist_bytes){ (const uint8_t *)"a\0b", 3 };
-        box_give(b, 1, &m);
+        swim_fixture_deliver(b, 1, &m);
         ck_assert_uint_eq(swim_member_count(b->s), 1);
-        m = box_alive_msg(1, 1);
+        m = swim_fixture_alive_msg(1, 1);
         m.port = 0; /* port 0 means the local port */
-        box_give(b, 1, &m);
-        ck_assert_uint_eq(box_member(b, 1).addr.port, 7946);
+        swim_fixture_deliver(b, 1, &m);
+        ck_assert_uint_eq(swim_fixture_member(b, 1).addr.port, 7946);
 }
 END_TEST
 
@@ -271,63 +271,63 @@ static const struct takeover {
 START_TEST(another_address)
 {
         const struct takeover *t = &takeovers[_i];
-        CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(t->had);
         /* After a leave, the incarnation may be lower. */
-        struct memberlist_msg m = box_alive_msg(1, t->taken ? 3 : 9);
-        struct swim_addr other = box_at(77), was = box_at(1);
+        struct memberlist_msg m = swim_fixture_alive_msg(1, t->taken ? 3 : 9);
+        struct swim_addr other = swim_fixture_addr(77), was = swim_fixture_addr(1);
         uint8_t mapped[16] = { [10] = 0xff, [11] = 0xff };
         struct swim_member now;
 
         memcpy(mapped + 12, was.ip.b, 4);
         m.addr = t->mapped ? (struct memberlist_bytes){ mapped, 16 } : (struct memberlist_bytes){ other.ip.b, 4 };
-        box_give(b, 2, &m);
-        ck_assert_uint_eq(box_n_events(b, SWIM_CONFLICT, "n1"), !t->taken);
-        ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), t->taken);
-        now = box_member(b, 1);
+        swim_fixture_deliver(b, 2, &m);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_CONFLICT, "n1"), !t->taken);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), t->taken);
+        now = swim_fixture_member(b, 1);
         ck_assert(ip_equal(&now.addr.ip, t->taken ? &other.ip : &was.ip));
         ck_assert_uint_eq(now.incarnation, t->taken ? 3 : 5);
         if (t->taken)
                 return;
-        ck_assert_ptr_nonnull(strstr(b->events[0].words, t->mapped ? "10.0.0.1 " : "10.0.0.77 "));
-        box_give(b, 2, &m);
+        ck_assert_ptr_nonnull(strstr(b->events[0].message, t->mapped ? "10.0.0.1 " : "10.0.0.77 "));
+        swim_fixture_deliver(b, 2, &m);
         ck_assert_uint_eq(b->n_events, 1); /* at most one conflict event per second */
         b->now_ms += 1000;
-        box_give(b, 2, &m);
+        swim_fixture_deliver(b, 2, &m);
         ck_assert_uint_eq(b->n_events, 2);
 }
 END_TEST
 
 START_TEST(our_name_is_claimed)
 {
-        CLEANUP(box_freep) struct swimbox *b = ring_of_five(-1);
-        struct memberlist_msg m = box_alive_msg(0, 9);
-        struct swim_addr other = box_at(77);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(-1);
+        struct memberlist_msg m = swim_fixture_alive_msg(0, 9);
+        struct swim_addr other = swim_fixture_addr(77);
 
         m.addr = (struct memberlist_bytes){ other.ip.b, 4 };
-        box_give(b, 2, &m);
-        ck_assert_uint_eq(box_n_events(b, SWIM_CONFLICT, "n0"), 1);
-        ck_assert_uint_eq(box_member(b, 0).incarnation, 1);
+        swim_fixture_deliver(b, 2, &m);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_CONFLICT, "n0"), 1);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 1);
 }
 END_TEST
 
 START_TEST(dead_ones_are_forgotten)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct memberlist_msg m = box_alive_msg(1, 1);
-        struct swim_addr other = box_at(77);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
+        struct swim_addr other = swim_fixture_addr(77);
         struct swim_member now;
 
-        box_ring(b, 3);
-        box_dead(b, 1, 1, 2);
-        box_dead(b, 2, 1, 2);
+        swim_fixture_add_members(b, 3);
+        swim_fixture_dead(b, 1, 1, 2);
+        swim_fixture_dead(b, 2, 1, 2);
         ck_assert_uint_eq(swim_member_count(b->s), 3);
-        box_run(b, 29000);
+        swim_fixture_run(b, 29000);
         ck_assert_uint_eq(swim_member_count(b->s), 3);
-        box_run(b, 5000); /* Reaping happens when the probe list wraps around after 30 s. */
+        swim_fixture_run(b, 5000); /* Reaping happens when the probe list wraps around after 30 s. */
         ck_assert_uint_eq(swim_member_count(b->s), 1);
         m.addr = (struct memberlist_bytes){ other.ip.b, 4 };
-        box_give(b, 2, &m);
-        now = box_member(b, 1);
+        swim_fixture_deliver(b, 2, &m);
+        now = swim_fixture_member(b, 1);
         ck_assert(ip_equal(&now.addr.ip, &other.ip));
 }
 END_TEST
@@ -336,47 +336,47 @@ END_TEST
 
 START_TEST(meta_of_others)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct memberlist_msg m = box_alive_msg(1, 1);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
 
-        m.meta = box_bytes("rack");
-        box_give(b, 1, &m);
-        ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), 1);
-        ck_assert_uint_eq(box_member(b, 1).n_meta, 4);
-        m.meta = box_bytes("other");
-        box_give(b, 1, &m); /* ignored, because the incarnation is the same */
-        ck_assert_uint_eq(box_member(b, 1).n_meta, 4);
+        m.meta = swim_fixture_bytes("rack");
+        swim_fixture_deliver(b, 1, &m);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
+        ck_assert_uint_eq(swim_fixture_member(b, 1).n_meta, 4);
+        m.meta = swim_fixture_bytes("other");
+        swim_fixture_deliver(b, 1, &m); /* ignored, because the incarnation is the same */
+        ck_assert_uint_eq(swim_fixture_member(b, 1).n_meta, 4);
         m.incarnation = 2;
-        box_give(b, 1, &m);
-        ck_assert_uint_eq(box_n_events(b, SWIM_UPDATE, "n1"), 1);
-        ck_assert_int_eq(memcmp(box_member(b, 1).meta, "other", 5), 0);
+        swim_fixture_deliver(b, 1, &m);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_UPDATE, "n1"), 1);
+        ck_assert_int_eq(memcmp(swim_fixture_member(b, 1).meta, "other", 5), 0);
         m.incarnation = 3;
         m.meta = (struct memberlist_bytes){ NULL, 0 };
-        box_give(b, 1, &m);
-        ck_assert_uint_eq(box_n_events(b, SWIM_UPDATE, "n1"), 2);
-        ck_assert_uint_eq(box_member(b, 1).n_meta, 0);
+        swim_fixture_deliver(b, 1, &m);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_UPDATE, "n1"), 2);
+        ck_assert_uint_eq(swim_fixture_member(b, 1).n_meta, 0);
 }
 END_TEST
 
 START_TEST(meta_of_ours)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         uint8_t long_one[513] = { 1 };
-        const struct box_msg *m;
+        const struct swim_fixture_msg *m;
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         ck_assert_int_eq(swim_set_meta(b->s, long_one, 513, b->now_ms), -E2BIG);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
-        ck_assert_uint_eq(box_member(b, 0).incarnation, 2);
-        box_run(b, 300);
-        m = box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 2);
+        swim_fixture_run(b, 300);
+        m = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1);
         ck_assert_ptr_nonnull(m);
         ck_assert_uint_eq(m->m.incarnation, 2);
         ck_assert_uint_eq(m->m.meta.n, 4);
         ck_assert_int_eq(swim_set_meta(b->s, NULL, 0, b->now_ms), 0);
         ck_assert_int_eq(swim_set_meta(b->s, long_one, 512, b->now_ms), 0);
-        ck_assert_uint_eq(box_member(b, 0).incarnation, 4);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 4);
 }
 END_TEST
 
@@ -387,15 +387,15 @@ START_TEST(a_small_ring_is_told_at_once)
         } cases[] = { { 3, 2 }, { 99, 98 }, { 100, 0 } };
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-                CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+                CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-                box_ring(b, cases[i].members);
-                box_clear(b);
+                swim_fixture_add_members(b, cases[i].members);
+                swim_fixture_clear(b);
                 for (int again = 0; again < 2; again++)
                         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
                 ck_assert_uint_eq(b->n_datagrams, cases[i].told);
                 for (unsigned k = 1; k <= cases[i].told; k++)
-                        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", (int)k), 1);
+                        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", (int)k), 1);
         }
 }
 END_TEST
@@ -403,19 +403,19 @@ END_TEST
 START_TEST(some_are_told_at_once)
 {
         static const char *const names[] = { "n1", "n9", "n0", "n3", "n2" };
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 4);
-        box_dead(b, 3, 1, 1);
-        box_run(b, 3000);
+        swim_fixture_add_members(b, 4);
+        swim_fixture_dead(b, 3, 1, 1);
+        swim_fixture_run(b, 3000);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
-        box_clear(b);
+        swim_fixture_clear(b);
         swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 1), 1);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 1), 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), 1);
         ck_assert_uint_eq(b->n_datagrams, 2);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 2)->m.meta.n, 4);
-        box_clear(b);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 2)->m.meta.n, 4);
+        swim_fixture_clear(b);
         swim_leave(b->s, b->now_ms); /* After a leave, no alive message is sent. */
         swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
         ck_assert_uint_eq(b->n_datagrams, 0);
@@ -426,36 +426,36 @@ END_TEST
 
 START_TEST(leave)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        const struct box_msg *m;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        const struct swim_fixture_msg *m;
 
-        box_ring(b, 2);
+        swim_fixture_add_members(b, 2);
         ck_assert(!swim_leave_done(b->s));
         swim_leave(b->s, b->now_ms);
         swim_leave(b->s, b->now_ms);
         ck_assert(!swim_leave_done(b->s));
-        ck_assert_int_eq(box_member(b, 0).status, SWIM_LEFT);
+        ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_LEFT);
         /* The leave is sent four times, in gossip rounds every 200 ms and piggybacked on pings. */
-        box_run(b, 1000);
+        swim_fixture_run(b, 1000);
         ck_assert(swim_leave_done(b->s));
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n0", -1), 4);
-        m = box_sent(b, 0, MEMBERLIST_MSG_DEAD, "n0", -1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n0", -1), 4);
+        m = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_DEAD, "n0", -1);
         ck_assert_int_eq(memcmp(m->m.from.p, "n0", 2), 0);
-        box_clear(b);
-        box_alive(b, 0, 9); /* nothing is refuted after a leave */
-        box_suspect(b, 0, 9, 1);
-        box_dead(b, 0, 9, 1);
-        ck_assert_int_eq(box_member(b, 0).status, SWIM_LEFT);
+        swim_fixture_clear(b);
+        swim_fixture_alive(b, 0, 9); /* nothing is refuted after a leave */
+        swim_fixture_suspect(b, 0, 9, 1);
+        swim_fixture_dead(b, 0, 9, 1);
+        ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_LEFT);
         ck_assert_uint_eq(b->n_events, 0);
-        box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 77, .node = box_bytes("n0") });
+        swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 77, .node = swim_fixture_bytes("n0") });
         /* Pings are still answered until the process exits. */
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
 }
 END_TEST
 
 START_TEST(leave_alone)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         swim_leave(b->s, b->now_ms);
         ck_assert(swim_leave_done(b->s)); /* there is no member to notify */
@@ -465,7 +465,7 @@ END_TEST
 
 /* ---- Push/pull ---- */
 
-static int merge(struct swimbox *b, const struct memberlist_entry *e, size_t n)
+static int merge(struct swim_fixture *b, const struct memberlist_entry *e, size_t n)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -477,7 +477,7 @@ static int merge(struct swimbox *b, const struct memberlist_entry *e, size_t n)
 
 static struct memberlist_entry entry(unsigned k, uint32_t incarnation, int state)
 {
-        struct memberlist_msg m = box_alive_msg(k, incarnation);
+        struct memberlist_msg m = swim_fixture_alive_msg(k, incarnation);
 
         return (struct memberlist_entry){ .name = m.node,
                 .addr = m.addr,
@@ -508,16 +508,16 @@ static const struct merge_rule {
 START_TEST(merge_entry)
 {
         const struct merge_rule *t = &merge_rules[_i];
-        CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(t->had);
         struct memberlist_entry e = entry(1, t->incarnation, t->state);
         struct swim_member now;
 
         ck_assert_int_eq(merge(b, &e, 1), 0);
-        now = box_member(b, 1);
+        now = swim_fixture_member(b, 1);
         ck_assert_msg((now.name ? (int)now.status : -1) == t->status, "%s", t->name);
         if (t->status == SWIM_SUSPECT) { /* The local member is named as the accuser. */
-                box_run(b, 450);
-                ck_assert_int_eq(memcmp(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", -1)->m.from.p, "n0", 2), 0);
+                swim_fixture_run(b, 450);
+                ck_assert_int_eq(memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", -1)->m.from.p, "n0", 2), 0);
         }
 }
 END_TEST
@@ -525,12 +525,12 @@ END_TEST
 /* A restarted member learns from a push/pull what the cluster knows about it, and refutes that. */
 START_TEST(merge_of_us)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT), entry(1, 1, MEMBERLIST_STATE_ALIVE) };
 
         ck_assert_int_eq(merge(b, e, 2), 0);
-        ck_assert_uint_eq(box_member(b, 0).incarnation, 8);
-        ck_assert_int_eq(box_member(b, 0).status, SWIM_ALIVE);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 8);
+        ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_ALIVE);
 }
 END_TEST
 
@@ -552,21 +552,21 @@ static const struct versions {
 START_TEST(versions_meet)
 {
         const struct versions *t = &versions[_i];
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_entry e[] = { entry(1, 1, MEMBERLIST_STATE_ALIVE), entry(2, 1, t->state) };
 
         e[1].vsn = (struct memberlist_bytes){ t->vsn, 6 };
         ck_assert_msg(merge(b, e, 2) == t->want, "%s", t->name);
         /* either all entries are merged or none */
-        ck_assert_uint_eq(box_member(b, 1).name != NULL, t->want == 0);
+        ck_assert_uint_eq(swim_fixture_member(b, 1).name != NULL, t->want == 0);
         if (t->vsn[0] == 0)
-                ck_assert_ptr_null(box_member(b, 2).name);
+                ck_assert_ptr_null(swim_fixture_member(b, 2).name);
 }
 END_TEST
 
 START_TEST(local_state)
 {
-        CLEANUP(box_freep) struct swimbox *a = ring_of_five(SWIM_LEFT), *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *a = ring_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct memberlist_push_pull head;
         struct memberlist_reader r;
@@ -607,7 +607,7 @@ START_TEST(any_order_converges)
                 uint32_t incarnation;
                 bool dead;
         } story[40], swap;
-        CLEANUP(box_freep) struct swimbox *first = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *first = swim_fixture_new(NULL, 0);
         uint32_t alive[5] = { 0 }, dead[5] = { 0 };
 
         for (size_t i = 0; i < ARRAY_LEN(story); i++) {
@@ -617,15 +617,15 @@ START_TEST(any_order_converges)
         }
         for (unsigned k = 1; k < 5;
                 k++) /* Add the members first, because a dead message about an unknown member is ignored. */
-                box_alive(first, k, 1);
+                swim_fixture_alive(first, k, 1);
         for (int pass = 0; pass < 2; pass++)
                 for (size_t i = 0; i < ARRAY_LEN(story); i++) {
                         size_t j = rng_below(&rng, ARRAY_LEN(story));
 
                         if (story[i].dead)
-                                box_dead(first, story[i].k, story[i].incarnation, 9);
+                                swim_fixture_dead(first, story[i].k, story[i].incarnation, 9);
                         else
-                                box_alive(first, story[i].k, story[i].incarnation);
+                                swim_fixture_alive(first, story[i].k, story[i].incarnation);
                         swap = story[i];
                         story[i] = story[j];
                         story[j] = swap;
@@ -637,13 +637,13 @@ START_TEST(any_order_converges)
                 uint32_t *max = story[i].dead ? dead : alive;
 
                 if (story[i].dead)
-                        box_dead(first, story[i].k, story[i].incarnation, 9);
+                        swim_fixture_dead(first, story[i].k, story[i].incarnation, 9);
                 else
-                        box_alive(first, story[i].k, story[i].incarnation);
+                        swim_fixture_alive(first, story[i].k, story[i].incarnation);
                 max[story[i].k] = MAX(max[story[i].k], story[i].incarnation);
         }
         for (unsigned k = 1; k < 5; k++) {
-                struct swim_member m = box_member(first, k);
+                struct swim_member m = swim_fixture_member(first, k);
                 uint32_t a = MAX(alive[k], 1);
 
                 ck_assert_int_eq(m.status, a > dead[k] ? SWIM_ALIVE : SWIM_DEAD);
@@ -657,24 +657,24 @@ END_TEST
 
 START_TEST(table_is_full)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 50);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 50);
         struct swim_stats c;
 
         for (unsigned k = 1; k < 50; k++)
-                box_alive(b, k, 1);
+                swim_fixture_alive(b, k, 1);
         for (unsigned k = 100; k < 10100; k++) /* no live member is evicted */
-                box_alive(b, k, 1);
+                swim_fixture_alive(b, k, 1);
         swim_get_stats(b->s, &c);
         ck_assert_uint_eq(c.members, 50);
         ck_assert_uint_eq(c.rejected_members, 10000);
         for (unsigned k = 1; k < 50; k++)
-                ck_assert_int_eq(box_member(b, k).status, SWIM_ALIVE);
-        box_dead(b, 7, 1, 3);
-        box_dead(b, 8, 1, 3);
-        box_alive(b, 100, 1); /* evicts the member that has been dead longest */
-        ck_assert_ptr_null(box_member(b, 7).name);
-        ck_assert_ptr_nonnull(box_member(b, 8).name);
-        ck_assert_ptr_nonnull(box_member(b, 100).name);
+                ck_assert_int_eq(swim_fixture_member(b, k).status, SWIM_ALIVE);
+        swim_fixture_dead(b, 7, 1, 3);
+        swim_fixture_dead(b, 8, 1, 3);
+        swim_fixture_alive(b, 100, 1); /* evicts the member that has been dead longest */
+        ck_assert_ptr_null(swim_fixture_member(b, 7).name);
+        ck_assert_ptr_nonnull(swim_fixture_member(b, 8).name);
+        ck_assert_ptr_nonnull(swim_fixture_member(b, 100).name);
 }
 END_TEST
 
@@ -682,32 +682,32 @@ END_TEST
  * once. */
 START_TEST(fakes_do_not_drown_us)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_stats c;
 
-        box_ring(b, 5);
+        swim_fixture_add_members(b, 5);
         for (unsigned k = 100; k < 10100; k++)
-                box_alive(b, k, 1);
+                swim_fixture_alive(b, k, 1);
         swim_get_stats(b->s, &c);
         ck_assert_uint_le(c.broadcasts, 4096);
         ck_assert_uint_ge(c.dropped_broadcasts, 5000);
-        box_clear(b);
-        box_suspect(b, 0, 1, 2);
-        box_run(b, 200);
+        swim_fixture_clear(b);
+        swim_fixture_suspect(b, 0, 1, 2);
+        swim_fixture_run(b, 200);
         /* The refutation is in every packet of the gossip round. */
-        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 3);
+        ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 3);
 }
 END_TEST
 
 START_TEST(foreign_bytes)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         static const struct {
                 const char *bytes;
                 size_t n;
         } bad[] = { { "", 0 }, { "\x00", 1 }, { "\x04\x81", 2 }, { "\x63", 1 }, { "\x07\x02\x00\x01", 4 },
                 { "\x06\x83", 2 }, { "\xf4\x01x", 3 }, { "\x0d\x80", 2 }, { "\x08", 1 }, { "\x02\x80", 2 } };
-        struct swim_addr from = box_at(1);
+        struct swim_addr from = swim_fixture_addr(1);
         struct swim_stats c;
 
         for (size_t i = 0; i < ARRAY_LEN(bad); i++)
@@ -723,8 +723,8 @@ END_TEST
 
 START_TEST(constructor)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct swim_conf ok = box_conf(b, "n9", 0), c;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_conf ok = swim_fixture_conf(b, "n9", 0), c;
         struct swim *s = NULL;
         char name[300];
 
@@ -758,31 +758,31 @@ START_TEST(constructor)
 }
 END_TEST
 
-static void live_a_little(struct swimbox *b, int *r)
+static void live_a_little(struct swim_fixture *b, int *r)
 {
         static const char *const names[] = { "n1", "n2", "n3" };
-        struct memberlist_msg m = box_alive_msg(2, 3);
+        struct memberlist_msg m = swim_fixture_alive_msg(2, 3);
 
         *r = 0;
         for (unsigned k = 1; k < 4; k++)
-                box_alive(b, k, 1);
-        m.meta = box_bytes("meta");
-        box_give(b, 1, &m);
-        box_suspect(b, 1, 1, 2);
+                swim_fixture_alive(b, k, 1);
+        m.meta = swim_fixture_bytes("meta");
+        swim_fixture_deliver(b, 1, &m);
+        swim_fixture_suspect(b, 1, 1, 2);
         *r |= swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ names, 3, 100, 80, 200 }, b->now_ms);
-        box_run(b, 700);
-        box_give(b, 1,
+        swim_fixture_run(b, 700);
+        swim_fixture_deliver(b, 1,
                 &(struct memberlist_msg){ .type = MEMBERLIST_MSG_INDIRECT_PING,
                         .seq = 5,
-                        .node = box_bytes("n3"),
+                        .node = swim_fixture_bytes("n3"),
                         .addr = { m.addr.p, 4 },
                         .nack = true });
-        box_run(b, 600);
+        swim_fixture_run(b, 600);
         *r |= swim_set_meta(b->s, (const uint8_t *)"mine", 4, b->now_ms);
-        box_dead(b, 1, 1, 2);
-        box_run(b, 300);
+        swim_fixture_dead(b, 1, 1, 2);
+        swim_fixture_run(b, 300);
         swim_leave(b->s, b->now_ms);
-        box_run(b, 300);
+        swim_fixture_run(b, 300);
 }
 
 /* Whichever allocation fails, the state stays consistent, and the members are learned when the messages are
@@ -790,7 +790,7 @@ static void live_a_little(struct swimbox *b, int *r)
 START_TEST(no_memory)
 {
         for (unsigned n = 0;; n++) {
-                CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+                CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
                 bool failed;
                 int r;
@@ -805,9 +805,9 @@ START_TEST(no_memory)
                 }
                 ck_assert(r == 0 || r == -ENOMEM);
                 for (unsigned k = 1; k < 4; k++)
-                        box_alive(b, k, 9);
+                        swim_fixture_alive(b, k, 9);
                 for (unsigned k = 1; k < 4; k++)
-                        ck_assert_int_eq(box_member(b, k).status, SWIM_ALIVE);
+                        ck_assert_int_eq(swim_fixture_member(b, k).status, SWIM_ALIVE);
                 alloc_fault_arm(0);
                 ck_assert_int_eq(swim_local_state(b->s, false, &out), -ENOMEM);
                 ck_assert(alloc_fault_disarm());

@@ -13,7 +13,7 @@
 
 static const char *const one[] = { "n1" };
 
-static int watch(struct swimbox *b, const char *const *names, size_t n)
+static int watch(struct swim_fixture *b, const char *const *names, size_t n)
 {
         return swim_fast_ping_set(b->s,
                 &(struct swim_fast_ping_conf){
@@ -22,45 +22,45 @@ static int watch(struct swimbox *b, const char *const *names, size_t n)
 }
 
 /* Returns a cluster of @n that only fast-pings n1. There are no periodic probes and no pending broadcasts. */
-static struct swimbox *watching(unsigned n)
+static struct swim_fixture *watching(unsigned n)
 {
         struct tuning t = tuning_lan;
-        struct swimbox *b;
+        struct swim_fixture *b;
 
         t.probe_interval = 10000000;
         t.push_pull_interval = 0;
-        b = box_new(&t, 0);
-        box_ring(b, n);
-        box_run(b, 20000);
+        b = swim_fixture_new(&t, 0);
+        swim_fixture_add_members(b, n);
+        swim_fixture_run(b, 20000);
         ck_assert_int_eq(watch(b, one, 1), 0);
-        box_clear(b);
+        swim_fixture_clear(b);
         return b;
 }
 
-static const struct box_msg *wait_ping(struct swimbox *b)
+static const struct swim_fixture_msg *wait_ping(struct swim_fixture *b)
 {
-        const struct box_msg *m;
+        const struct swim_fixture_msg *m;
 
-        box_clear(b);
-        while (!(m = box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)))
-                box_run(b, 1);
+        swim_fixture_clear(b);
+        while (!(m = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)))
+                swim_fixture_run(b, 1);
         return m;
 }
 
 /* For @ms milliseconds, acks each ping to n1 after @rtt milliseconds. */
-static void answered(struct swimbox *b, uint64_t ms, uint64_t rtt)
+static void answered(struct swim_fixture *b, uint64_t ms, uint64_t rtt)
 {
         for (uint64_t t = 0; t < ms; t += EVERY) {
                 uint32_t seq = wait_ping(b)->m.seq;
 
-                box_run(b, rtt);
-                box_ack(b, 1, seq);
+                swim_fixture_run(b, rtt);
+                swim_fixture_ack(b, 1, seq);
         }
 }
 
 START_TEST(pings_at_its_pace)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
         struct swim_stats c;
 
         answered(b, 2000, 1);
@@ -76,52 +76,52 @@ END_TEST
 
 START_TEST(first_miss)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(6);
-        const struct box_event *e;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(6);
+        const struct swim_fixture_event *e;
         uint64_t sent, seq;
 
         answered(b, 500, 1);
         seq = wait_ping(b)->m.seq;
         sent = b->now_ms;
-        box_run(b, TIMEOUT - 1);
+        swim_fixture_run(b, TIMEOUT - 1);
         ck_assert_uint_eq(b->n_events, 0);
-        box_run(b, 1);
-        e = box_event(b, 0, SWIM_FAST_PING_MISSED, "n1");
+        swim_fixture_run(b, 1);
+        e = swim_fixture_find_event(b, 0, SWIM_FAST_PING_MISSED, "n1");
         ck_assert_ptr_nonnull(e);
         ck_assert_uint_eq(e->n_missed, 1);
         ck_assert_uint_eq(e->at_ms, sent + TIMEOUT);
         /* indirect pings are sent at once */
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 3);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", 1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 3);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", 1), 0);
         /* The missed ping, the next fast ping and an immediate probe. */
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 3);
-        box_run(b, TIMEOUT);
-        ck_assert_uint_eq(box_event(b, 1, SWIM_FAST_PING_MISSED, "n1")->n_missed, 2);
-        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_RECOVERED, NULL), 0);
-        box_ack(b, 1, (uint32_t)seq); /* a late ack still shows that the target is alive */
-        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_RECOVERED, "n1"), 1);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 3);
+        swim_fixture_run(b, TIMEOUT);
+        ck_assert_uint_eq(swim_fixture_find_event(b, 1, SWIM_FAST_PING_MISSED, "n1")->n_missed, 2);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, NULL), 0);
+        swim_fixture_ack(b, 1, (uint32_t)seq); /* a late ack still shows that the target is alive */
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, "n1"), 1);
         answered(b, 300, 1);
-        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
 END_TEST
 
 /* Three pings are missed within the time that a LAN probe takes. Later pings use the normal interval. */
 START_TEST(first_misses_are_quick)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(6);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(6);
         uint64_t sent;
         size_t n;
 
         answered(b, 500, 1);
         (void)wait_ping(b);
         sent = b->now_ms;
-        box_run(b, 1000);
-        ck_assert_uint_eq(box_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->n_missed, 3);
+        swim_fixture_run(b, 1000);
+        ck_assert_uint_eq(swim_fixture_find_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->n_missed, 3);
         ck_assert_uint_eq(
-                box_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->at_ms, sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
-        box_clear(b);
-        box_run(b, 10 * EVERY);
-        n = box_n_events(b, SWIM_FAST_PING_MISSED, "n1");
+                swim_fixture_find_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->at_ms, sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 10 * EVERY);
+        n = swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1");
         ck_assert_uint_ge(n, 9);
         ck_assert_uint_le(n, 11);
 }
@@ -130,86 +130,86 @@ END_TEST
 START_TEST(silence_to_the_end)
 {
         struct tuning t = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = box_new(&t, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
         uint64_t began;
         struct swim_stats c;
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         ck_assert_int_eq(watch(b, one, 1), 0);
         began = b->now_ms;
-        while (box_member(b, 1).status != SWIM_DEAD) {
-                box_run(b, 10);
-                if (box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2))
-                        box_ack(b, 2, box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->m.seq);
+        while (swim_fixture_member(b, 1).status != SWIM_DEAD) {
+                swim_fixture_run(b, 10);
+                if (swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2))
+                        swim_fixture_ack(b, 2, swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->m.seq);
                 b->n_msgs = b->n_datagrams = 0;
         }
         /* The first miss triggers a probe and then the suspicion, without waiting for the periodic probe. */
         ck_assert_uint_le(b->now_ms - began, EVERY + TIMEOUT + 1000 + 4000 + 50);
-        ck_assert_uint_ge(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 45);
+        ck_assert_uint_ge(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 45);
         swim_get_stats(b->s, &c);
-        box_clear(b);
-        box_run(b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
-        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 24);
-        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 26);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
+        ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 24);
+        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 26);
         /* from a probe that was already in flight */
-        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 1);
-        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
+        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 1);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
 }
 END_TEST
 
 /* Only the direct path to the target is broken. That causes misses once at the start, and none afterwards. */
 START_TEST(reached_through_others)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(6);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(6);
         size_t misses, backs;
 
         for (int round = 0; round < 40; round++) {
-                box_clear(b);
+                swim_fixture_clear(b);
                 for (int i = 0; i < 20; i++) {
-                        const struct box_msg *ask;
+                        const struct swim_fixture_msg *ask;
 
-                        box_run(b, 5);
-                        ask = box_sent(b, 0, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1);
+                        swim_fixture_run(b, 5);
+                        ask = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1);
                         if (ask) {
-                                box_ack(b, ask->to.ip.b[3], ask->m.seq);
+                                swim_fixture_ack(b, ask->to.ip.b[3], ask->m.seq);
                                 b->n_msgs = b->n_datagrams = 0;
                         }
                 }
                 if (round == 2) {
-                        misses = box_n_events(b, SWIM_FAST_PING_MISSED, "n1");
-                        backs = box_n_events(b, SWIM_FAST_PING_RECOVERED, "n1");
+                        misses = swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1");
+                        backs = swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, "n1");
                         ck_assert_uint_le(misses, 1);
                         ck_assert_uint_le(backs, 1);
                 } else if (round > 2) {
-                        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
+                        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
                 }
-                ck_assert_uint_eq(box_n_events(b, SWIM_SUSPECTED, "n1"), 0);
+                ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_SUSPECTED, "n1"), 0);
         }
         answered(b, 500, 1); /* The direct path works again, so indirect pings stop. */
         (void)wait_ping(b);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 0);
 }
 END_TEST
 
 /* The round-trip time exceeds the timeout. After a few misses, the timeout grows to fit it. */
 START_TEST(far_members)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(2);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(2);
         uint32_t seqs[2] = { 0 };
 
         for (int round = 0; round < 60; round++) { /* the round-trip time is 90 ms */
                 seqs[0] = wait_ping(b)->m.seq;
-                box_run(b, 90);
-                box_ack(b, 1, seqs[0]);
+                swim_fixture_run(b, 90);
+                swim_fixture_ack(b, 1, seqs[0]);
                 if (round > 20)
-                        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
+                        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
         }
 }
 END_TEST
 
 START_TEST(one_lost_datagram_of_a_slow_watch)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
         static char names[100][8];
         const char *all[100];
         uint64_t at;
@@ -221,27 +221,27 @@ START_TEST(one_lost_datagram_of_a_slow_watch)
         /* 200 pings per second over 100 targets is one every 500 ms. */
         ck_assert_int_eq(watch(b, all, 100), 0);
         answered(b, 300, 1);
-        box_ack(b, 1, wait_ping(b)->m.seq);
+        swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         at = b->now_ms;
-        box_ack(b, 1, wait_ping(b)->m.seq);
+        swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_ge(b->now_ms - at, 499);
         (void)wait_ping(b); /* This ping is lost. The next follows at the miss, not 500 ms later. */
-        box_run(b, TIMEOUT + 1);
-        box_clear(b);
+        swim_fixture_run(b, TIMEOUT + 1);
+        swim_fixture_clear(b);
         at = b->now_ms;
-        box_ack(b, 1, wait_ping(b)->m.seq);
+        swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_le(b->now_ms - at, EVERY);
 }
 END_TEST
 
 START_TEST(suspects_are_told)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(3);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(3);
 
-        box_suspect(b, 1, 1, 2);
-        box_run(b, 5000);
+        swim_fixture_suspect(b, 1, 1, 2);
+        swim_fixture_run(b, 5000);
         (void)wait_ping(b);
-        ck_assert_ptr_nonnull(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1));
+        ck_assert_ptr_nonnull(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1));
 }
 END_TEST
 
@@ -249,27 +249,27 @@ END_TEST
 
 START_TEST(the_dead_answers)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
-        const struct box_msg *ping, *accused;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        const struct swim_fixture_msg *ping, *accused;
 
-        box_dead(b, 1, 1, 2);
-        box_run(b, 5000);
+        swim_fixture_dead(b, 1, 1, 2);
+        swim_fixture_run(b, 5000);
         ping = wait_ping(b);
-        box_clear(b);
-        box_ack(b, 1, ping->m.seq);
+        swim_fixture_clear(b);
+        swim_fixture_ack(b, 1, ping->m.seq);
         ck_assert_uint_eq(b->n_push_pulls, 1); /* the push/pull starts at once */
         ck_assert(ip_equal(&b->push_pulls[0].ip, &(struct ip){ IP_V4, { 10, 0, 0, 1 } }));
-        box_run(b, 1);
+        swim_fixture_run(b, 1);
         /* The next ping also follows at once, together with a suspect message. */
-        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
-        accused = box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
+        ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
+        accused = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
         ck_assert_ptr_nonnull(ping);
         ck_assert_ptr_nonnull(accused);
         ck_assert_uint_eq(ping->datagram, accused->datagram);
         ck_assert_uint_eq(accused->m.incarnation, 1);
-        box_ack(b, 1, ping->m.seq);
-        box_alive(b, 1, 2);
-        ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), 1);
+        swim_fixture_ack(b, 1, ping->m.seq);
+        swim_fixture_alive(b, 1, 2);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
         ck_assert_uint_eq(b->n_push_pulls, 1);
         answered(b, 300, 1);
         ck_assert_uint_eq(b->n_push_pulls, 0);
@@ -279,15 +279,15 @@ END_TEST
 /* The target acks, but its refutations keep getting lost. The push/pulls must be spaced out. */
 START_TEST(healing_is_bounded)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
         size_t push_pulls = 0, pings = 0;
 
-        box_dead(b, 1, 1, 2);
+        swim_fixture_dead(b, 1, 1, 2);
         for (int i = 0; i < 1000; i++) {
-                box_clear(b);
-                box_run(b, 10);
-                pings += box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1);
-                box_ack_all(b);
+                swim_fixture_clear(b);
+                swim_fixture_run(b, 10);
+                pings += swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1);
+                swim_fixture_ack_all(b);
                 push_pulls += b->n_push_pulls;
         }
         ck_assert_uint_ge(push_pulls, 9);
@@ -299,20 +299,20 @@ END_TEST
 START_TEST(forgotten_but_watched)
 {
         struct tuning t = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = box_new(&t, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
 
-        box_ring(b, 2);
+        swim_fixture_add_members(b, 2);
         ck_assert_int_eq(watch(b, one, 1), 0);
-        box_dead(b, 1, 4, 9);
-        box_run(b, 60000);
-        ck_assert_ptr_null(box_member(b, 1).name); /* the member has been reaped */
-        box_clear(b);
-        box_ack(b, 1, wait_ping(b)->m.seq);
+        swim_fixture_dead(b, 1, 4, 9);
+        swim_fixture_run(b, 60000);
+        ck_assert_ptr_null(swim_fixture_member(b, 1).name); /* the member has been reaped */
+        swim_fixture_clear(b);
+        swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_eq(b->n_push_pulls, 1);
-        box_run(b, 1);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 4);
-        box_alive(b, 1, 5);
-        ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), 1);
+        swim_fixture_run(b, 1);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 4);
+        swim_fixture_alive(b, 1, 5);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
         answered(b, 300, 1);
 }
 END_TEST
@@ -321,20 +321,20 @@ END_TEST
  * on. */
 START_TEST(who_is_back_is_watched_closely)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
         uint64_t begun;
 
-        box_dead(b, 1, 1, 9);
-        box_run(b, 3000);
+        swim_fixture_dead(b, 1, 1, 9);
+        swim_fixture_run(b, 3000);
         (void)wait_ping(b);
-        box_run(b, 1 + 10 * (uint64_t)_i);
-        box_alive(b, 1, 2);
+        swim_fixture_run(b, 1 + 10 * (uint64_t)_i);
+        swim_fixture_alive(b, 1, 2);
         begun = b->now_ms;
         (void)wait_ping(b);
         ck_assert_uint_le(b->now_ms - begun, EVERY);
-        box_ack(b, 1, box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)->m.seq);
+        swim_fixture_ack(b, 1, swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)->m.seq);
         answered(b, 300, 1);
-        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
 END_TEST
 
@@ -343,40 +343,40 @@ END_TEST
 START_TEST(forgotten_then_watched)
 {
         struct tuning t = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = box_new(&t, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
         bool left = _i;
 
-        box_ring(b, 2);
-        box_dead(b, 1, 4, left ? 1 : 9);
-        box_run(b, 60000);
-        ck_assert_ptr_null(box_member(b, 1).name);
+        swim_fixture_add_members(b, 2);
+        swim_fixture_dead(b, 1, 4, left ? 1 : 9);
+        swim_fixture_run(b, 60000);
+        ck_assert_ptr_null(swim_fixture_member(b, 1).name);
         ck_assert_int_eq(watch(b, one, 1), 0);
-        box_clear(b);
+        swim_fixture_clear(b);
         if (left) {
-                box_run(b, 3000);
-                ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
+                swim_fixture_run(b, 3000);
+                ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
                 return;
         }
-        box_ack(b, 1, wait_ping(b)->m.seq);
+        swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_eq(b->n_push_pulls, 1);
-        box_alive(b, 1, 5);
-        ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), 1);
+        swim_fixture_alive(b, 1, 5);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
         answered(b, 300, 1);
 }
 END_TEST
 
 START_TEST(who_left_is_left_alone)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
 
         answered(b, 200, 1);
-        box_dead(b, 1, 1, 1);
-        box_run(b, 3000);
-        box_clear(b);
-        box_run(b, 3000);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 0);
+        swim_fixture_dead(b, 1, 1, 1);
+        swim_fixture_run(b, 3000);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 3000);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 0);
         ck_assert_uint_eq(b->n_events, 0);
-        box_alive(b, 1, 2);
+        swim_fixture_alive(b, 1, 2);
         answered(b, 300, 1);
 }
 END_TEST
@@ -386,40 +386,40 @@ END_TEST
 START_TEST(not_known_yet)
 {
         static const char *const names[] = { "n7", "n0", "n7" };
-        CLEANUP(box_freep) struct swimbox *b = watching(2);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(2);
 
         ck_assert_int_eq(watch(b, names, 3), 0);
-        box_clear(b);
-        box_run(b, 1000);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 1000);
         ck_assert_uint_eq(b->n_datagrams, 0); /* Neither an unknown member nor the local member is pinged. */
-        box_alive(b, 7, 1);
-        box_run(b, 1000);
-        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_PING, "n7", 7), 9);
+        swim_fixture_alive(b, 7, 1);
+        swim_fixture_run(b, 1000);
+        ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n7", 7), 9);
 }
 END_TEST
 
 START_TEST(list_is_replaced)
 {
         static const char *const two[] = { "n2", "n1" };
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
         struct swim_stats c;
 
         answered(b, 200, 1);
         (void)wait_ping(b); /* this ping is in flight while the list changes */
         ck_assert_int_eq(watch(b, two, 2), 0);
-        box_run(b, TIMEOUT);
+        swim_fixture_run(b, TIMEOUT);
         /* n1 stayed in the list and kept its in-flight ping. */
-        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 1);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 1);
         ck_assert_int_eq(watch(b, two, 1), 0);
-        box_run(b, 2000); /* let the earlier in-flight pings expire */
-        box_clear(b);
-        box_run(b, 2000);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
-        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 19);
+        swim_fixture_run(b, 2000); /* let the earlier in-flight pings expire */
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 2000);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
+        ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 19);
         ck_assert_int_eq(watch(b, NULL, 0), 0);
-        box_clear(b);
-        box_run(b, 1000);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 1000);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
         swim_get_stats(b->s, &c);
         ck_assert_uint_eq(c.fast_ping_targets, 0);
         ck_assert_int_eq(swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ two, 2, 0, 60, 0 }, b->now_ms), -EINVAL);
@@ -431,7 +431,7 @@ START_TEST(list_without_memory)
         static const char *const two[] = { "n1", "n2" };
 
         for (unsigned n = 0;; n++) {
-                CLEANUP(box_freep) struct swimbox *b = watching(4);
+                CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
                 int r;
 
                 alloc_fault_arm(n);
@@ -442,7 +442,7 @@ START_TEST(list_without_memory)
                 }
                 ck_assert_int_eq(r, -ENOMEM);
                 answered(b, 300, 1); /* the previous list is still in effect */
-                ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
+                ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
         }
 }
 END_TEST
@@ -450,16 +450,16 @@ END_TEST
 /* The process stalls for several seconds. The ping in flight must not count as a miss. */
 START_TEST(stall)
 {
-        CLEANUP(box_freep) struct swimbox *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
         uint32_t seq;
 
         answered(b, 300, 1);
         seq = wait_ping(b)->m.seq;
         b->now_ms += 5000;
         swim_tick(b->s, b->now_ms);
-        box_run(b, 10);
-        box_ack(b, 1, seq);
-        box_run(b, 45);
+        swim_fixture_run(b, 10);
+        swim_fixture_ack(b, 1, seq);
+        swim_fixture_run(b, 45);
         ck_assert_uint_eq(b->n_events, 0);
 }
 END_TEST
@@ -470,27 +470,27 @@ START_TEST(pace_is_bounded)
         static char names[99][8];
         const char *all[99];
         struct tuning t = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
         struct swim_stats c;
 
         t.probe_interval = 10000000;
-        b = box_new(&t, 0);
-        box_ring(b, 100);
+        b = swim_fixture_new(&t, 0);
+        swim_fixture_add_members(b, 100);
         for (unsigned k = 1; k < 100; k++) {
                 (void)snprintf(names[k - 1], sizeof(names[0]), "n%u", k);
                 all[k - 1] = names[k - 1];
         }
         ck_assert_int_eq(watch(b, all, 99), 0);
         for (int i = 0; i < 1000; i++) {
-                box_run(b, 10);
-                box_ack_all(b);
+                swim_fixture_run(b, 10);
+                swim_fixture_ack_all(b);
         }
         swim_get_stats(b->s, &c);
         ck_assert_uint_ge(c.fast_pings, 1950);
         ck_assert_uint_le(c.fast_pings, 2050);
-        box_clear(b);
+        swim_fixture_clear(b);
         /* All targets are silent, which points to the local link, so there must be no packet storm. */
-        box_run(b, 1000);
+        swim_fixture_run(b, 1000);
         ck_assert_uint_le(b->n_datagrams, 1300);
 }
 END_TEST

@@ -6,29 +6,29 @@
 #include "test/lib/unit.h"
 
 /* Clears the recorded messages, then runs until a ping is sent and returns it. */
-static struct box_msg next_ping(struct swimbox *b)
+static struct swim_fixture_msg next_ping(struct swim_fixture *b)
 {
-        const struct box_msg *m;
+        const struct swim_fixture_msg *m;
 
-        box_clear(b);
-        while (!(m = box_sent(b, 0, MEMBERLIST_MSG_PING, NULL, -1)))
-                box_run(b, 1);
+        swim_fixture_clear(b);
+        while (!(m = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, NULL, -1)))
+                swim_fixture_run(b, 1);
         return *m;
 }
 
-static void settle(struct swimbox *b) /* Runs until the broadcast queue is empty. */
+static void settle(struct swim_fixture *b) /* Runs until the broadcast queue is empty. */
 {
         struct swim_stats c;
 
         do {
-                box_run(b, 100);
-                box_ack_all(b);
+                swim_fixture_run(b, 100);
+                swim_fixture_ack_all(b);
                 swim_get_stats(b->s, &c);
         } while (c.broadcasts > 0);
-        box_clear(b);
+        swim_fixture_clear(b);
 }
 
-static size_t health(const struct swimbox *b)
+static size_t health(const struct swim_fixture *b)
 {
         struct swim_stats c;
 
@@ -38,30 +38,30 @@ static size_t health(const struct swimbox *b)
 
 START_TEST(answers_pings)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct swim_addr source = box_at(7);
-        struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING, .seq = 5, .node = box_bytes("n0") };
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_addr source = swim_fixture_addr(7);
+        struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") };
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         settle(b);
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 5);
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 5);
         ck_assert_uint_eq(b->n_msgs, 1);
-        box_clear(b);
-        ping.node = box_bytes(""); /* old memberlist versions send no node name */
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
+        swim_fixture_clear(b);
+        ping.node = swim_fixture_bytes(""); /* old memberlist versions send no node name */
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
         ping.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
         ping.source_port = 999;
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 7), 1);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 7)->to.port, 999);
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 7), 1);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 7)->to.port, 999);
         ping.source_port = 0; /* a source address without a port is ignored */
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 2);
-        box_clear(b);
-        ping.node = box_bytes("n1"); /* a ping for an earlier member at this address */
-        box_give(b, 1, &ping);
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 2);
+        swim_fixture_clear(b);
+        ping.node = swim_fixture_bytes("n1"); /* a ping for an earlier member at this address */
+        swim_fixture_deliver(b, 1, &ping);
         ck_assert_uint_eq(b->n_msgs, 0);
 }
 END_TEST
@@ -70,40 +70,40 @@ END_TEST
  * it can refute. */
 START_TEST(tells_the_gone)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg ping = {
-                .type = MEMBERLIST_MSG_PING, .seq = 5, .node = box_bytes("n0"), .source_node = box_bytes("n1")
+                .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0"), .source_node = swim_fixture_bytes("n1")
         };
 
-        box_ring(b, 4);
+        swim_fixture_add_members(b, 4);
         settle(b);
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, NULL, -1), 0);
-        box_dead(b, 1, 3, _i ? 1 : 2); /* n1 is dead in one iteration and has left in the other */
-        box_clear(b);
-        box_give(b, 1, &ping);
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 1);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 3);
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, NULL, -1), 0);
+        swim_fixture_dead(b, 1, 3, _i ? 1 : 2); /* n1 is dead in one iteration and has left in the other */
+        swim_fixture_clear(b);
+        swim_fixture_deliver(b, 1, &ping);
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 1);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 3);
         b->now_ms += 1000;
-        box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 2);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 3);
+        swim_fixture_deliver(b, 1, &ping);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 2);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 3);
 }
 END_TEST
 
 START_TEST(one_probe_a_turn)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 5);
-        box_dead(b, 4, 1, 2);
+        swim_fixture_add_members(b, 5);
+        swim_fixture_dead(b, 4, 1, 2);
         settle(b);
         for (int round = 0; round < 10; round++) { /* Each member is probed once per pass through the list. */
                 unsigned seen = 0;
 
                 for (int i = 0; i < 3; i++) {
-                        struct box_msg m = next_ping(b);
+                        struct swim_fixture_msg m = next_ping(b);
                         unsigned k = m.to.ip.b[3];
 
                         ck_assert_uint_eq(seen & 1u << k, 0);
@@ -111,7 +111,7 @@ START_TEST(one_probe_a_turn)
                         ck_assert(m.m.node.n == 2 && m.m.node.p[1] == '0' + (int)k);
                         ck_assert_uint_eq(m.m.source_addr.n, 4);
                         ck_assert_uint_eq(m.m.source_port, 7946);
-                        box_ack(b, k, m.m.seq);
+                        swim_fixture_ack(b, k, m.m.seq);
                 }
                 ck_assert_uint_eq(seen, 2 + 4 + 8);
         }
@@ -122,18 +122,18 @@ END_TEST
 
 START_TEST(a_late_ack_is_good_enough)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct box_msg m;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_fixture_msg m;
         unsigned k;
 
-        box_ring(b, 5);
+        swim_fixture_add_members(b, 5);
         settle(b);
         m = next_ping(b);
         k = m.to.ip.b[3];
-        box_run(b, 500);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 3);
+        swim_fixture_run(b, 500);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 3);
         for (size_t i = 0; i < 3; i++) {
-                const struct box_msg *ask = box_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
+                const struct swim_fixture_msg *ask = swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
 
                 ck_assert_uint_eq(ask->m.seq, m.m.seq);
                 ck_assert(ask->m.nack);
@@ -144,9 +144,9 @@ START_TEST(a_late_ack_is_good_enough)
         ck_assert_uint_eq(b->n_streams, 1);
         ck_assert_uint_eq(b->streams[0].seq, m.m.seq);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 500);
-        box_run(b, 400);
-        box_ack(b, k == 1 ? 2 : 1, m.m.seq); /* an ack from any member counts */
-        box_run(b, 101);
+        swim_fixture_run(b, 400);
+        swim_fixture_ack(b, k == 1 ? 2 : 1, m.m.seq); /* an ack from any member counts */
+        swim_fixture_run(b, 101);
         ck_assert_uint_eq(b->n_events, 0);
         ck_assert_uint_eq(health(b), 0);
 }
@@ -174,29 +174,29 @@ START_TEST(verdict)
 {
         const struct failing *t = &failings[_i];
         struct tuning tuning = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = NULL;
-        struct box_msg m;
-        const struct box_event *e;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
+        struct swim_fixture_msg m;
+        const struct swim_fixture_event *e;
         uint64_t began;
         char name[] = "n?";
 
         tuning.no_tcp_pings = t->no_tcp;
-        b = box_new(&tuning, 0);
-        box_ring(b, t->others + 2);
+        b = swim_fixture_new(&tuning, 0);
+        swim_fixture_add_members(b, t->others + 2);
         settle(b);
         m = next_ping(b);
         name[1] = (char)m.m.node.p[1];
         began = b->now_ms;
-        box_run(b, 600);
+        swim_fixture_run(b, 600);
         ck_assert_uint_eq(b->n_streams, !t->no_tcp);
         for (unsigned i = 0; i < t->nacks; i++)
-                box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = m.m.seq });
+                swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = m.m.seq });
         if (t->stream)
                 swim_stream_acked(b->s, m.m.seq, b->now_ms);
         ck_assert_uint_eq(b->n_events, 0);
-        box_run(b, 410);
+        swim_fixture_run(b, 410);
         ck_assert_msg(health(b) == t->health, "%s: %zu", t->name, health(b));
-        e = box_event(b, 0, SWIM_SUSPECTED, name);
+        e = swim_fixture_find_event(b, 0, SWIM_SUSPECTED, name);
         ck_assert_msg((e != NULL) == t->suspected, "%s", t->name);
         if (e)
                 ck_assert_uint_eq(e->at_ms - began, 1000);
@@ -207,46 +207,46 @@ END_TEST
  * afterwards and only once. */
 START_TEST(health_stretches_probes)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct box_msg m;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_fixture_msg m;
         uint64_t began;
 
-        box_ring(b, 2);
+        swim_fixture_add_members(b, 2);
         settle(b);
         for (unsigned i = 0; i < 9; i++)
-                box_suspect(b, 0, i + 1, 1); /* each refutation worsens the health score */
+                swim_fixture_suspect(b, 0, i + 1, 1); /* each refutation worsens the health score */
         ck_assert_uint_eq(health(b), 7); /* the maximum score */
         settle(b);
         while (health(b) > 2) {
-                box_run(b, 100);
-                box_ack_all(b);
+                swim_fixture_run(b, 100);
+                swim_fixture_ack_all(b);
         }
         m = next_ping(b);
         began = b->now_ms;
-        ck_assert_ptr_null(box_event(b, 0, SWIM_SUSPECTED, "n1"));
-        while (!box_event(b, 0, SWIM_SUSPECTED, "n1"))
-                box_run(b, 1);
+        ck_assert_ptr_null(swim_fixture_find_event(b, 0, SWIM_SUSPECTED, "n1"));
+        while (!swim_fixture_find_event(b, 0, SWIM_SUSPECTED, "n1"))
+                swim_fixture_run(b, 1);
         ck_assert_uint_eq(b->now_ms - began, 3000);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 2500);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2); /* the next probe started at once */
-        box_run(b, 900);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2); /* the next probe started at once */
+        swim_fixture_run(b, 900);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
         (void)m; /* this ping is never acked */
 }
 END_TEST
 
 START_TEST(a_suspect_is_told)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        const struct box_msg *ping, *suspect;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        const struct swim_fixture_msg *ping, *suspect;
 
-        box_ring(b, 2);
-        box_suspect(b, 1, 1, 9);
+        swim_fixture_add_members(b, 2);
+        swim_fixture_suspect(b, 1, 1, 9);
         settle(b);
-        box_suspect(b, 1, 1, 9);
+        swim_fixture_suspect(b, 1, 1, 9);
         (void)next_ping(b);
-        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
-        suspect = box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
+        ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
+        suspect = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
         ck_assert_ptr_nonnull(suspect);
         ck_assert_uint_eq(ping->datagram, suspect->datagram);
         ck_assert(ping < suspect);
@@ -261,35 +261,35 @@ END_TEST
 START_TEST(our_suspects_are_asked_again)
 {
         static const uint64_t after[] = { 1000, 3000, 7000, 11000 };
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         uint64_t began;
 
-        box_ring(b, 10);
+        swim_fixture_add_members(b, 10);
         settle(b);
         began = b->now_ms;
-        box_suspect(b, 1, 1, 0);
+        swim_fixture_suspect(b, 1, 1, 0);
         b->tuning.probe_interval = 100000; /* no periodic probes during the test */
         for (size_t i = 0; i < ARRAY_LEN(after); i++) {
-                const struct box_msg *ask;
+                const struct swim_fixture_msg *ask;
 
-                box_clear(b);
-                while (!(ask = box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)) ||
-                        !box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)) {
-                        box_ack_all(b);
-                        box_run(b, 10);
+                swim_fixture_clear(b);
+                while (!(ask = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)) ||
+                        !swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)) {
+                        swim_fixture_ack_all(b);
+                        swim_fixture_run(b, 10);
                         ck_assert_uint_le(b->now_ms - began, 24000);
                 }
                 ck_assert_uint_ge(b->now_ms - began, after[i]);
                 ck_assert_uint_le(b->now_ms - began, after[i] + 20);
         }
-        box_suspect(b, 1, 1, 2);
+        swim_fixture_suspect(b, 1, 1, 2);
         /* Both confirmations arrive long after the minimum timeout, but the suspect still gets time to
          * refute. */
-        box_suspect(b, 1, 1, 3);
-        box_run(b, 450);
-        ck_assert_int_eq(box_member(b, 1).status, SWIM_SUSPECT);
-        box_run(b, 60);
-        ck_assert_int_eq(box_member(b, 1).status, SWIM_DEAD);
+        swim_fixture_suspect(b, 1, 1, 3);
+        swim_fixture_run(b, 450);
+        ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_SUSPECT);
+        swim_fixture_run(b, 60);
+        ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_DEAD);
 }
 END_TEST
 
@@ -299,10 +299,10 @@ static struct memberlist_msg ask_for(unsigned k, bool nack)
 {
         static struct swim_addr at;
 
-        at = box_at(k);
+        at = swim_fixture_addr(k);
         return (struct memberlist_msg){ .type = MEMBERLIST_MSG_INDIRECT_PING,
                 .seq = 4711,
-                .node = box_bytes(box_name(k)),
+                .node = swim_fixture_bytes(swim_fixture_name(k)),
                 .addr = { at.ip.b, 4 },
                 .port = 7946,
                 .nack = nack };
@@ -310,73 +310,73 @@ static struct memberlist_msg ask_for(unsigned k, bool nack)
 
 START_TEST(relays)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg ask = ask_for(2, true);
-        const struct box_msg *ping;
-        struct swim_addr source = box_at(9);
+        const struct swim_fixture_msg *ping;
+        struct swim_addr source = swim_fixture_addr(9);
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         settle(b);
-        box_give(b, 1, &ask);
-        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
+        swim_fixture_deliver(b, 1, &ask);
+        ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
         ck_assert_ptr_nonnull(ping);
         ck_assert_uint_ne(ping->m.seq, 4711);
-        box_ack(b, 2, ping->m.seq);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 4711);
-        box_run(b, 600);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
+        swim_fixture_ack(b, 2, ping->m.seq);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 4711);
+        swim_fixture_run(b, 600);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
 
         /* Without an ack, a nack goes to the requester's stated source address after the probe timeout. */
-        box_clear(b);
+        swim_fixture_clear(b);
         ask.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
         ask.source_port = 7946;
-        box_give(b, 1, &ask);
-        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
-        box_run(b, 499);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
-        box_run(b, 1);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_NACK, NULL, 9)->m.seq, 4711);
-        box_ack(b, 2, ping->m.seq); /* too late */
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 9), 0);
+        swim_fixture_deliver(b, 1, &ask);
+        ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
+        swim_fixture_run(b, 499);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
+        swim_fixture_run(b, 1);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_NACK, NULL, 9)->m.seq, 4711);
+        swim_fixture_ack(b, 2, ping->m.seq); /* too late */
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 9), 0);
 
-        box_clear(b); /* No nack is sent unless requested. Port 0 means the local port. */
+        swim_fixture_clear(b); /* No nack is sent unless requested. Port 0 means the local port. */
         ask.nack = false;
         ask.port = 0;
-        box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->to.port, 7946);
-        box_run(b, 600);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
+        swim_fixture_deliver(b, 1, &ask);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->to.port, 7946);
+        swim_fixture_run(b, 600);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
 }
 END_TEST
 
 START_TEST(relays_are_bounded)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg ask = ask_for(2, false);
 
-        box_ring(b, 2);
+        swim_fixture_add_members(b, 2);
         settle(b);
         for (unsigned i = 0; i < 3000; i++)
-                box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1024);
-        box_run(b, 501);
-        box_clear(b);
-        box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
+                swim_fixture_deliver(b, 1, &ask);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1024);
+        swim_fixture_run(b, 501);
+        swim_fixture_clear(b);
+        swim_fixture_deliver(b, 1, &ask);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
         ask.addr.n = 3;
-        box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
+        swim_fixture_deliver(b, 1, &ask);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
 }
 END_TEST
 
 START_TEST(unknown_numbers)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         for (uint32_t seq = 0; seq < 5000; seq++) {
-                box_ack(b, 1, seq);
-                box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = seq });
+                swim_fixture_ack(b, 1, seq);
+                swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = seq });
                 swim_stream_acked(b->s, seq, b->now_ms);
         }
         ck_assert_uint_eq(b->n_msgs, 0);
@@ -385,7 +385,7 @@ END_TEST
 
 /* ---- Gossip ---- */
 
-static size_t longest(const struct swimbox *b)
+static size_t longest(const struct swim_fixture *b)
 {
         size_t max = 0;
 
@@ -396,14 +396,14 @@ static size_t longest(const struct swimbox *b)
 
 START_TEST(round_of_gossip)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         bool to[64] = { false };
 
         for (unsigned k = 1; k < 60; k++)
-                box_alive(b, k, 1);
-        box_dead(b, 5, 1, 6);
-        box_clear(b);
-        box_run(b, 200);
+                swim_fixture_alive(b, k, 1);
+        swim_fixture_dead(b, 5, 1, 6);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 200);
         ck_assert_uint_ge(b->n_datagrams, 3);
         ck_assert_uint_le(b->n_datagrams, 4); /* one probe may fall into the interval */
         ck_assert_uint_le(longest(b), 1400);
@@ -412,73 +412,73 @@ START_TEST(round_of_gossip)
                 if (b->msgs[i].m.type != MEMBERLIST_MSG_PING && b->msgs[i].crc)
                         to[b->msgs[i].to.ip.b[3]] = true;
         ck_assert(to[0] == false);
-        box_run(b, 20000);
-        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 4);
-        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
+        swim_fixture_run(b, 20000);
+        ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 4);
+        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
         /* the dead message replaced the alive message */
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n5", -1), 0);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n5", -1), 8);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n5", -1), 0);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n5", -1), 8);
 }
 END_TEST
 
 START_TEST(overhead_is_left_free)
 {
-        struct swimbox *b = box_new(NULL, 0);
-        struct swim_conf c = box_conf(b, "n0", 0);
+        struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_conf c = swim_fixture_conf(b, "n0", 0);
 
         swim_free(b->s);
         c.label_and_crypt_overhead = 200;
         ck_assert_int_eq(swim_new(&b->s, &c, b->now_ms), 0);
         for (unsigned k = 1; k < 60; k++)
-                box_alive(b, k, 1);
-        box_run(b, 3000);
+                swim_fixture_alive(b, k, 1);
+        swim_fixture_run(b, 3000);
         ck_assert_uint_le(longest(b), 1200);
         ck_assert_uint_ge(longest(b), 1100);
-        box_free(b);
+        swim_fixture_free(b);
 }
 END_TEST
 
 START_TEST(acks_carry_news)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         settle(b);
-        box_suspect(b, 0, 1, 1);
-        box_clear(b);
-        box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 5, .node = box_bytes("n0") });
+        swim_fixture_suspect(b, 0, 1, 1);
+        swim_fixture_clear(b);
+        swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") });
         ck_assert_uint_eq(b->n_datagrams, 1);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->datagram, 0);
-        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 1)->datagram, 0);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->datagram, 0);
+        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 1)->datagram, 0);
 }
 END_TEST
 
 START_TEST(the_dead_hear_for_a_while)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 2);
+        swim_fixture_add_members(b, 2);
         settle(b);
-        box_dead(b, 1, 1, 9);
-        box_run(b, 300);
-        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", 1), 1);
-        box_run(b, 30100);
-        box_clear(b);
-        box_suspect(b, 0, 1, 9);
-        box_clear(b);
-        box_run(b, 600);
-        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 0);
+        swim_fixture_dead(b, 1, 1, 9);
+        swim_fixture_run(b, 300);
+        ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", 1), 1);
+        swim_fixture_run(b, 30100);
+        swim_fixture_clear(b);
+        swim_fixture_suspect(b, 0, 1, 9);
+        swim_fixture_clear(b);
+        swim_fixture_run(b, 600);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 0);
 }
 END_TEST
 
 START_TEST(who_left_hears_nothing)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
-        box_ring(b, 2);
+        swim_fixture_add_members(b, 2);
         settle(b);
-        box_dead(b, 1, 1, 1);
-        box_run(b, 3000);
+        swim_fixture_dead(b, 1, 1, 1);
+        swim_fixture_run(b, 3000);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
 END_TEST
@@ -495,19 +495,19 @@ START_TEST(push_pull_beat)
 {
         const struct beat *t = &beats[_i];
         struct tuning tuning = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
         uint64_t first = 0;
 
         tuning.probe_interval = 100000000; /* so that no member is declared dead during the test */
-        b = box_new(&tuning, 0);
-        box_ring(b, t->members);
+        b = swim_fixture_new(&tuning, 0);
+        swim_fixture_add_members(b, t->members);
         while (b->n_push_pulls == 0)
-                box_run(b, 10);
+                swim_fixture_run(b, 10);
         ck_assert_uint_ge(b->now_ms, 31000);
         ck_assert_uint_le(b->now_ms, 61010);
         first = b->now_ms;
         while (b->n_push_pulls < 2)
-                box_run(b, 10);
+                swim_fixture_run(b, 10);
         ck_assert_uint_le(b->now_ms - first, t->every_ms + 10);
         ck_assert_uint_ge(b->now_ms - first, t->every_ms - 10);
 }
@@ -516,15 +516,15 @@ END_TEST
 START_TEST(push_pull_alone)
 {
         struct tuning tuning = tuning_lan;
-        CLEANUP(box_freep) struct swimbox *b = NULL, *none = NULL;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL, *none = NULL;
 
-        b = box_new(NULL, 0);
-        box_run(b, 200000);
+        b = swim_fixture_new(NULL, 0);
+        swim_fixture_run(b, 200000);
         ck_assert_uint_eq(b->n_push_pulls, 0); /* there is no peer */
         tuning.push_pull_interval = 0;
-        none = box_new(&tuning, 0);
-        box_ring(none, 3);
-        box_run(none, 200000);
+        none = swim_fixture_new(&tuning, 0);
+        swim_fixture_add_members(none, 3);
+        swim_fixture_run(none, 200000);
         ck_assert_uint_eq(none->n_push_pulls, 0); /* push/pull is disabled */
 }
 END_TEST
@@ -535,31 +535,31 @@ END_TEST
  * read. */
 START_TEST(stall)
 {
-        CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct box_msg m;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_fixture_msg m;
 
-        box_ring(b, 3);
+        swim_fixture_add_members(b, 3);
         settle(b);
         m = next_ping(b);
         b->now_ms += 30000;
         swim_tick(b->s, b->now_ms); /* the loop runs the timers first */
         ck_assert_uint_eq(b->n_events, 0);
         ck_assert_uint_le(b->n_push_pulls, 1); /* missed timers run only once */
-        box_run(b, 5);
-        box_ack(b, m.to.ip.b[3], m.m.seq); /* then the loop reads the received ack */
-        box_run(b, 200);
+        swim_fixture_run(b, 5);
+        swim_fixture_ack(b, m.to.ip.b[3], m.m.seq); /* then the loop reads the received ack */
+        swim_fixture_run(b, 200);
         ck_assert_uint_eq(b->n_events, 0);
-        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
+        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
 
         /* A suspicion that expired during the stall also waits for its refutation. */
-        box_suspect(b, 1, 1, 2);
+        swim_fixture_suspect(b, 1, 1, 2);
         b->now_ms += 30000;
         swim_tick(b->s, b->now_ms);
-        ck_assert_int_eq(box_member(b, 1).status, SWIM_SUSPECT);
-        box_run(b, 300);
-        box_alive(b, 1, 2);
-        box_run(b, 400);
-        ck_assert_uint_eq(box_n_events(b, SWIM_LEAVE, "n1"), 0);
+        ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_SUSPECT);
+        swim_fixture_run(b, 300);
+        swim_fixture_alive(b, 1, 2);
+        swim_fixture_run(b, 400);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_LEAVE, "n1"), 0);
 }
 END_TEST
 

@@ -69,13 +69,13 @@ static void on_change(void *ctx, const struct view_change *c)
 START_TEST(what_is_logged)
 {
         static const struct members everybody;
-        static struct story w;
+        static struct view_script w;
         static char text[65536];
         struct metrics *reg;
         struct service_events r;
         int pipe[2];
 
-        w = (struct story){ .now_ms = 1000000 };
+        w = (struct view_script){ .now_ms = 1000000 };
         ck_assert_int_eq(metrics_new(&reg), 0);
         ck_assert_int_eq(pipe2(pipe, O_NONBLOCK | O_CLOEXEC), 0);
         ck_assert_int_eq(log_set_level("debug"), 0);
@@ -91,7 +91,7 @@ START_TEST(what_is_logged)
                 ssize_t n;
 
                 if (line[0] != '>' && line[0] != '!') {
-                        story_obey(&w, line, stories[_i].name);
+                        view_script_exec(&w, line, stories[_i].name);
                         continue;
                 }
                 ck_assert_int_eq(view_run(w.view, w.now_ms, SIZE_MAX, on_change, &r), 0);
@@ -100,7 +100,7 @@ START_TEST(what_is_logged)
                 ck_assert_msg((strstr(text, line + 2) != NULL) == (line[0] == '>'), "%s: not \"%s\" but %s",
                         stories[_i].name, line, text);
         }
-        story_fini(&w);
+        view_script_fini(&w);
         metrics_free(reg);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(log_set_level("info"), 0);

@@ -37,7 +37,7 @@ START_TEST(a_whole_set_replaces_those_that_wait)
 }
 END_TEST
 
-static void put_service(struct story *w, struct rng *rng, unsigned i)
+static void put_service(struct view_script *w, struct rng *rng, unsigned i)
 {
         static const char *const how[] = { "", "", " local", " l:lan=b", " type=ClusterIP" };
         char line[128];
@@ -45,16 +45,16 @@ static void put_service(struct story *w, struct rng *rng, unsigned i)
         (void)snprintf(line, sizeof(line), "svc s%u %s%u%s", i,
                 i % 4 ? "10.4.11." : "2001:db8::", (unsigned)rng_below(rng, 250) + 1,
                 how[rng_below(rng, ARRAY_LEN(how))]);
-        story_obey(w, line, "");
+        view_script_exec(w, line, "");
         (void)snprintf(line, sizeof(line), "slice s%u s%u n%u=ready", i, i, (unsigned)rng_below(rng, 2) + 1);
-        story_obey(w, line, "");
+        view_script_exec(w, line, "");
 }
 
 /* Runs both without and with candidate lists. */
 START_TEST(the_view_hands_over_what_changed)
 {
         static const struct members everybody;
-        static struct story w;
+        static struct view_script w;
         CLEANUP(desired_freep) struct desired *have = NULL;
         const struct view_conf conf = {
                 .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = _i > 0
@@ -62,12 +62,12 @@ START_TEST(the_view_hands_over_what_changed)
         struct rng rng = { 5 };
         unsigned n_partial = 0, n_whole = 0;
 
-        w = (struct story){ .by_hand = true };
+        w = (struct view_script){ .manual_activation = true };
         ck_assert_int_eq(view_new(&w.view, &conf), 0);
-        story_obey(&w, "basic", "");
-        story_obey(&w, "node- n3", "");
-        story_obey(&w, "ad a {\"interfaces\":[\"eth0\"]}", "");
-        story_obey(&w,
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w, "node- n3", "");
+        view_script_exec(&w, "ad a {\"interfaces\":[\"eth0\"]}", "");
+        view_script_exec(&w,
                 "ad b {\"interfaces\":[\"eth1\"],\"serviceSelectors\":[{\"matchLabels\":{\"lan\":\"b\"}}]}",
                 "");
         for (unsigned step = 0; step < 3000; step++) {
@@ -75,22 +75,22 @@ START_TEST(the_view_hands_over_what_changed)
                 struct desired *d = NULL;
 
                 put_service(&w, &rng, step % SERVICES);
-                story_run(&w);
+                view_script_run(&w);
                 if (view_desired_changed(w.view) || !have) {
                         ck_assert_int_eq(view_next_desired(w.view, &d), 0);
                         /* At most the Service's old VIP and its new VIP. */
                         ck_assert(!d->is_partial || d->n <= 2);
                         n_partial += d->is_partial;
                         n_whole += !d->is_partial;
-                        sets_adopt(&have, d, NULL, 0);
+                        desired_sets_apply(&have, d, NULL, 0);
                 }
                 ck_assert_int_eq(view_desired(w.view, &whole), 0);
-                wrong = sets_between(have, whole);
+                wrong = desired_sets_diff(have, whole);
                 ck_assert_msg(wrong->n == 0 && have->n == whole->n, "step %u", step);
         }
         ck_assert_uint_gt(n_partial, 300);
         ck_assert_uint_gt(n_whole, 300);
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -104,12 +104,12 @@ static const struct {
         { "node n1 unavailable", false, false }, /* Without memberlist there are no peers to inform. */
 };
 
-static bool says_out(struct story *w, const char *line)
+static bool says_out(struct view_script *w, const char *line)
 {
         CLEANUP(desired_freep) struct desired *next = NULL, *whole = NULL;
 
-        story_obey(w, line, "");
-        story_run(w);
+        view_script_exec(w, line, "");
+        view_script_run(w);
         ck_assert_int_eq(view_next_desired(w->view, &next), 0);
         ck_assert_int_eq(view_desired(w->view, &whole), 0);
         ck_assert(next->node_ineligible == whole->node_ineligible);
@@ -119,18 +119,18 @@ static bool says_out(struct story *w, const char *line)
 START_TEST(every_set_says_whether_the_node_is_out)
 {
         static const struct members everybody;
-        static struct story w;
+        static struct view_script w;
         const struct view_conf conf = {
                 .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = own_nodes[_i].lines
         };
 
-        w = (struct story){ .by_hand = true };
+        w = (struct view_script){ .manual_activation = true };
         ck_assert_int_eq(view_new(&w.view, &conf), 0);
         ck_assert(!says_out(&w, "basic"));
         ck_assert(says_out(&w, own_nodes[_i].told) == own_nodes[_i].is_out);
         ck_assert(says_out(&w, "svc web 10.4.11.7") == own_nodes[_i].is_out);
         ck_assert(!says_out(&w, "node n1"));
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -139,41 +139,41 @@ END_TEST
 START_TEST(duty_follows_single_changes)
 {
         static const char *const lines[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
-        static struct dw w;
+        static struct failover_fixture w;
         const char *line[VIPS] = { NULL };
         struct rng rng = { (uint64_t)_i };
         char ip[32];
 
-        dw_init(&w, 3, "10.0.0.99=n1,n2,n0");
+        failover_fixture_init(&w, 3, "10.0.0.99=n1,n2,n0");
         for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        dw_measure(&w);
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_measure(&w);
         w.partial = true;
         for (unsigned step = 1; step <= 100; step++) {
                 CLEANUP(buf_fini) struct buf all = BUF_INIT;
                 bool died = step >= 55;
 
                 if (step == 55)
-                        dw_kill(&w, 0);
+                        failover_fixture_kill(&w, 0);
                 line[rng_below(&rng, VIPS)] = lines[rng_below(&rng, ARRAY_LEN(lines))];
-                buf_adds(&all, w.lines);
+                buf_adds(&all, w.candidates);
                 for (unsigned v = 0; v < VIPS; v++)
                         if (line[v])
                                 buf_addf(&all, " 10.0.0.%u=%s", v + 1, line[v]);
                 for (size_t i = died; i < 3; i++)
-                        dw_lines(&w, i, buf_str(&all));
-                dw_run(&w, step % 10 ? rng_below(&rng, 60) : 1500);
+                        failover_fixture_set_candidates(&w, i, buf_str(&all));
+                failover_fixture_run(&w, step % 10 ? rng_below(&rng, 60) : 1500);
                 for (unsigned v = 0; v < VIPS && step % 10 == 0; v++) {
                         int want = !line[v] ? -1 : line[v][died && line[v][1] == '0' ? 4 : 1] - '0';
 
                         (void)snprintf(ip, sizeof(ip), "10.0.0.%u", v + 1);
-                        ck_assert_msg(dw_owner(&w, ip, 1) == want, "step %u: %s is with %d", step, ip,
-                                dw_owner(&w, ip, 1));
+                        ck_assert_msg(failover_fixture_owner(&w, ip, 1) == want, "step %u: %s is with %d", step, ip,
+                                failover_fixture_owner(&w, ip, 1));
                 }
         }
         ck_assert_uint_eq(w.silent_ms[0] + w.double_ms[0], 0);
-        dw_fini(&w);
+        failover_fixture_fini(&w);
 }
 END_TEST
 

@@ -248,12 +248,12 @@ static const struct {
                         "pool p 192.168.1.0/24 l:a=b", ">" } },
 };
 
-static struct view *new_view(struct story *w, uint32_t hold_ms)
+static struct view *new_view(struct view_script *w, uint32_t hold_ms)
 {
         static struct members members;
         struct view *v = NULL;
 
-        members = (struct members){ .is_alive = story_alive, .ctx = w };
+        members = (struct members){ .is_alive = view_script_is_alive, .ctx = w };
         ck_assert_int_eq(
                 view_new(&v,
                         &(struct view_conf){
@@ -264,20 +264,20 @@ static struct view *new_view(struct story *w, uint32_t hold_ms)
 
 START_TEST(tells_what_changed)
 {
-        static struct story w;
+        static struct view_script w;
 
-        w = (struct story){ .now_ms = 1000000 };
+        w = (struct view_script){ .now_ms = 1000000 };
         w.view = new_view(&w, 1000);
         for (size_t i = 0; i < ARRAY_LEN(stories[0].lines) && stories[_i].lines[i]; i++) {
                 const char *line = stories[_i].lines[i];
 
                 if (line[0] == '>')
-                        story_expect(&w, line[1] ? line + 2 : "", stories[_i].name);
+                        view_script_expect(&w, line[1] ? line + 2 : "", stories[_i].name);
                 else
-                        story_obey(&w, line, stories[_i].name);
+                        view_script_exec(&w, line, stories[_i].name);
         }
-        story_expect(&w, "", stories[_i].name);
-        story_fini(&w);
+        view_script_expect(&w, "", stories[_i].name);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -291,19 +291,19 @@ START_TEST(without_a_ring)
                 "node n2 ready", "> -web 192.168.1.200 notOwner n2; ", "node n1 ready",
                 "> +web 192.168.1.200@p; " };
         static struct members nobody;
-        static struct story w;
+        static struct view_script w;
 
-        w = (struct story){ .now_ms = 1000000 };
+        w = (struct view_script){ .now_ms = 1000000 };
         ck_assert_int_eq(
                 view_new(&w.view, &(struct view_conf){ .node = "n1", .lb_class = "", .members = &nobody }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
                 if (lines[i][0] == '>')
-                        story_expect(&w, lines[i] + 2, "without a ring");
+                        view_script_expect(&w, lines[i] + 2, "without a ring");
                 else
-                        story_obey(&w, lines[i], "without a ring");
+                        view_script_exec(&w, lines[i], "without a ring");
         }
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -328,19 +328,19 @@ static const struct {
 
 START_TEST(without_a_ring_the_wire_thread_tells)
 {
-        static struct story w;
+        static struct view_script w;
 
-        w = (struct story){ .now_ms = 1000000, .by_hand = true };
+        w = (struct view_script){ .now_ms = 1000000, .manual_activation = true };
         w.view = new_view(&w, 0);
         for (size_t i = 0; i < ARRAY_LEN(ringless_stories[0].lines) && ringless_stories[_i].lines[i]; i++) {
                 const char *line = ringless_stories[_i].lines[i];
 
                 if (line[0] == '>')
-                        story_expect(&w, line + 2, ringless_stories[_i].name);
+                        view_script_expect(&w, line + 2, ringless_stories[_i].name);
                 else
-                        story_obey(&w, line, ringless_stories[_i].name);
+                        view_script_exec(&w, line, ringless_stories[_i].name);
         }
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -406,10 +406,10 @@ static const struct {
 START_TEST(lines_and_what_is_taken)
 {
         static struct members members;
-        static struct story w;
+        static struct view_script w;
 
-        w = (struct story){ .now_ms = 1000000 };
-        members = (struct members){ .is_alive = story_alive, .ctx = &w };
+        w = (struct view_script){ .now_ms = 1000000 };
+        members = (struct members){ .is_alive = view_script_is_alive, .ctx = &w };
         ck_assert_int_eq(view_new(&w.view,
                                  &(struct view_conf){
                                          .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true }),
@@ -418,13 +418,13 @@ START_TEST(lines_and_what_is_taken)
                 const char *line = line_stories[_i].lines[i];
 
                 if (line[0] == '>')
-                        story_expect(&w, line[1] ? line + 2 : "", line_stories[_i].name);
+                        view_script_expect(&w, line[1] ? line + 2 : "", line_stories[_i].name);
                 else
-                        story_obey(&w, line, line_stories[_i].name);
+                        view_script_exec(&w, line, line_stories[_i].name);
         }
-        story_expect(&w, "", line_stories[_i].name);
+        view_script_expect(&w, "", line_stories[_i].name);
         ck_assert(view_desired_changed(w.view) && !view_desired_changed(w.view));
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -436,23 +436,23 @@ START_TEST(lines_of_others_are_no_change)
         static const char *const lines[] = { "basic", "node n2 l:rack=b", "node n3 l:rack=b",
                 "ad a {\"nodeSelectors\":[{\"matchLabels\":{\"rack\":\"b\"}}]}", "svc web 192.168.1.200",
                 "slice s web n2=ready" };
-        static struct story w;
+        static struct view_script w;
 
-        w = (struct story){ .now_ms = 1000000 };
+        w = (struct view_script){ .now_ms = 1000000 };
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
                                 .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
-                story_obey(&w, lines[i], "");
-        story_expect(&w, "", "of others");
-        story_obey(&w, "desired", "of others");
+                view_script_exec(&w, lines[i], "");
+        view_script_expect(&w, "", "of others");
+        view_script_exec(&w, "desired", "of others");
         ck_assert(!view_desired_changed(w.view));
-        story_obey(&w, "node n1 l:rack=b", "");
-        story_run(&w);
+        view_script_exec(&w, "node n1 l:rack=b", "");
+        view_script_run(&w);
         ck_assert(view_desired_changed(w.view));
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -479,12 +479,12 @@ static size_t three_nodes(const char *line)
  * candidates must still match the order of MetalLB's speakers. */
 START_TEST(the_only_able_one_is_in_line)
 {
-        static struct story w;
+        static struct view_script w;
         char line[64], all[512], some[512];
 
         for (unsigned i = 1; i < 100; i++) {
                 for (int able = 0; able < 2; able++) {
-                        w = (struct story){ .now_ms = 1000000 };
+                        w = (struct view_script){ .now_ms = 1000000 };
                         ck_assert_int_eq(view_new(&w.view,
                                                  &(struct view_conf){ .node = "n3",
                                                          .lb_class = "",
@@ -494,16 +494,16 @@ START_TEST(the_only_able_one_is_in_line)
                                 0);
                         for (unsigned k = 1; k <= 12; k++) {
                                 (void)snprintf(line, sizeof(line), "node n%u", k);
-                                story_obey(&w, line, "");
+                                view_script_exec(&w, line, "");
                         }
-                        story_obey(&w, "pool p 192.168.1.0/24", "");
-                        story_obey(&w, "ad a {\"interfaces\":[\"vlan100\"]}", "");
+                        view_script_exec(&w, "pool p 192.168.1.0/24", "");
+                        view_script_exec(&w, "ad a {\"interfaces\":[\"vlan100\"]}", "");
                         (void)snprintf(line, sizeof(line), "svc web 192.168.1.%u", i);
-                        story_obey(&w, line, "");
-                        story_obey(&w, "slice s web n2=ready", "");
-                        story_run(&w);
-                        story_desired(w.view, able ? some : all);
-                        story_fini(&w);
+                        view_script_exec(&w, line, "");
+                        view_script_exec(&w, "slice s web n2=ready", "");
+                        view_script_run(&w);
+                        view_script_format_desired(w.view, able ? some : all);
+                        view_script_fini(&w);
                 }
                 ck_assert_msg(strstr(some, "n3[vlan100]"), "%s", some);
                 if (all[0] != '\0')
@@ -520,74 +520,74 @@ static const char pool_json[] =
 
 START_TEST(status_writes_elect_nobody)
 {
-        static struct story w;
+        static struct view_script w;
         char json[512];
 
-        w = (struct story){ 0 };
+        w = (struct view_script){ 0 };
         w.view = new_view(&w, 0);
         (void)snprintf(json, sizeof(json), pool_json, 1, 1);
-        story_put(&w, STORY_POOL, json);
-        story_obey(&w, "node n1", "");
-        story_run(&w);
+        view_script_put(&w, VIEW_SCRIPT_POOL, json);
+        view_script_exec(&w, "node n1", "");
+        view_script_run(&w);
         (void)snprintf(json, sizeof(json), pool_json, 1, 2);
-        story_put(&w, STORY_POOL, json);
+        view_script_put(&w, VIEW_SCRIPT_POOL, json);
         ck_assert(!view_is_dirty(w.view));
-        story_obey(&w, "node n1", "");
+        view_script_exec(&w, "node n1", "");
         ck_assert(!view_is_dirty(w.view));
         (void)snprintf(json, sizeof(json), pool_json, 2, 3);
-        story_put(&w, STORY_POOL, json);
+        view_script_put(&w, VIEW_SCRIPT_POOL, json);
         ck_assert(view_is_dirty(w.view));
-        story_run(&w);
-        story_fini(&w);
+        view_script_run(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
 START_TEST(knows_when_to_look_again)
 {
-        static struct story w;
+        static struct view_script w;
 
-        w = (struct story){ .now_ms = 5000 };
+        w = (struct view_script){ .now_ms = 5000 };
         w.view = new_view(&w, 1000);
-        story_obey(&w, "basic", "");
-        story_obey(&w, "svc web 192.168.1.200", "");
-        story_obey(&w, "slice s web n2=ready", "");
-        story_run(&w);
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w, "svc web 192.168.1.200", "");
+        view_script_exec(&w, "slice s web n2=ready", "");
+        view_script_run(&w);
         ck_assert_uint_eq(view_deadline(w.view), UINT64_MAX);
-        story_obey(&w, "slice s web", "");
-        story_run(&w);
+        view_script_exec(&w, "slice s web", "");
+        view_script_run(&w);
         ck_assert_uint_eq(view_deadline(w.view), 6000);
         w.now_ms = 5500;
-        story_obey(&w, "node- n2", "");
-        story_run(&w);
+        view_script_exec(&w, "node- n2", "");
+        view_script_run(&w);
         ck_assert_uint_eq(view_deadline(w.view), 6000);
         w.now_ms = 6000;
-        story_run(&w);
+        view_script_run(&w);
         ck_assert_uint_eq(view_deadline(w.view), 6500);
         w.now_ms = 6500;
-        story_run(&w);
+        view_script_run(&w);
         ck_assert_uint_eq(view_deadline(w.view), UINT64_MAX);
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
 START_TEST(counts_by_reason)
 {
-        static struct story w;
+        static struct view_script w;
         struct view_counts c;
 
-        w = (struct story){ 0 };
+        w = (struct view_script){ 0 };
         w.view = new_view(&w, 0);
-        story_obey(&w, "basic", "");
-        story_obey(&w, "svc a 192.168.1.200", "");
-        story_obey(&w, "slice sa a n2=ready", "");
-        story_obey(&w, "svc b 10.4.11.7", "");
-        story_obey(&w, "slice sb b n2=ready", "");
-        story_obey(&w, "svc c -", "");
-        story_obey(&w, "svc d x", "");
-        story_obey(&w, "svc e 10.4.11.8", "");
-        story_obey(&w, "svc f 10.9.9.9", "");
-        story_obey(&w, "svc g - type=ClusterIP", "");
-        story_run(&w);
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w, "svc a 192.168.1.200", "");
+        view_script_exec(&w, "slice sa a n2=ready", "");
+        view_script_exec(&w, "svc b 10.4.11.7", "");
+        view_script_exec(&w, "slice sb b n2=ready", "");
+        view_script_exec(&w, "svc c -", "");
+        view_script_exec(&w, "svc d x", "");
+        view_script_exec(&w, "svc e 10.4.11.8", "");
+        view_script_exec(&w, "svc f 10.9.9.9", "");
+        view_script_exec(&w, "svc g - type=ClusterIP", "");
+        view_script_run(&w);
         view_count(w.view, &c);
         ck_assert_uint_eq(c.announced, 1);
         ck_assert_uint_eq(c.addresses, 4);
@@ -602,46 +602,46 @@ START_TEST(counts_by_reason)
         ck_assert_uint_eq(c.candidates[0], 2);
         ck_assert_uint_eq(c.candidates[3], 2);
         for (const char *p = "abcdefg"; *p; p++)
-                story_gone(&w, STORY_SERVICE, "default", (char[]){ *p, '\0' });
-        story_obey(&w, "slice- sa", "");
-        story_obey(&w, "slice- sb", "");
-        story_run(&w);
+                view_script_delete(&w, VIEW_SCRIPT_SERVICE, "default", (char[]){ *p, '\0' });
+        view_script_exec(&w, "slice- sa", "");
+        view_script_exec(&w, "slice- sb", "");
+        view_script_run(&w);
         view_count(w.view, &c);
         for (size_t i = 0; i < ELECT_N_REASONS; i++)
                 ck_assert_uint_eq(c.reasons[i], 0);
         ck_assert_uint_eq(c.services + c.addresses + c.announced, 0);
         ck_assert_uint_eq(c.candidates[0] + c.candidates[1] + c.candidates[2] + c.candidates[3], 0);
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
 /* The check of whether the kernel replies for other nodes' VIPs uses this list. */
 START_TEST(tells_what_others_announce)
 {
-        static struct story w;
+        static struct view_script w;
         struct ip ips[4], want;
 
-        w = (struct story){ 0 };
+        w = (struct view_script){ 0 };
         w.view = new_view(&w, 0);
-        story_obey(&w, "basic", "");
-        story_obey(&w, "svc a 192.168.1.200,2001:db8::1", "");
-        story_obey(&w, "slice sa a n2=ready", "");
-        story_run(&w);
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w, "svc a 192.168.1.200,2001:db8::1", "");
+        view_script_exec(&w, "slice sa a n2=ready", "");
+        view_script_run(&w);
         ck_assert_uint_eq(view_inactive_vips(w.view, ips, 4), 0);
-        story_obey(&w, "svc b 10.4.11.7", "");
-        story_obey(&w, "svc c 10.4.11.8", "");
-        story_run(&w);
+        view_script_exec(&w, "svc b 10.4.11.7", "");
+        view_script_exec(&w, "svc c 10.4.11.8", "");
+        view_script_run(&w);
         ck_assert_uint_eq(view_inactive_vips(w.view, ips, 1), 1);
         ck_assert_uint_eq(view_inactive_vips(w.view, ips, 4), 2);
         ck_assert_int_eq(ip_parse(&want, "10.4.11.7"), 0);
         ck_assert(ip_equal(&ips[0], &want) != ip_equal(&ips[1], &want));
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
 /* ---- random histories: the result must equal that of a view given only the final state ---- */
 
-static void random_line(struct rng *rng, struct story *w, char *line, size_t size)
+static void random_line(struct rng *rng, struct view_script *w, char *line, size_t size)
 {
         static const char *const ips[] = { "192.168.1.200", "10.4.11.7", "2001:db8::1", "192.168.1.201",
                 "192.168.1.200,2001:db8::1", "10.4.11.7,2001:db8::2", "-", "x", "10.9.9.9" };
@@ -653,7 +653,7 @@ static void random_line(struct rng *rng, struct story *w, char *line, size_t siz
         static const char *const ranges[] = { "192.168.1.0/24", "10.4.11.0/24,2001:db8::/64",
                 "192.168.0.0/16,2001:db8::/64", "nonsense" };
         unsigned n = (unsigned)rng_below(rng, 6), m = (unsigned)rng_below(rng, 3);
-        const struct story_object *victim = w->n > 0 ? &w->objects[rng_below(rng, w->n)] : NULL;
+        const struct view_script_object *victim = w->n > 0 ? &w->objects[rng_below(rng, w->n)] : NULL;
         static const char *const removals[] = { "svc-", "slice-", "node-", "pool-", "ad-" };
 
         switch (rng_below(rng, 7)) {
@@ -693,14 +693,14 @@ static void random_line(struct rng *rng, struct story *w, char *line, size_t siz
         }
 }
 
-static void compare_with_fresh(struct story *w, struct rng *rng, const char *trace)
+static void compare_with_fresh(struct view_script *w, struct rng *rng, const char *trace)
 {
-        static struct story f;
+        static struct view_script f;
         struct view_counts a, b;
         char got[512], want[512];
-        size_t order[STORY_OBJECTS_MAX];
+        size_t order[VIEW_SCRIPT_OBJECTS_MAX];
 
-        f = (struct story){ .now_ms = w->now_ms };
+        f = (struct view_script){ .now_ms = w->now_ms };
         f.view = new_view(w, 0);
         for (size_t i = 0; i < w->n; i++) {
                 size_t k = rng_below(rng, i + 1);
@@ -709,41 +709,41 @@ static void compare_with_fresh(struct story *w, struct rng *rng, const char *tra
                 order[k] = i;
         }
         for (size_t i = 0; i < w->n; i++)
-                ck_assert_int_eq(story_feed(f.view, w->objects[order[i]].kind, NULL, w->objects[order[i]].o,
+                ck_assert_int_eq(view_script_update(f.view, w->objects[order[i]].kind, NULL, w->objects[order[i]].o,
                                          w->now_ms),
                         0);
-        story_run(&f);
-        story_desired(w->view, got);
-        story_desired(f.view, want);
+        view_script_run(&f);
+        view_script_format_desired(w->view, got);
+        view_script_format_desired(f.view, want);
         ck_assert_msg(strcmp(got, want) == 0, "after %s: \"%s\", told at once \"%s\"", trace, got, want);
         view_count(w->view, &a);
         view_count(f.view, &b);
         ck_assert_msg(memcmp(&a, &b, sizeof(a)) == 0, "after %s: other counts", trace);
         f.n = 0; /* The objects belong to the other script. */
-        story_fini(&f);
+        view_script_fini(&f);
 }
 
 START_TEST(history_does_not_matter)
 {
-        static struct story w;
+        static struct view_script w;
         struct rng rng = { (uint64_t)_i + 100 };
         char line[512];
 
-        w = (struct story){ 0 };
+        w = (struct view_script){ 0 };
         w.view = new_view(&w, 0);
         for (unsigned step = 0; step < 1500; step++) {
                 random_line(&rng, &w, line, sizeof(line));
-                story_obey(&w, line, "random");
+                view_script_exec(&w, line, "random");
                 if (rng_below(&rng, 4) == 0) {
                         /* Let the grace period for former pool ranges expire, because that state also depends
                          * on history. */
                         w.now_ms += 10000;
-                        story_run(&w);
-                        w.said[0] = '\0';
+                        view_script_run(&w);
+                        w.reported[0] = '\0';
                         compare_with_fresh(&w, &rng, line);
                 }
         }
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -751,12 +751,12 @@ END_TEST
 START_TEST(a_change_of_the_set_is_said)
 {
         static const char *const told[] = { "take", "lose" }, *const ips[] = { "192.168.1.200", "10.4.11.7" };
-        static struct story w;
+        static struct view_script w;
         struct rng rng = { (uint64_t)_i + 200 };
         uint64_t last = 0;
         char line[512];
 
-        w = (struct story){ .by_hand = true };
+        w = (struct view_script){ .manual_activation = true };
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
@@ -769,16 +769,16 @@ START_TEST(a_change_of_the_set_is_said)
                 if (rng_below(&rng, 6) == 0)
                         (void)snprintf(line, sizeof(line), "%s %s", told[rng_below(&rng, 2)],
                                 ips[rng_below(&rng, 2)]);
-                story_obey(&w, line, "random");
+                view_script_exec(&w, line, "random");
                 w.now_ms += rng_below(&rng, 3) * 5000;
-                story_run(&w);
-                w.said[0] = '\0';
+                view_script_run(&w);
+                w.reported[0] = '\0';
                 ck_assert_int_eq(view_desired(w.view, &d), 0);
                 ck_assert_msg(view_desired_changed(w.view) || step == 0 || desired_digest(d) == last,
                         "after %s", line);
                 last = desired_digest(d);
         }
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
@@ -793,7 +793,7 @@ static void on_change_quiet(void *ctx, const struct view_change *c)
 /* Passes all objects to a new view and runs the view, retrying each step until it succeeds. Uses no
  * assertions, because assertions allocate. Returns 0, or -ENOMEM if the view could not be created. Any other
  * result is a bug. */
-static int try_it_all(struct story *w, struct view **ret)
+static int try_it_all(struct view_script *w, struct view **ret)
 {
         static const struct link_state_iface eth0 = { .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE };
         struct desired *d = NULL;
@@ -801,7 +801,7 @@ static int try_it_all(struct story *w, struct view **ret)
         struct ip ip;
         int r = view_new(&v,
                 &(struct view_conf){
-                        .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = w->lines });
+                        .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = w->use_candidate_lists });
 
         if (r < 0)
                 return r;
@@ -812,7 +812,7 @@ static int try_it_all(struct story *w, struct view **ret)
                 if (r != -ENOMEM)
                         return r;
         for (size_t i = 0; i < w->n; i++)
-                while ((r = story_feed(v, w->objects[i].kind, NULL, w->objects[i].o, 0)) < 0)
+                while ((r = view_script_update(v, w->objects[i].kind, NULL, w->objects[i].o, 0)) < 0)
                         if (r != -ENOMEM)
                                 return r;
         while ((r = view_update_links(v, &eth0, 1, 0)) < 0)
@@ -826,33 +826,33 @@ static int try_it_all(struct story *w, struct view **ret)
                         return r;
         desired_free(d);
         for (size_t i = 0; i < w->n; i++) {
-                r = story_feed(v, w->objects[i].kind, w->objects[i].o, w->objects[i].o, 0);
+                r = view_script_update(v, w->objects[i].kind, w->objects[i].o, w->objects[i].o, 0);
                 if (r != 0 && r != -ENOMEM)
                         return r;
         }
         for (size_t i = 0; i < w->n; i += 2)
-                if (story_feed(v, w->objects[i].kind, w->objects[i].o, NULL, 0) != 0)
+                if (view_script_update(v, w->objects[i].kind, w->objects[i].o, NULL, 0) != 0)
                         return -EINVAL;
         return 0;
 }
 
 START_TEST(survives_no_memory)
 {
-        static struct story w;
+        static struct view_script w;
         unsigned n;
 
         /* Create the objects first. Then process them with the n-th allocation failing; after retries the
          * result must be the same. */
-        w = (struct story){ .lines = _i > 0 };
+        w = (struct view_script){ .use_candidate_lists = _i > 0 };
         w.view = new_view(&w, 0);
-        story_obey(&w, "basic", "");
-        story_obey(&w,
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w,
                 "ad a {\"interfaces\":[\"eth0\"],\"preferredNodeSelectors\":[{\"weight\":3,\"preference\":{}}]}",
                 "");
-        story_obey(&w, "svc a 192.168.1.200,2001:db8::1 share local", "");
-        story_obey(&w, "slice sa a n1=ready n2=ready", "");
-        story_obey(&w, "svc b 192.168.1.200 share", "");
-        story_obey(&w, "slice sb b n1=ready", "");
+        view_script_exec(&w, "svc a 192.168.1.200,2001:db8::1 share local", "");
+        view_script_exec(&w, "slice sa a n1=ready n2=ready", "");
+        view_script_exec(&w, "svc b 192.168.1.200 share", "");
+        view_script_exec(&w, "slice sb b n1=ready", "");
         for (n = 0; n < 10000; n++) {
                 struct view *v = NULL;
                 char text[512] = "";
@@ -866,9 +866,9 @@ START_TEST(survives_no_memory)
                 if (!v)
                         continue;
                 for (size_t i = 0; i < w.n; i += 2)
-                        ck_assert_int_eq(story_feed(v, w.objects[i].kind, NULL, w.objects[i].o, 0), 0);
+                        ck_assert_int_eq(view_script_update(v, w.objects[i].kind, NULL, w.objects[i].o, 0), 0);
                 ck_assert_int_eq(view_run(v, 0, SIZE_MAX, on_change_quiet, NULL), 0);
-                story_desired(v, text);
+                view_script_format_desired(v, text);
                 ck_assert_str_eq(text,
                         _i == 0 ? "192.168.1.200[eth0] 2001:db8::1[eth0]"
                                 : "192.168.1.200[eth0]=n1[eth0],n2[eth0] "
@@ -878,7 +878,7 @@ START_TEST(survives_no_memory)
                         break;
         }
         ck_assert_uint_gt(n, 40);
-        story_fini(&w);
+        view_script_fini(&w);
 }
 END_TEST
 
