@@ -9,20 +9,20 @@
 
 enum {
         NONE,
-        MUTE_REFUTATIONS,
-        DEAF_TO_ACKS,
-        TELL_ONCE,
+        NO_REFUTATIONS,
+        IGNORE_ACKS,
+        NO_RETRANSMITS,
         NO_MISSES,
-        OLD_NEWS,
+        ACCEPT_STALE_ALIVE,
         LEFT_IS_DEAD,
         NO_SUSPICION,
         NO_HEALING,
-        DUTY_NO_QUESTIONS,
-        DUTY_DEAF_TO_CLAIMS,
-        DUTY_DEAF_TO_MISSES,
-        DUTY_NEVER_LOSES,
-        DUTY_NO_SECOND_LOOK,
-        DUTY_NO_PATIENCE,
+        FAILOVER_NO_PROBES,
+        FAILOVER_IGNORE_CLAIMS,
+        FAILOVER_IGNORE_MISSES,
+        FAILOVER_NEVER_RELEASES,
+        FAILOVER_NO_HANDOVER_RETRY,
+        FAILOVER_NO_HANDOVER_WAIT,
 };
 static const char *const names[] = {
         "mute-refutations",
@@ -40,18 +40,18 @@ static const char *const names[] = {
         "duty-no-second-look",
         "duty-no-patience",
 };
-static unsigned planted;
+static unsigned injected;
 
 const char *sim_fault_name(size_t i)
 {
         return i < ARRAY_LEN(names) ? names[i] : NULL;
 }
 
-bool sim_fault(const char *name)
+bool sim_inject_fault(const char *name)
 {
         for (unsigned i = 0; i < ARRAY_LEN(names); i++)
                 if (strcmp(names[i], name) == 0) {
-                        planted = i + 1;
+                        injected = i + 1;
                         return true;
                 }
         return false;
@@ -67,25 +67,25 @@ WRAP(struct memberlist_msg, swim_self_alive_msg, const struct swim *s)
 {
         struct memberlist_msg m = __real_swim_self_alive_msg(s);
 
-        if (planted == MUTE_REFUTATIONS)
+        if (injected == NO_REFUTATIONS)
                 m.incarnation = 1;
         return m;
 }
 
 WRAP(void, swim_handle_ack, struct swim *s, uint32_t seq)
 {
-        if (planted != DEAF_TO_ACKS)
+        if (injected != IGNORE_ACKS)
                 __real_swim_handle_ack(s, seq);
 }
 
 WRAP(unsigned, swim_queue_retransmit_limit, unsigned mult, size_t members)
 {
-        return __real_swim_queue_retransmit_limit(planted == TELL_ONCE ? 0 : mult, members);
+        return __real_swim_queue_retransmit_limit(injected == NO_RETRANSMITS ? 0 : mult, members);
 }
 
 WRAP(void, swim_fast_ping_missed, struct swim *s, struct swim_ping *p)
 {
-        if (planted == NO_MISSES && p->kind == SWIM_PING_FAST)
+        if (injected == NO_MISSES && p->kind == SWIM_PING_FAST)
                 swim_timer_arm(s, &p->timer, s->now_ms + 1000);
         else
                 __real_swim_fast_ping_missed(s, p);
@@ -96,7 +96,7 @@ WRAP(void, swim_handle_alive, struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
 
-        if (planted == OLD_NEWS && n && n != s->self && m->incarnation > 0)
+        if (injected == ACCEPT_STALE_ALIVE && n && n != s->self && m->incarnation > 0)
                 n->incarnation = m->incarnation - 1;
         __real_swim_handle_alive(s, m);
 }
@@ -105,7 +105,7 @@ WRAP(void, swim_handle_dead, struct swim *s, const struct memberlist_msg *m)
 {
         struct memberlist_msg changed = *m;
 
-        if (planted == LEFT_IS_DEAD && !s->leaving)
+        if (injected == LEFT_IS_DEAD && !s->leaving)
                 changed.from = swim_name_of(s->self);
         __real_swim_handle_dead(s, &changed);
 }
@@ -113,7 +113,7 @@ WRAP(void, swim_handle_dead, struct swim *s, const struct memberlist_msg *m)
 /* A suspect member is declared dead immediately. */
 WRAP(void, swim_handle_suspect, struct swim *s, const struct memberlist_msg *m)
 {
-        if (planted == NO_SUSPICION)
+        if (injected == NO_SUSPICION)
                 __real_swim_handle_dead(s, m);
         else
                 __real_swim_handle_suspect(s, m);
@@ -122,7 +122,7 @@ WRAP(void, swim_handle_suspect, struct swim *s, const struct memberlist_msg *m)
 /* Dead members get no fast pings. */
 WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *w)
 {
-        if (planted == NO_HEALING && (!w->node || swim_is_dead_or_left(w->node)))
+        if (injected == NO_HEALING && (!w->node || swim_is_dead_or_left(w->node)))
                 swim_timer_arm(s, &w->timer, s->now_ms + 200);
         else
                 __real_swim_fast_ping_due(s, w);
@@ -133,7 +133,7 @@ WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *w)
 /* A node that misses three pings is considered down without probing the LAN. */
 WRAP(void, failover_liveness_tick, struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
-        if (planted != DUTY_NO_QUESTIONS) {
+        if (injected != FAILOVER_NO_PROBES) {
                 __real_failover_liveness_tick(d, n, now_ms);
         } else if (n != d->self && !n->down && (n->missed >= FAILOVER_MISSED_PINGS || n->status == FAILOVER_PEER_DEAD)) {
                 n->down = true;
@@ -143,27 +143,27 @@ WRAP(void, failover_liveness_tick, struct failover *d, struct failover_peer *n, 
 
 WRAP(void, failover_on_announcement, struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        if (planted != DUTY_DEAF_TO_CLAIMS)
+        if (injected != FAILOVER_IGNORE_CLAIMS)
                 __real_failover_on_announcement(d, vip, mac, now_ms);
 }
 
 WRAP(void, failover_on_ping_missed, struct failover *d, const char *name, unsigned in_a_row, uint64_t now_ms)
 {
-        if (planted != DUTY_DEAF_TO_MISSES)
+        if (injected != FAILOVER_IGNORE_MISSES)
                 __real_failover_on_ping_missed(d, name, in_a_row, now_ms);
 }
 
 /* A claim seen on the LAN never makes a node release a VIP. */
 WRAP(void, failover_vip_lose, struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms)
 {
-        if (planted != DUTY_NEVER_LOSES)
+        if (injected != FAILOVER_NEVER_RELEASES)
                 __real_failover_vip_lose(d, vip, why, to, now_ms);
 }
 
 /* A node that hands over a VIP does nothing if the successor never announces it. */
 WRAP(void, failover_vip_tick, struct failover *d, size_t vip, uint64_t now_ms)
 {
-        if (planted == DUTY_NO_SECOND_LOOK && d->vips[vip].state == FAILOVER_YIELDING)
+        if (injected == FAILOVER_NO_HANDOVER_RETRY && d->vips[vip].state == FAILOVER_YIELDING)
                 d->vips[vip].next_ms = NEVER;
         else
                 __real_failover_vip_tick(d, vip, now_ms);
@@ -173,5 +173,5 @@ WRAP(void, failover_vip_tick, struct failover *d, size_t vip, uint64_t now_ms)
 WRAP(bool, node_meta_shares_subnet, const struct node_meta *m, const char *const *interfaces, size_t n,
         const struct node_meta *other)
 {
-        return planted != DUTY_NO_PATIENCE && __real_node_meta_shares_subnet(m, interfaces, n, other);
+        return injected != FAILOVER_NO_HANDOVER_WAIT && __real_node_meta_shares_subnet(m, interfaces, n, other);
 }

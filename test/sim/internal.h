@@ -5,17 +5,17 @@
 
 enum sim_packet_kind {
         SIM_DATAGRAM,
-        SIM_STATE, /* the request of a push/pull */
-        SIM_REPLY, /* the response of a push/pull */
-        SIM_PROBE, /* a ping over TCP */
-        SIM_PONG,
+        SIM_PUSH_PULL, /* the request of a push/pull */
+        SIM_PUSH_PULL_REPLY, /* the response of a push/pull */
+        SIM_TCP_PING, /* a ping over TCP */
+        SIM_TCP_ACK,
         SIM_FRAME, /* a frame on the LAN */
 };
 
 struct sim_packet {
         struct sim_packet *next;
         enum sim_packet_kind kind;
-        unsigned from, to, life, dialer_life;
+        unsigned from, to, to_generation, from_generation;
         uint32_t seq;
         size_t n;
         uint8_t bytes[];
@@ -23,12 +23,12 @@ struct sim_packet {
 
 /* net.c */
 void *sim_alloc(size_t n, size_t size); /* Returns zeroed memory, and exits the process if there is none. */
-void sim_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n);
-void sim_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, uint32_t seq,
+void sim_send_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n);
+void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, uint32_t seq,
         const void *bytes, size_t n);
 /* Delivers the packets that arrived while the node was paused. */
-void sim_inbox(struct sim *s, struct sim_node *n);
-void sim_rewake(struct sim *s, struct sim_node *n, uint64_t at_ms);
+void sim_drain_inbox(struct sim *s, struct sim_node *n);
+void sim_set_wake_time(struct sim *s, struct sim_node *n, uint64_t at_ms);
 
 /* members.c */
 void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p);

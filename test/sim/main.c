@@ -17,7 +17,7 @@ static int usage(void)
         return 2;
 }
 
-static int run(int (*round)(uint64_t seed, unsigned members, bool trace), const char *what, uint64_t first,
+static int run(int (*round)(uint64_t seed, unsigned members, bool trace), const char *suffix, uint64_t first,
         uint64_t rounds)
 {
         if (rounds == 0)
@@ -25,16 +25,16 @@ static int run(int (*round)(uint64_t seed, unsigned members, bool trace), const 
         for (uint64_t seed = first; seed < first + rounds; seed++)
                 if (round(seed, 0, false) != 0)
                         return 1;
-        printf("%" PRIu64 " schedules%s, seeds %" PRIu64 " to %" PRIu64 "\n", rounds, what, first,
+        printf("%" PRIu64 " schedules%s, seeds %" PRIu64 " to %" PRIu64 "\n", rounds, suffix, first,
                 first + rounds - 1);
         return 0;
 }
 
 int main(int argc, char **argv)
 {
-        uint64_t rounds = 0, duty_rounds = 0, first = 0;
-        unsigned members = 0, some, pairs, loss;
-        const char *seed = NULL, *duty_seed = NULL;
+        uint64_t rounds = 0, failover_rounds = 0, first = 0;
+        unsigned members = 0, count, pairs, loss;
+        const char *seed = NULL, *failover_seed = NULL;
         bool trace = false;
 
         setvbuf(stdout, NULL, _IOLBF, 0);
@@ -55,9 +55,9 @@ int main(int argc, char **argv)
                 if (strcmp(argv[i], "--rounds") == 0)
                         rounds = strtoull(arg, NULL, 10);
                 else if (strcmp(argv[i], "--duty-rounds") == 0)
-                        duty_rounds = strtoull(arg, NULL, 10);
+                        failover_rounds = strtoull(arg, NULL, 10);
                 else if (strcmp(argv[i], "--duty-seed") == 0)
-                        duty_seed = arg;
+                        failover_seed = arg;
                 else if (strcmp(argv[i], "--first") == 0)
                         first = strtoull(arg, NULL, 10);
                 else if (strcmp(argv[i], "--seed") == 0)
@@ -65,22 +65,22 @@ int main(int argc, char **argv)
                 else if (strcmp(argv[i], "--members") == 0)
                         members = (unsigned)strtoul(arg, NULL, 10);
                 else if (strcmp(argv[i], "--figures") == 0)
-                        sim_figures((unsigned)strtoul(arg, NULL, 10));
-                else if (strcmp(argv[i], "--outage") == 0 && sscanf(arg, "%u:%u", &members, &some) == 2 &&
+                        sim_print_timings((unsigned)strtoul(arg, NULL, 10));
+                else if (strcmp(argv[i], "--outage") == 0 && sscanf(arg, "%u:%u", &members, &count) == 2 &&
                         members > 2)
-                        sim_outage(members, some);
+                        sim_measure_outage(members, count);
                 else if (strcmp(argv[i], "--watch-cost") == 0)
-                        sim_watch_cost((unsigned)strtoul(arg, NULL, 10));
+                        sim_measure_fast_ping_cost((unsigned)strtoul(arg, NULL, 10));
                 else if (strcmp(argv[i], "--false-alarms") == 0 &&
-                        sscanf(arg, "%u:%u:%u:%" SCNu64, &some, &pairs, &loss, &first) == 4)
-                        sim_false_alarms(some, pairs, loss, first);
-                else if (strcmp(argv[i], "--fault") != 0 || !sim_fault(arg))
+                        sscanf(arg, "%u:%u:%u:%" SCNu64, &count, &pairs, &loss, &first) == 4)
+                        sim_measure_false_failovers(count, pairs, loss, first);
+                else if (strcmp(argv[i], "--fault") != 0 || !sim_inject_fault(arg))
                         return usage();
                 i++;
         }
         if (seed)
-                return sim_round(strtoull(seed, NULL, 10), members, trace);
-        if (duty_seed)
-                return duties_round(strtoull(duty_seed, NULL, 10), members, trace);
-        return run(sim_round, "", first, rounds) || run(duties_round, " of duties", first, duty_rounds);
+                return sim_run_schedule(strtoull(seed, NULL, 10), members, trace);
+        if (failover_seed)
+                return sim_failover_run_schedule(strtoull(failover_seed, NULL, 10), members, trace);
+        return run(sim_run_schedule, "", first, rounds) || run(sim_failover_run_schedule, " of duties", first, failover_rounds);
 }

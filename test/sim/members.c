@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "test/sim/internal.h"
 
-struct owner { /* The context of a member's SWIM callbacks. */
+struct callback_ctx { /* The context of a member's SWIM callbacks. */
         struct sim *s;
         unsigned k;
 };
@@ -22,22 +22,22 @@ static struct swim_addr addr_of(unsigned k)
                 .port = 7946 };
 }
 
-static unsigned number_at(const struct swim_addr *at)
+static unsigned index_of_addr(const struct swim_addr *at)
 {
         return ((unsigned)at->ip.b[1] << 16 | (unsigned)at->ip.b[2] << 8 | at->ip.b[3]) - 1;
 }
 
-unsigned sim_number(const char *name)
+unsigned sim_member_index(const char *name)
 {
         return (unsigned)strtoul(name + 1, NULL, 10);
 }
 
-static void rewake(struct sim *s, struct sim_node *n)
+static void update_wake_time(struct sim *s, struct sim_node *n)
 {
         uint64_t at = UINT64_MAX;
 
         if (n->swim && !n->paused) {
-                at = MIN(swim_deadline(n->swim), n->peer_ms);
+                at = MIN(swim_deadline(n->swim), n->next_join_ms);
                 if (n->layer && s->conf.layer->deadline) {
                         uint64_t layer = s->conf.layer->deadline(n->layer);
 
@@ -45,24 +45,24 @@ static void rewake(struct sim *s, struct sim_node *n)
                 }
         }
         if (at != n->wake_ms)
-                sim_rewake(s, n, at);
+                sim_set_wake_time(s, n, at);
 }
 
 void sim_wake(struct sim *s, unsigned k)
 {
-        rewake(s, &s->nodes[k]);
+        update_wake_time(s, &s->nodes[k]);
 }
 
 /* ---- Callbacks from the SWIM state machine ---- */
 
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
-        const struct owner *o = ctx;
-        unsigned k = number_at(to);
+        const struct callback_ctx *o = ctx;
+        unsigned k = index_of_addr(to);
 
         (void)crc; /* The packet layers are not simulated; they have their own tests. */
         if (k < o->s->conf.n)
-                sim_datagram(o->s, o->k, k, bytes, n);
+                sim_send_datagram(o->s, o->k, k, bytes, n);
 }
 
 static void send_state(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, bool join)
@@ -70,42 +70,42 @@ static void send_state(struct sim *s, enum sim_packet_kind kind, unsigned from, 
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
         if (swim_local_state(s->nodes[from].swim, join, &out) == 0)
-                sim_stream(s, kind, from, to, 0, out.p, out.len);
+                sim_send_stream(s, kind, from, to, 0, out.p, out.len);
 }
 
 static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
 {
-        const struct owner *o = ctx;
-        unsigned k = number_at(to);
+        const struct callback_ctx *o = ctx;
+        unsigned k = index_of_addr(to);
 
         if (k < o->s->conf.n)
-                send_state(o->s, SIM_STATE, o->k, k, join);
+                send_state(o->s, SIM_PUSH_PULL, o->k, k, join);
 }
 
 static void on_stream_ping(
         void *ctx, const struct swim_addr *to, const char *node, uint32_t seq, uint32_t timeout_ms)
 {
-        const struct owner *o = ctx;
+        const struct callback_ctx *o = ctx;
 
         (void)node; /* The name is not checked, because an address never moves to another member here. */
         (void)timeout_ms;
-        if (number_at(to) < o->s->conf.n)
-                sim_stream(o->s, SIM_PROBE, o->k, number_at(to), seq, NULL, 0);
+        if (index_of_addr(to) < o->s->conf.n)
+                sim_send_stream(o->s, SIM_TCP_PING, o->k, index_of_addr(to), seq, NULL, 0);
 }
 
-static void note_watch(struct sim *s, struct sim_node *n, const struct swim_event *ev)
+static void record_fast_ping_event(struct sim *s, struct sim_node *n, const struct swim_event *ev)
 {
-        unsigned x = sim_number(ev->member->name);
+        unsigned x = sim_member_index(ev->member->name);
 
-        for (unsigned i = 0; i < n->n_watches; i++) {
-                if (n->watches[i] != x)
+        for (unsigned i = 0; i < n->n_targets; i++) {
+                if (n->targets[i] != x)
                         continue;
                 if (ev->type == SWIM_FAST_PING_MISSED && ev->n_missed == 1)
-                        n->missed_ms[i] = s->now_ms;
+                        n->first_miss_ms[i] = s->now_ms;
                 else if (ev->type == SWIM_FAST_PING_MISSED && ev->n_missed == 3)
-                        n->third_ms[i] = s->now_ms;
+                        n->third_miss_ms[i] = s->now_ms;
                 else if (ev->type == SWIM_FAST_PING_RECOVERED || ev->type == SWIM_JOIN)
-                        n->missed_ms[i] = n->third_ms[i] = 0;
+                        n->first_miss_ms[i] = n->third_miss_ms[i] = 0;
         }
 }
 
@@ -113,7 +113,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
 {
         static const char *const types[] = { "join", "leave", "update", "conflict", "suspected", "refuted",
                 "miss", "back" };
-        const struct owner *o = ctx;
+        const struct callback_ctx *o = ctx;
         struct sim *s = o->s;
         struct sim_node *n = &s->nodes[o->k];
 
@@ -122,7 +122,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
                 printf("%8.3f %s: %s %s inc %u status %d missed %u\n", (double)s->now_ms / 1000, n->name,
                         types[ev->type], ev->member->name, ev->member->incarnation, (int)ev->member->status,
                         ev->n_missed);
-        note_watch(s, n, ev);
+        record_fast_ping_event(s, n, ev);
         if (s->conf.event)
                 s->conf.event(s->conf.ctx, s, n, ev);
         if (n->layer && s->conf.layer->event)
@@ -131,48 +131,48 @@ static void on_event(void *ctx, const struct swim_event *ev)
 
 /* ---- Joining (the peers are all other nodes, running or not, as the API server would list them) ---- */
 
-struct seeker {
+struct join_ctx {
         struct sim *s;
         struct sim_node *n;
 };
 
 static bool is_member(void *ctx, const struct swim_addr *at)
 {
-        const struct seeker *by = ctx;
+        const struct join_ctx *by = ctx;
         struct swim_member m;
 
-        return swim_find_member(by->n->swim, by->s->nodes[number_at(at)].name, &m) &&
+        return swim_find_member(by->n->swim, by->s->nodes[index_of_addr(at)].name, &m) &&
                 (m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT);
 }
 
-static void dialled(struct sim *s, struct sim_node *n, unsigned k, bool ok)
+static void finish_dial(struct sim *s, struct sim_node *n, unsigned k, bool ok)
 {
         struct swim_addr at = addr_of(k);
 
-        if (n->dialled_ms[k] == 0)
+        if (n->dialed_ms[k] == 0)
                 return;
-        n->dialled_ms[k] = 0;
+        n->dialed_ms[k] = 0;
         join_done(&n->joins, &at, ok ? JOIN_OK : JOIN_UNREACHABLE, s->now_ms);
 }
 
-static void seek_peers(struct sim *s, struct sim_node *n)
+static void run_joins(struct sim *s, struct sim_node *n)
 {
-        struct seeker by = { s, n };
+        struct join_ctx by = { s, n };
         struct swim_stats c;
         struct swim_addr at;
 
         swim_get_stats(n->swim, &c);
-        n->peer_ms = s->now_ms + JOIN_SCAN_INTERVAL_MS;
+        n->next_join_ms = s->now_ms + JOIN_SCAN_INTERVAL_MS;
         if (c.alive == s->conf.n)
                 return;
         for (unsigned k = 0; k < s->conf.n; k++)
-                if (s->now_ms - n->dialled_ms[k] >= SIM_DIAL_MS)
-                        dialled(s, n, k, false);
+                if (s->now_ms - n->dialed_ms[k] >= SIM_DIAL_MS)
+                        finish_dial(s, n, k, false);
         while (join_next(&n->joins, is_member, &by, s->now_ms, &at)) {
-                n->dialled_ms[number_at(&at)] = s->now_ms;
-                send_state(s, SIM_STATE, n->k, number_at(&at), true);
+                n->dialed_ms[index_of_addr(&at)] = s->now_ms;
+                send_state(s, SIM_PUSH_PULL, n->k, index_of_addr(&at), true);
         }
-        n->peer_ms = join_deadline(&n->joins);
+        n->next_join_ms = join_deadline(&n->joins);
 }
 
 static void set_peers(struct sim *s, struct sim_node *n)
@@ -188,9 +188,9 @@ static void set_peers(struct sim *s, struct sim_node *n)
         if (join_set_peers(&n->joins, all, count, s->now_ms) < 0)
                 sim_alloc(SIZE_MAX, 1);
         free(all);
-        free(n->dialled_ms);
-        n->dialled_ms = sim_alloc(s->conf.n, sizeof(*n->dialled_ms));
-        n->peer_ms = s->now_ms + rng_below(&s->rng, JOIN_SCAN_INTERVAL_MS);
+        free(n->dialed_ms);
+        n->dialed_ms = sim_alloc(s->conf.n, sizeof(*n->dialed_ms));
+        n->next_join_ms = s->now_ms + rng_below(&s->rng, JOIN_SCAN_INTERVAL_MS);
 }
 
 /* ---- Packet delivery and timers ---- */
@@ -201,42 +201,42 @@ void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
 
         switch (p->kind) {
         case SIM_DATAGRAM: swim_handle_packet(n->swim, &from, p->bytes, p->n, s->now_ms); break;
-        case SIM_STATE:
+        case SIM_PUSH_PULL:
                 /* Reply with the state from before the merge. */
-                send_state(s, SIM_REPLY, p->to, p->from, false);
+                send_state(s, SIM_PUSH_PULL_REPLY, p->to, p->from, false);
                 if (swim_merge(n->swim, p->bytes, p->n, s->now_ms) < 0)
                         abort();
                 break;
-        case SIM_REPLY:
-                dialled(s, n, p->from, true);
+        case SIM_PUSH_PULL_REPLY:
+                finish_dial(s, n, p->from, true);
                 if (swim_merge(n->swim, p->bytes, p->n, s->now_ms) < 0)
                         abort();
                 break;
-        case SIM_PROBE: sim_stream(s, SIM_PONG, p->to, p->from, p->seq, NULL, 0); break;
-        case SIM_PONG: swim_stream_acked(n->swim, p->seq, s->now_ms); break;
+        case SIM_TCP_PING: sim_send_stream(s, SIM_TCP_ACK, p->to, p->from, p->seq, NULL, 0); break;
+        case SIM_TCP_ACK: swim_stream_acked(n->swim, p->seq, s->now_ms); break;
         case SIM_FRAME:
                 if (n->layer && s->conf.layer->frame)
                         s->conf.layer->frame(n->layer, p->from, p->bytes, p->n);
                 break;
         }
-        rewake(s, n);
+        update_wake_time(s, n);
 }
 
 void sim_tick(struct sim *s, struct sim_node *n)
 {
-        if (n->peer_ms <= s->now_ms)
-                seek_peers(s, n);
+        if (n->next_join_ms <= s->now_ms)
+                run_joins(s, n);
         swim_tick(n->swim, s->now_ms);
         if (n->layer && s->conf.layer->tick)
                 s->conf.layer->tick(n->layer, s->now_ms);
-        rewake(s, n);
+        update_wake_time(s, n);
 }
 
 /* ---- Starting and stopping members ---- */
 
-static void begin(struct sim *s, struct sim_node *n)
+static void create_member(struct sim *s, struct sim_node *n)
 {
-        struct owner *o = sim_alloc(1, sizeof(*o));
+        struct callback_ctx *o = sim_alloc(1, sizeof(*o));
         struct swim_conf conf = {
                 .name = n->name,
                 .advertise = addr_of(n->k),
@@ -249,10 +249,10 @@ static void begin(struct sim *s, struct sim_node *n)
                 .ctx = o,
         };
 
-        *o = (struct owner){ s, n->k };
-        free(n->owner);
-        n->owner = o;
-        n->life++;
+        *o = (struct callback_ctx){ s, n->k };
+        free(n->callback_ctx);
+        n->callback_ctx = o;
+        n->generation++;
         n->paused = false;
         n->disturbed_ms = s->now_ms;
         set_peers(s, n);
@@ -260,24 +260,24 @@ static void begin(struct sim *s, struct sim_node *n)
                 sim_alloc(SIZE_MAX, 1);
         if (s->conf.layer && s->conf.layer->start)
                 n->layer = s->conf.layer->start(s, n->k);
-        if (n->n_watches > 0)
-                sim_watch(s, n->k, n->watches, n->n_watches);
+        if (n->n_targets > 0)
+                sim_set_fast_ping(s, n->k, n->targets, n->n_targets);
 }
 
 void sim_start(struct sim *s, unsigned k)
 {
         struct sim_node *n = &s->nodes[k];
 
-        begin(s, n);
+        create_member(s, n);
         for (unsigned joins = 0, tries = 0; joins < 3 && tries < 20; tries++) {
                 unsigned other = (unsigned)rng_below(&s->rng, s->conf.n);
 
                 if (other != k && s->nodes[other].swim) {
-                        send_state(s, SIM_STATE, k, other, true);
+                        send_state(s, SIM_PUSH_PULL, k, other, true);
                         joins++;
                 }
         }
-        rewake(s, n);
+        update_wake_time(s, n);
 }
 
 void sim_crash(struct sim *s, unsigned k)
@@ -294,15 +294,15 @@ void sim_crash(struct sim *s, unsigned k)
         n->swim = swim_free(n->swim);
         n->paused = false;
         n->disturbed_ms = s->now_ms;
-        sim_inbox(s, n); /* discards the queued packets, because the process is down */
-        rewake(s, n);
+        sim_drain_inbox(s, n); /* discards the queued packets, because the process is down */
+        update_wake_time(s, n);
 }
 
 void sim_leave(struct sim *s, unsigned k)
 {
         swim_leave(s->nodes[k].swim, s->now_ms);
         s->nodes[k].disturbed_ms = s->now_ms;
-        rewake(s, &s->nodes[k]);
+        update_wake_time(s, &s->nodes[k]);
 }
 
 void sim_pause(struct sim *s, unsigned k, bool paused)
@@ -317,43 +317,43 @@ void sim_pause(struct sim *s, unsigned k, bool paused)
                 n->silent_ms = s->now_ms;
         if (!paused) { /* Like a libuv loop, run the timers before reading input. */
                 swim_tick(n->swim, s->now_ms);
-                sim_inbox(s, n);
+                sim_drain_inbox(s, n);
         }
-        rewake(s, n);
+        update_wake_time(s, n);
 }
 
-void sim_watch(struct sim *s, unsigned k, const unsigned *targets, unsigned n)
+void sim_set_fast_ping(struct sim *s, unsigned k, const unsigned *targets, unsigned n)
 {
         struct sim_node *at = &s->nodes[k];
-        const char *names[SIM_WATCHES];
+        const char *names[SIM_FAST_PING_TARGETS];
 
         for (unsigned i = 0; i < n; i++) {
-                at->watches[i] = targets[i];
-                at->missed_ms[i] = at->third_ms[i] = 0;
+                at->targets[i] = targets[i];
+                at->first_miss_ms[i] = at->third_miss_ms[i] = 0;
                 names[i] = s->nodes[targets[i]].name;
         }
-        at->n_watches = n;
+        at->n_targets = n;
         if (at->swim &&
-                swim_fast_ping_set(at->swim, &(struct swim_fast_ping_conf){ names, n, SIM_EVERY, SIM_TIMEOUT, 200 },
+                swim_fast_ping_set(at->swim, &(struct swim_fast_ping_conf){ names, n, SIM_FAST_PING_MS, SIM_FAST_PING_TIMEOUT_MS, 200 },
                         s->now_ms) < 0)
                 sim_alloc(SIZE_MAX, 1);
-        rewake(s, at);
+        update_wake_time(s, at);
 }
 
 /* ---- Creating and freeing the simulation ---- */
 
 /* Creates a converged cluster, as after minutes of running: every member knows all others and has no pending
  * broadcasts. */
-static void form(struct sim *s)
+static void form_cluster(struct sim *s)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct tuning usual = s->tuning;
+        struct tuning saved_tuning = s->tuning;
         static const uint8_t vsn[MEMBERLIST_VSN_LEN] = { 1, 5, 2, 0, 0, 0 };
 
         s->tuning.gossip_nodes = 32;
         s->tuning.udp_buffer = 65000;
         s->tuning.retransmit_mult = 0;
-        s->mute = true;
+        s->forming = true;
         if (memberlist_push_pull_encode(&out, true, s->conf.n) < 0)
                 sim_alloc(SIZE_MAX, 1);
         for (unsigned k = 0; k < s->conf.n; k++) {
@@ -367,7 +367,7 @@ static void form(struct sim *s)
                 };
                 struct swim_member own;
 
-                begin(s, &s->nodes[k]);
+                create_member(s, &s->nodes[k]);
                 if (!swim_find_member(s->nodes[k].swim, s->nodes[k].name, &own))
                         abort();
                 e.incarnation = own.incarnation;
@@ -378,11 +378,11 @@ static void form(struct sim *s)
         for (unsigned k = 0; k < s->conf.n; k++) {
                 if (swim_merge(s->nodes[k].swim, (const uint8_t *)out.p, out.len, s->now_ms) < 0)
                         abort();
-                rewake(s, &s->nodes[k]);
+                update_wake_time(s, &s->nodes[k]);
         }
         sim_run(s, s->now_ms + s->tuning.gossip_interval + 1);
-        s->mute = false;
-        s->tuning = usual;
+        s->forming = false;
+        s->tuning = saved_tuning;
 }
 
 struct sim *sim_new(const struct sim_conf *conf)
@@ -411,7 +411,7 @@ struct sim *sim_new(const struct sim_conf *conf)
                 s->heap[k] = n;
         }
         if (!conf->by_join)
-                form(s);
+                form_cluster(s);
         else
                 for (unsigned k = 0; k < conf->n; k++)
                         sim_start(s, k);
@@ -423,8 +423,8 @@ struct sim *sim_free(struct sim *s)
         for (unsigned k = 0; k < s->conf.n; k++) {
                 sim_crash(s, k);
                 join_list_fini(&s->nodes[k].joins);
-                free(s->nodes[k].dialled_ms);
-                free(s->nodes[k].owner);
+                free(s->nodes[k].dialed_ms);
+                free(s->nodes[k].callback_ctx);
         }
         for (size_t i = 0; i < SIM_WHEEL; i++)
                 for (struct sim_packet *p = s->wheel[i], *next; p; p = next) {
@@ -432,7 +432,7 @@ struct sim *sim_free(struct sim *s)
                         free(p);
                 }
         for (size_t i = 0; i < SIM_CUTS; i++)
-                free(s->cuts[i].a);
+                free(s->cuts[i].in_a);
         free(s->nodes);
         free(s->heap);
         free(s);

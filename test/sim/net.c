@@ -18,7 +18,7 @@ void *sim_alloc(size_t n, size_t size)
         return p;
 }
 
-bool sim_up(const struct sim *s, unsigned k)
+bool sim_is_running(const struct sim *s, unsigned k)
 {
         return s->nodes[k].swim && !s->nodes[k].paused;
 }
@@ -29,8 +29,8 @@ bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream)
                 const struct sim_cut *c = &s->cuts[i];
 
                 /* A stream needs both directions, so a one-way cut blocks it too. */
-                if (c->on && (stream ? c->streams : c->datagrams) && c->a[from] != c->a[to] &&
-                        (c->both_ways || c->a[from] || stream))
+                if (c->on && (stream ? c->streams : c->datagrams) && c->in_a[from] != c->in_a[to] &&
+                        (c->both_ways || c->in_a[from] || stream))
                         return false;
         }
         return true;
@@ -41,7 +41,7 @@ static bool lan_reaches(const struct sim *s, unsigned from, unsigned to)
         for (size_t i = 0; i < SIM_CUTS; i++) {
                 const struct sim_cut *c = &s->cuts[i];
 
-                if (c->on && c->lan && c->a[from] != c->a[to] && (c->both_ways || c->a[from]))
+                if (c->on && c->lan && c->in_a[from] != c->in_a[to] && (c->both_ways || c->in_a[from]))
                         return false;
         }
         return true;
@@ -56,14 +56,14 @@ static uint64_t delay(struct sim *s)
         return MIN(ms, SIM_WHEEL - 1);
 }
 
-static void fly(struct sim *s, struct sim_packet *p, uint64_t ms)
+static void enqueue_packet(struct sim *s, struct sim_packet *p, uint64_t ms)
 {
         size_t slot = (s->now_ms + MIN(ms, SIM_WHEEL - 1)) % SIM_WHEEL;
 
         p->next = NULL;
         *s->wheel_end[slot] = p;
         s->wheel_end[slot] = &p->next;
-        s->n_flying++;
+        s->n_in_flight++;
 }
 
 static struct sim_packet *packet_new(
@@ -76,8 +76,8 @@ static struct sim_packet *packet_new(
         p->kind = kind;
         p->from = from;
         p->to = to;
-        p->life = s->nodes[to].life;
-        p->dialer_life = s->nodes[from].life;
+        p->to_generation = s->nodes[to].generation;
+        p->from_generation = s->nodes[from].generation;
         p->n = n;
         p->seq = 0;
         if (n > 0)
@@ -85,16 +85,16 @@ static struct sim_packet *packet_new(
         return p;
 }
 
-void sim_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n)
+void sim_send_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n)
 {
-        unsigned copies = rng_below(&s->rng, 1000) < s->twice ? 2 : 1;
+        unsigned copies = rng_below(&s->rng, 1000) < s->duplicate ? 2 : 1;
 
         s->n_packets++;
-        if (s->mute || !sim_reaches(s, from, to, false))
+        if (s->forming || !sim_reaches(s, from, to, false))
                 return;
         for (unsigned i = 0; i < copies; i++)
                 if (rng_below(&s->rng, 1000) >= s->loss)
-                        fly(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n), delay(s));
+                        enqueue_packet(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n), delay(s));
 }
 
 /* Packet loss delays a stream instead of dropping it, as a TCP retransmission would. */
@@ -103,16 +103,16 @@ static uint64_t stream_delay(struct sim *s)
         return delay(s) + (rng_below(&s->rng, 1000) < 3 * s->loss ? 200 : 0);
 }
 
-void sim_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, uint32_t seq,
+void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, uint32_t seq,
         const void *bytes, size_t n)
 {
         struct sim_packet *p;
 
-        if (s->mute || !sim_reaches(s, from, to, true))
+        if (s->forming || !sim_reaches(s, from, to, true))
                 return;
         p = packet_new(s, kind, from, to, bytes, n);
         p->seq = seq;
-        fly(s, p, kind == SIM_REPLY || kind == SIM_PONG ? stream_delay(s) : 2 * delay(s) + stream_delay(s));
+        enqueue_packet(s, p, kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK ? stream_delay(s) : 2 * delay(s) + stream_delay(s));
 }
 
 void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_t n)
@@ -120,7 +120,7 @@ void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_
         for (unsigned k = 0; k < s->conf.n; k++)
                 if (k != from && (to < 0 || k == (unsigned)to) && s->nodes[k].layer &&
                         lan_reaches(s, from, k) && rng_below(&s->rng, 1000) >= s->loss)
-                        fly(s, packet_new(s, SIM_FRAME, from, k, bytes, n),
+                        enqueue_packet(s, packet_new(s, SIM_FRAME, from, k, bytes, n),
                                 s->delay_min + rng_below(&s->rng, s->delay_max - s->delay_min + 1));
 }
 
@@ -131,14 +131,14 @@ int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, boo
 
                 if (c->on)
                         continue;
-                free(c->a);
+                free(c->in_a);
                 *c = (struct sim_cut){ .on = true,
                         .both_ways = both_ways,
                         .datagrams = datagrams,
                         .streams = streams,
                         .lan = lan,
-                        .a = sim_alloc(s->conf.n, sizeof(bool)) };
-                memcpy(c->a, in_a, s->conf.n * sizeof(bool));
+                        .in_a = sim_alloc(s->conf.n, sizeof(bool)) };
+                memcpy(c->in_a, in_a, s->conf.n * sizeof(bool));
                 s->net_ms = s->now_ms;
                 return i;
         }
@@ -156,9 +156,9 @@ void sim_heal(struct sim *s, int cut)
 static void arrive(struct sim *s, struct sim_packet *p)
 {
         struct sim_node *n = &s->nodes[p->to];
-        bool answer = p->kind == SIM_REPLY || p->kind == SIM_PONG;
+        bool is_response = p->kind == SIM_PUSH_PULL_REPLY || p->kind == SIM_TCP_ACK;
 
-        if (!n->swim || (answer && p->life != n->life)) {
+        if (!n->swim || (is_response && p->to_generation != n->generation)) {
                 /* A restarted process receives datagrams sent to its predecessor, but not stream
                  * responses. */
                 free(p);
@@ -178,7 +178,7 @@ static void arrive(struct sim *s, struct sim_packet *p)
         free(p);
 }
 
-void sim_inbox(struct sim *s, struct sim_node *n)
+void sim_drain_inbox(struct sim *s, struct sim_node *n)
 {
         struct sim_packet *p = n->inbox, *next;
 
@@ -199,7 +199,7 @@ static void heap_put(struct sim *s, size_t at, struct sim_node *n)
         n->heap_at = at;
 }
 
-void sim_rewake(struct sim *s, struct sim_node *n, uint64_t at_ms)
+void sim_set_wake_time(struct sim *s, struct sim_node *n, uint64_t at_ms)
 {
         size_t at = n->heap_at;
 
@@ -223,7 +223,7 @@ void sim_rewake(struct sim *s, struct sim_node *n, uint64_t at_ms)
 
 static uint64_t next_arrival(const struct sim *s, uint64_t limit)
 {
-        if (s->n_flying == 0)
+        if (s->n_in_flight == 0)
                 return UINT64_MAX;
         for (uint64_t t = s->now_ms; t <= limit && t < s->now_ms + SIM_WHEEL; t++)
                 if (s->wheel[t % SIM_WHEEL])
@@ -247,7 +247,7 @@ void sim_run(struct sim *s, uint64_t until_ms)
                         s->wheel[slot] = p->next;
                         if (!p->next)
                                 s->wheel_end[slot] = &s->wheel[slot];
-                        s->n_flying--;
+                        s->n_in_flight--;
                         arrive(s, p);
                 }
                 while (s->heap[0]->wake_ms <= s->now_ms)

@@ -30,41 +30,41 @@ struct action {
         int cut;
 };
 
-enum promise_kind { MISSED, MISSED_THRICE, HEALED, SEEN_AS_LEFT, WHOLE };
+enum expectation_kind { MISSED, MISSED_THRICE, HEALED, SEEN_AS_LEFT, MERGED };
 
-struct promise { /* Something that must have happened by due_ms, unless another fault intervenes. */
-        enum promise_kind kind;
+struct expectation { /* Something that must have happened by due_ms, unless another fault intervenes. */
+        enum expectation_kind kind;
         uint64_t since_ms, due_ms;
-        unsigned y, x, slot;
+        unsigned observer, subject, slot;
 };
 
 #define ACTIONS_MAX  32
-#define PROMISES_MAX 1024
+#define EXPECTATIONS_MAX 1024
 
 struct view { /* One member's view of another, according to its events. */
         uint32_t incarnation;
-        uint64_t gone_ms;
+        uint64_t down_ms;
 };
 
-struct round {
+struct schedule {
         struct sim *s;
         struct rng rng;
-        uint64_t seed, began_ms, calm_ms;
+        uint64_t seed, began_ms, last_fault_ms;
         struct action actions[ACTIONS_MAX];
-        size_t n_actions, n_promises;
-        struct promise promises[PROMISES_MAX];
+        size_t n_actions, n_expectations;
+        struct expectation expectations[EXPECTATIONS_MAX];
         struct view *views; /* indexed by observer * n + subject */
         unsigned base_loss, base_late;
-        bool bad;
+        bool failed;
 };
 
-static void PRINTF_LIKE(2, 3) wrong(struct round *r, const char *fmt, ...)
+static void PRINTF_LIKE(2, 3) report_failure(struct schedule *r, const char *fmt, ...)
 {
         va_list ap;
 
-        if (r->bad) /* Report only the first failure, which is the most informative. */
+        if (r->failed) /* Report only the first failure, which is the most informative. */
                 return;
-        r->bad = true;
+        r->failed = true;
         printf("FAILED: seed %" PRIu64 ", %u members, at %.3f s: ", r->seed, r->s->conf.n,
                 (double)r->s->now_ms / 1000);
         va_start(ap, fmt);
@@ -75,11 +75,11 @@ static void PRINTF_LIKE(2, 3) wrong(struct round *r, const char *fmt, ...)
 
 /* ---- Invariants checked at every event ---- */
 
-#define LEFT_MS  4000 /* how long a member may keep running after it starts to leave */
-#define WHOLE_MS 2500 /* time for a small cluster to merge after a partition heals */
+#define LEAVE_EXIT_MS  4000 /* how long a member may keep running after it starts to leave */
+#define MERGE_MS 2500 /* time for a small cluster to merge after a partition heals */
 #define GRACE_MS 15000 /* after a fault ends, it may cause a death for this long */
 
-static uint32_t highest(struct sim *s, unsigned x)
+static uint32_t highest_incarnation(struct sim *s, unsigned x)
 {
         struct swim_member m;
 
@@ -89,11 +89,11 @@ static uint32_t highest(struct sim *s, unsigned x)
 }
 
 /* A member that has left may still be running, but it no longer receives gossip. */
-static bool takes_part(const struct sim *s, unsigned k)
+static bool is_participating(const struct sim *s, unsigned k)
 {
         struct swim_member self;
 
-        return sim_up(s, k) && swim_find_member(s->nodes[k].swim, s->nodes[k].name, &self) &&
+        return sim_is_running(s, k) && swim_find_member(s->nodes[k].swim, s->nodes[k].name, &self) &&
                 self.status != SWIM_LEFT;
 }
 
@@ -105,68 +105,68 @@ static bool is_cut(const struct sim *s)
         return false;
 }
 
-static void check_death(struct round *r, const struct sim_node *y, unsigned x)
+static void check_death(struct schedule *r, const struct sim_node *y, unsigned x)
 {
         const struct sim *s = r->s;
-        uint64_t calm = MAX(r->calm_ms, s->nodes[x].disturbed_ms);
+        uint64_t stable_since = MAX(r->last_fault_ms, s->nodes[x].disturbed_ms);
 
-        calm = MAX(calm, y->disturbed_ms);
+        stable_since = MAX(stable_since, y->disturbed_ms);
         if (is_cut(s))
                 return;
-        if (!sim_up(s, x) && s->loss + s->late == 0 &&
-                (r->calm_ms == r->began_ms || s->nodes[x].disturbed_ms > r->calm_ms + GRACE_MS) &&
+        if (!sim_is_running(s, x) && s->loss + s->late == 0 &&
+                (r->last_fault_ms == r->began_ms || s->nodes[x].disturbed_ms > r->last_fault_ms + GRACE_MS) &&
                 s->now_ms - s->nodes[x].silent_ms < s->tuning.suspicion_mult * s->tuning.probe_interval)
-                wrong(r, "%s declares n%u dead, silent since %.3f s only", y->name, x,
+                report_failure(r, "%s declares n%u dead, silent since %.3f s only", y->name, x,
                         (double)s->nodes[x].silent_ms / 1000);
-        if (takes_part(s, y->k) && takes_part(s, x) && s->loss <= 50 && s->now_ms - calm > GRACE_MS)
-                wrong(r, "%s declares n%u dead, which runs and is reachable since %.3f s", y->name, x,
-                        (double)calm / 1000);
+        if (is_participating(s, y->k) && is_participating(s, x) && s->loss <= 50 && s->now_ms - stable_since > GRACE_MS)
+                report_failure(r, "%s declares n%u dead, which runs and is reachable since %.3f s", y->name, x,
+                        (double)stable_since / 1000);
 }
 
 static void on_event(void *ctx, struct sim *s, struct sim_node *y, const struct swim_event *ev)
 {
-        struct round *r = ctx;
-        unsigned x = sim_number(ev->member->name);
+        struct schedule *r = ctx;
+        unsigned x = sim_member_index(ev->member->name);
         struct view *v = &r->views[y->k * s->conf.n + x];
-        bool forgotten = v->gone_ms && s->now_ms - v->gone_ms > s->tuning.gossip_to_dead;
+        bool forgotten = v->down_ms && s->now_ms - v->down_ms > s->tuning.gossip_to_dead;
 
         if (x == y->k)
                 return;
-        if (ev->member->incarnation > highest(s, x))
-                wrong(r, "%s believes in incarnation %u of n%u, which never had it", y->name,
+        if (ev->member->incarnation > highest_incarnation(s, x))
+                report_failure(r, "%s believes in incarnation %u of n%u, which never had it", y->name,
                         ev->member->incarnation, x);
         if (ev->member->incarnation < v->incarnation && !forgotten)
-                wrong(r, "%s goes back from incarnation %u of n%u to %u", y->name, v->incarnation, x,
+                report_failure(r, "%s goes back from incarnation %u of n%u to %u", y->name, v->incarnation, x,
                         ev->member->incarnation);
         v->incarnation = ev->member->incarnation;
         if (ev->type == SWIM_JOIN)
-                v->gone_ms = 0;
+                v->down_ms = 0;
         else if (ev->type == SWIM_LEAVE)
-                v->gone_ms = s->now_ms;
+                v->down_ms = s->now_ms;
         if (ev->type == SWIM_LEAVE && ev->member->status == SWIM_DEAD)
                 check_death(r, y, x);
         if (ev->type == SWIM_CONFLICT)
-                wrong(r, "%s sees a conflict about n%u", y->name, x);
+                report_failure(r, "%s sees a conflict about n%u", y->name, x);
 }
 
 /* ---- Expectations with a deadline ---- */
 
-static void promise(
-        struct round *r, enum promise_kind kind, unsigned y, unsigned x, unsigned slot, uint64_t within_ms)
+static void expect(
+        struct schedule *r, enum expectation_kind kind, unsigned y, unsigned x, unsigned slot, uint64_t within_ms)
 {
         uint64_t now = r->s->now_ms;
 
-        if (r->n_promises < PROMISES_MAX)
-                r->promises[r->n_promises++] = (struct promise){ kind, now, now + within_ms, y, x, slot };
+        if (r->n_expectations < EXPECTATIONS_MAX)
+                r->expectations[r->n_expectations++] = (struct expectation){ kind, now, now + within_ms, y, x, slot };
 }
 
-static bool still_due(const struct round *r, const struct promise *p)
+static bool still_applies(const struct schedule *r, const struct expectation *p)
 {
         const struct sim *s = r->s;
 
-        return takes_part(s, p->y) && s->nodes[p->y].disturbed_ms <= p->since_ms &&
-                r->calm_ms <= p->since_ms &&
-                (p->kind == SEEN_AS_LEFT || s->nodes[p->x].disturbed_ms <= p->since_ms);
+        return is_participating(s, p->observer) && s->nodes[p->observer].disturbed_ms <= p->since_ms &&
+                r->last_fault_ms <= p->since_ms &&
+                (p->kind == SEEN_AS_LEFT || s->nodes[p->subject].disturbed_ms <= p->since_ms);
 }
 
 static enum swim_status status_of(const struct sim *s, unsigned y, unsigned x, bool *known)
@@ -177,7 +177,7 @@ static enum swim_status status_of(const struct sim *s, unsigned y, unsigned x, b
         return m.status;
 }
 
-static void check_left(struct round *r, const struct promise *p)
+static void check_left(struct schedule *r, const struct expectation *p)
 {
         const struct sim *s = r->s;
         unsigned others = 0;
@@ -185,107 +185,107 @@ static void check_left(struct round *r, const struct promise *p)
         for (unsigned y = 0; y < s->conf.n; y++) {
                 bool known;
 
-                if (y != p->x && takes_part(s, y) && s->nodes[y].disturbed_ms <= p->since_ms &&
-                        status_of(s, y, p->x, &known) != SWIM_LEFT && known)
+                if (y != p->subject && is_participating(s, y) && s->nodes[y].disturbed_ms <= p->since_ms &&
+                        status_of(s, y, p->subject, &known) != SWIM_LEFT && known)
                         others++;
         }
         /* In a larger cluster, gossip may miss a few members. */
         if (others > (s->conf.n <= 4 ? 0 : MAX(1u, s->conf.n / 50)))
-                wrong(r, "n%u said good-bye %.3f s ago, and %u do not know", p->x,
+                report_failure(r, "n%u said good-bye %.3f s ago, and %u do not know", p->subject,
                         (double)(s->now_ms - p->since_ms) / 1000, others);
 }
 
-static void check_whole(struct round *r, const struct promise *p)
+static void check_merged(struct schedule *r, const struct expectation *p)
 {
         const struct sim *s = r->s;
         bool known;
 
         for (unsigned y = 0; y < s->conf.n; y++)
                 for (unsigned x = 0; x < s->conf.n; x++) {
-                        if (!takes_part(s, y) || !takes_part(s, x) ||
+                        if (!is_participating(s, y) || !is_participating(s, x) ||
                                 MAX(s->nodes[y].disturbed_ms, s->nodes[x].disturbed_ms) > p->since_ms)
                                 continue;
                         if (status_of(s, y, x, &known) >= SWIM_DEAD)
-                                wrong(r, "n%u does not know n%u, which it reaches since %.3f s", y, x,
+                                report_failure(r, "n%u does not know n%u, which it reaches since %.3f s", y, x,
                                         (double)p->since_ms / 1000);
                 }
 }
 
-static void keep(struct round *r, const struct promise *p)
+static void check_expectation(struct schedule *r, const struct expectation *p)
 {
-        const struct sim_node *y = &r->s->nodes[p->y];
-        bool known, back;
+        const struct sim_node *y = &r->s->nodes[p->observer];
+        bool known, alive;
         enum swim_status status;
 
-        if (!still_due(r, p))
+        if (!still_applies(r, p))
                 return;
-        status = status_of(r->s, p->y, p->x, &known);
-        back = status == SWIM_ALIVE || status == SWIM_SUSPECT;
+        status = status_of(r->s, p->observer, p->subject, &known);
+        alive = status == SWIM_ALIVE || status == SWIM_SUSPECT;
         switch (p->kind) {
         case MISSED:
-                if (y->missed_ms[p->slot] == 0 && back)
-                        wrong(r, "%s watches n%u, silent since %.3f s, and does not miss it", y->name, p->x,
+                if (y->first_miss_ms[p->slot] == 0 && alive)
+                        report_failure(r, "%s watches n%u, silent since %.3f s, and does not miss it", y->name, p->subject,
                                 (double)p->since_ms / 1000);
                 break;
         case MISSED_THRICE:
-                if (y->third_ms[p->slot] == 0 && back)
-                        wrong(r, "%s did not miss n%u three times since %.3f s", y->name, p->x,
+                if (y->third_miss_ms[p->slot] == 0 && alive)
+                        report_failure(r, "%s did not miss n%u three times since %.3f s", y->name, p->subject,
                                 (double)p->since_ms / 1000);
                 break;
         case HEALED:
-                if (!back)
-                        wrong(r, "%s watches n%u, which is back since %.3f s, and does not know", y->name,
-                                p->x, (double)p->since_ms / 1000);
+                if (!alive)
+                        report_failure(r, "%s watches n%u, which is back since %.3f s, and does not know", y->name,
+                                p->subject, (double)p->since_ms / 1000);
                 break;
         case SEEN_AS_LEFT: check_left(r, p); break;
-        case WHOLE: check_whole(r, p); break;
+        case MERGED: check_merged(r, p); break;
         }
 }
 
-static uint64_t run_to_promises(struct round *r, uint64_t until_ms)
+static uint64_t run_and_check(struct schedule *r, uint64_t until_ms)
 {
         for (;;) {
                 uint64_t due = until_ms;
 
-                for (size_t i = 0; i < r->n_promises; i++)
-                        due = MIN(due, r->promises[i].due_ms);
+                for (size_t i = 0; i < r->n_expectations; i++)
+                        due = MIN(due, r->expectations[i].due_ms);
                 sim_run(r->s, due);
-                for (size_t i = r->n_promises; i-- > 0;)
-                        if (r->promises[i].due_ms <= due) {
-                                struct promise p = r->promises[i];
+                for (size_t i = r->n_expectations; i-- > 0;)
+                        if (r->expectations[i].due_ms <= due) {
+                                struct expectation p = r->expectations[i];
 
-                                r->promises[i] = r->promises[--r->n_promises];
-                                keep(r, &p);
+                                r->expectations[i] = r->expectations[--r->n_expectations];
+                                check_expectation(r, &p);
                         }
-                if (due == until_ms || r->bad)
+                if (due == until_ms || r->failed)
                         return due;
         }
 }
 
 /* Adds expectations for each member that fast-pings @x, after @x went silent (@silent) or came back. */
-static void promise_watchers(struct round *r, unsigned x, bool silent)
+static void expect_from_fast_pingers(struct schedule *r, unsigned x, bool silent)
 {
         struct sim *s = r->s;
         /* the fast ping timeout for a distant target */
-        uint64_t slow = MAX(SIM_TIMEOUT, 4 * s->delay_max + 20);
-        uint64_t first = SIM_EVERY + slow + s->delay_max + 60 + (s->late || s->loss ? 400 : 0);
+        uint64_t slow = MAX(SIM_FAST_PING_TIMEOUT_MS, 4 * s->delay_max + 20);
+        uint64_t first = SIM_FAST_PING_MS + slow + s->delay_max + 60 + (s->late || s->loss ? 400 : 0);
 
         for (unsigned y = 0; y < s->conf.n; y++) {
                 const struct sim_node *n = &s->nodes[y];
 
-                for (unsigned i = 0; i < n->n_watches && takes_part(s, y); i++) {
+                for (unsigned i = 0; i < n->n_targets && is_participating(s, y); i++) {
                         /* A member that started while @x was unreachable does not know @x, and so does not
                          * ping it yet. */
                         bool known = false;
-                        enum swim_status status = n->watches[i] == x ? status_of(s, y, x, &known) : SWIM_LEFT;
+                        enum swim_status status = n->targets[i] == x ? status_of(s, y, x, &known) : SWIM_LEFT;
 
                         if (silent && (status == SWIM_ALIVE || status == SWIM_SUSPECT)) {
-                                promise(r, MISSED, y, x, i, first);
-                                promise(r, MISSED_THRICE, y, x, i, first + 2 * SIM_EVERY + 40);
-                        } else if (!silent && takes_part(s, x) && sim_reaches(s, x, y, false) &&
+                                expect(r, MISSED, y, x, i, first);
+                                expect(r, MISSED_THRICE, y, x, i, first + 2 * SIM_FAST_PING_MS + 40);
+                        } else if (!silent && is_participating(s, x) && sim_reaches(s, x, y, false) &&
                                 sim_reaches(s, y, x, false) && known && status == SWIM_DEAD &&
                                 s->loss <= 50) {
-                                promise(r, HEALED, y, x, i,
+                                expect(r, HEALED, y, x, i,
                                         400 + (s->loss || s->late ? 3000 : 0) + 20 * s->delay_max);
                         }
                 }
@@ -294,91 +294,91 @@ static void promise_watchers(struct round *r, unsigned x, bool silent)
 
 /* ---- Fault injection ---- */
 
-static void cut_off(struct round *r, struct action *a)
+static void cut_off(struct schedule *r, struct action *a)
 {
         struct sim *s = r->s;
-        bool *side = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
         bool alone = a->fault == ISOLATE, lan = rng_below(&r->rng, 2);
         /* A cut may be one-way or block only datagrams. The open path then keeps members alive, so no
          * expectation is added. */
         bool both = alone || rng_below(&r->rng, 3) > 0, streams = alone || rng_below(&r->rng, 3) > 0;
 
         for (unsigned k = 0; k < s->conf.n; k++)
-                side[k] = alone ? k == a->k : rng_below(&r->rng, 2);
-        a->cut = sim_cut(s, side, both, true, streams, lan);
-        free(side);
-        r->calm_ms = s->now_ms;
+                in_a[k] = alone ? k == a->k : rng_below(&r->rng, 2);
+        a->cut = sim_cut(s, in_a, both, true, streams, lan);
+        free(in_a);
+        r->last_fault_ms = s->now_ms;
         if (alone && a->cut >= 0) {
                 s->nodes[a->k].disturbed_ms = s->now_ms;
-                promise_watchers(r, a->k, true);
+                expect_from_fast_pingers(r, a->k, true);
         }
 }
 
-static void accuse(struct round *r, unsigned x)
+static void accuse(struct schedule *r, unsigned x)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct sim *s = r->s;
         struct memberlist_bytes name = { (const uint8_t *)s->nodes[x].name, strlen(s->nodes[x].name) };
         /* a forged leave message or a replayed suspicion */
         const struct memberlist_msg m = { .type = rng_below(&r->rng, 2) ? MEMBERLIST_MSG_SUSPECT : MEMBERLIST_MSG_DEAD,
-                .incarnation = highest(s, x),
+                .incarnation = highest_incarnation(s, x),
                 .node = name,
                 .from = name };
 
         if (memberlist_msg_encode(&out, &m) == 0)
-                sim_datagram(s, x, (unsigned)rng_below(&r->rng, s->conf.n), out.p, out.len);
-        s->nodes[x].disturbed_ms = r->calm_ms = s->now_ms;
+                sim_send_datagram(s, x, (unsigned)rng_below(&r->rng, s->conf.n), out.p, out.len);
+        s->nodes[x].disturbed_ms = r->last_fault_ms = s->now_ms;
 }
 
-static void begin(struct round *r, struct action *a)
+static void begin_fault(struct schedule *r, struct action *a)
 {
         struct sim *s = r->s;
         uint8_t meta[8];
 
         switch (a->fault) {
         case CRASH:
-                highest(s, a->k);
+                highest_incarnation(s, a->k);
                 sim_crash(s, a->k);
-                promise_watchers(r, a->k, true);
+                expect_from_fast_pingers(r, a->k, true);
                 break;
         case LEAVE:
-                if (!sim_up(s, a->k))
+                if (!sim_is_running(s, a->k))
                         break;
-                if (s->loss == 0 && s->late == 0 && s->now_ms - r->calm_ms > 10000 && !is_cut(s))
-                        promise(r, SEEN_AS_LEFT, a->k == 0, a->k, 0, 3000 + 10 * s->delay_max);
+                if (s->loss == 0 && s->late == 0 && s->now_ms - r->last_fault_ms > 10000 && !is_cut(s))
+                        expect(r, SEEN_AS_LEFT, a->k == 0, a->k, 0, 3000 + 10 * s->delay_max);
                 sim_leave(s, a->k);
                 break;
         case PAUSE:
                 sim_pause(s, a->k, true);
-                promise_watchers(r, a->k, true);
+                expect_from_fast_pingers(r, a->k, true);
                 break;
         case CUT:
         case ISOLATE: cut_off(r, a); break;
         case LOSS:
                 s->loss = 300;
                 s->late = 300;
-                r->calm_ms = s->now_ms;
+                r->last_fault_ms = s->now_ms;
                 break;
         case META:
                 for (size_t i = 0; i < sizeof(meta); i++)
                         meta[i] = (uint8_t)rng_next(&r->rng);
-                if (sim_up(s, a->k) && swim_set_meta(s->nodes[a->k].swim, meta, sizeof(meta), s->now_ms) == 0)
+                if (sim_is_running(s, a->k) && swim_set_meta(s->nodes[a->k].swim, meta, sizeof(meta), s->now_ms) == 0)
                         sim_wake(s, a->k);
                 break;
         case ACCUSE:
-                if (sim_up(s, a->k))
+                if (sim_is_running(s, a->k))
                         accuse(r, a->k);
                 break;
         case N_FAULTS: break;
         }
 }
 
-static void forget_views(struct round *r, unsigned y)
+static void forget_views(struct schedule *r, unsigned y)
 {
         memset(&r->views[y * r->s->conf.n], 0, r->s->conf.n * sizeof(*r->views));
 }
 
-static void end(struct round *r, const struct action *a)
+static void end_fault(struct schedule *r, const struct action *a)
 {
         struct sim *s = r->s;
 
@@ -386,37 +386,37 @@ static void end(struct round *r, const struct action *a)
         case CRASH:
         case LEAVE:
                 if (s->nodes[a->k].swim)
-                        highest(s, a->k);
+                        highest_incarnation(s, a->k);
                 sim_crash(s, a->k);
                 forget_views(r, a->k);
                 sim_start(s, a->k);
                 /* The restarted member has lost its state, so old accusations may still take effect. */
-                r->calm_ms = s->now_ms;
-                promise_watchers(r, a->k, false);
+                r->last_fault_ms = s->now_ms;
+                expect_from_fast_pingers(r, a->k, false);
                 break;
         case PAUSE:
                 sim_pause(s, a->k, false);
-                r->calm_ms = s->now_ms;
-                promise_watchers(r, a->k, false);
+                r->last_fault_ms = s->now_ms;
+                expect_from_fast_pingers(r, a->k, false);
                 break;
         case CUT:
         case ISOLATE:
                 if (r->actions[a->pair].cut < 0)
                         break;
                 sim_heal(s, r->actions[a->pair].cut);
-                r->calm_ms = s->now_ms;
+                r->last_fault_ms = s->now_ms;
                 if (a->fault == ISOLATE) {
                         s->nodes[a->k].disturbed_ms = s->now_ms;
-                        promise_watchers(r, a->k, false);
+                        expect_from_fast_pingers(r, a->k, false);
                 }
                 if (s->conf.n <= 20 && !is_cut(s) && s->loss <= 50)
-                        promise(r, WHOLE, 0, 0, 0,
-                                WHOLE_MS + (s->loss || s->late ? 3000 : 0) + 20 * s->delay_max);
+                        expect(r, MERGED, 0, 0, 0,
+                                MERGE_MS + (s->loss || s->late ? 3000 : 0) + 20 * s->delay_max);
                 break;
         case LOSS:
                 s->loss = r->base_loss;
                 s->late = r->base_late;
-                r->calm_ms = s->now_ms;
+                r->last_fault_ms = s->now_ms;
                 break;
         case META:
         case ACCUSE:
@@ -434,21 +434,21 @@ static int by_time(const void *a, const void *b)
 }
 
 /* Picks a fast ping target half of the time, because fewer expectations apply to other members. */
-static unsigned victim(struct round *r)
+static unsigned pick_victim(struct schedule *r)
 {
         const struct sim *s = r->s;
         unsigned k = (unsigned)rng_below(&r->rng, s->conf.n);
 
-        for (unsigned i = 0, watched = (unsigned)rng_below(&r->rng, 2); watched && i < s->conf.n; i++) {
+        for (unsigned i = 0, prefer_target = (unsigned)rng_below(&r->rng, 2); prefer_target && i < s->conf.n; i++) {
                 const struct sim_node *y = &s->nodes[(k + i) % s->conf.n];
 
-                if (y->n_watches > 0)
-                        return y->watches[0];
+                if (y->n_targets > 0)
+                        return y->targets[0];
         }
         return k;
 }
 
-static void plan(struct round *r, uint64_t span_ms)
+static void plan_faults(struct schedule *r, uint64_t span_ms)
 {
         size_t faults = 1 + rng_below(&r->rng, 5);
 
@@ -456,25 +456,25 @@ static void plan(struct round *r, uint64_t span_ms)
                 enum fault f = (enum fault)rng_below(&r->rng, N_FAULTS);
                 uint64_t at = r->s->now_ms + 3000 + rng_below(&r->rng, span_ms);
                 uint64_t until = at + 200 + rng_below(&r->rng, rng_below(&r->rng, 2) ? 3000 : span_ms);
-                bool for_good = (f == CRASH || f == LEAVE) && rng_below(&r->rng, 3) == 0;
-                unsigned k = victim(r);
+                bool permanent = (f == CRASH || f == LEAVE) && rng_below(&r->rng, 3) == 0;
+                unsigned k = pick_victim(r);
 
                 if (f == CUT && span_ms > 10000 && rng_below(&r->rng, 3) == 0) {
                         /* The cut lasts long enough for dead members to be reaped. */
                         until = at + 30000 + rng_below(&r->rng, 60000);
                         /* Turn off fast pings, so that only joins can merge the cluster. */
                         for (unsigned y = 0; y < r->s->conf.n; y++)
-                                sim_watch(r->s, y, NULL, 0);
+                                sim_set_fast_ping(r->s, y, NULL, 0);
                 }
-                if (f == LEAVE && !for_good)
+                if (f == LEAVE && !permanent)
                         until = MAX(until, at + 2000);
                 r->actions[r->n_actions++] =
                         (struct action){ .at_ms = at, .fault = f, .k = k, .id = i, .cut = -1 };
-                if (f == LEAVE && for_good) /* The process exits after leaving. */
+                if (f == LEAVE && permanent) /* The process exits after leaving. */
                         r->actions[r->n_actions++] = (struct action){
-                                .at_ms = at + LEFT_MS, .fault = CRASH, .k = k, .id = i, .cut = -1
+                                .at_ms = at + LEAVE_EXIT_MS, .fault = CRASH, .k = k, .id = i, .cut = -1
                         };
-                if (f != META && f != ACCUSE && !for_good)
+                if (f != META && f != ACCUSE && !permanent)
                         r->actions[r->n_actions++] =
                                 (struct action){ .at_ms = until, .fault = f, .k = k, .id = i, .ends = true };
         }
@@ -485,7 +485,7 @@ static void plan(struct round *r, uint64_t span_ms)
                                 r->actions[i].pair = j;
 }
 
-static void weather(struct round *r)
+static void randomize_network(struct schedule *r)
 {
         static const unsigned delays[][2] = { { 0, 1 }, { 0, 5 }, { 5, 40 } };
         struct sim *s = r->s;
@@ -496,16 +496,16 @@ static void weather(struct round *r)
         if (rng_below(&r->rng, 2))
                 s->loss = r->base_loss = (unsigned)rng_below(&r->rng, 50);
         if (rng_below(&r->rng, 2))
-                s->twice = 20;
+                s->duplicate = 20;
         if (rng_below(&r->rng, 3) == 0)
                 s->late = r->base_late = 20;
 }
 
-static void set_watches(struct round *r)
+static void set_fast_pings(struct schedule *r)
 {
-        unsigned n = r->s->conf.n, watchers = 1 + (unsigned)rng_below(&r->rng, 3);
+        unsigned n = r->s->conf.n, pingers = 1 + (unsigned)rng_below(&r->rng, 3);
 
-        for (unsigned i = 0; i < MIN(watchers, n); i++) {
+        for (unsigned i = 0; i < MIN(pingers, n); i++) {
                 unsigned y = (unsigned)rng_below(&r->rng, n), targets[2] = { 0 }, n_targets = 0;
 
                 for (unsigned j = 0; j < ARRAY_LEN(targets); j++) {
@@ -514,14 +514,14 @@ static void set_watches(struct round *r)
                         if (x != y && (n_targets == 0 || targets[0] != x))
                                 targets[n_targets++] = x;
                 }
-                sim_watch(r->s, y, targets, n_targets);
+                sim_set_fast_ping(r->s, y, targets, n_targets);
         }
 }
 
 /* ---- Final checks ---- */
 
 /* Returns a time longer than any suspicion, after which all earlier faults are resolved. */
-static uint64_t quiet_ms(const struct sim *s)
+static uint64_t convergence_ms(const struct sim *s)
 {
         struct swim_suspicion longest;
 
@@ -531,85 +531,85 @@ static uint64_t quiet_ms(const struct sim *s)
 
 /* Checks member @y's final view of the others. @participating marks the members that should be alive. @seen
  * is scratch space with one element per member. */
-static void check_view(struct round *r, unsigned y, const bool *there, bool *seen)
+static void check_view(struct schedule *r, unsigned y, const bool *participating, bool *seen)
 {
         const struct swim *swim = r->s->nodes[y].swim;
         struct swim_member m;
 
         memset(seen, 0, r->s->conf.n * sizeof(*seen));
         for (size_t i = 0; swim_member_at(swim, i, &m); i++) {
-                unsigned x = sim_number(m.name);
-                bool lives = m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT;
+                unsigned x = sim_member_index(m.name);
+                bool alive = m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT;
 
                 seen[x] = true;
-                if (there[x] && m.status != SWIM_ALIVE)
-                        wrong(r, "in the end n%u holds n%u for %s", y, x, lives ? "suspect" : "gone");
-                else if (!there[x] && lives)
-                        wrong(r, "in the end n%u holds n%u for alive", y, x);
+                if (participating[x] && m.status != SWIM_ALIVE)
+                        report_failure(r, "in the end n%u holds n%u for %s", y, x, alive ? "suspect" : "gone");
+                else if (!participating[x] && alive)
+                        report_failure(r, "in the end n%u holds n%u for alive", y, x);
         }
         for (unsigned x = 0; x < r->s->conf.n; x++)
-                if (there[x] && !seen[x])
-                        wrong(r, "in the end n%u does not know n%u", y, x);
+                if (participating[x] && !seen[x])
+                        report_failure(r, "in the end n%u does not know n%u", y, x);
 }
 
 /* Returns whether every member has the current incarnation, and so the current metadata, of every other.
  * Push/pull delivers whatever gossip missed. Incarnations from before a restart are not checked, because they
  * may never have reached any member. */
-static bool views_are_fresh(const struct sim *s, const bool *there)
+static bool views_are_fresh(const struct sim *s, const bool *participating)
 {
         for (unsigned x = 0; x < s->conf.n; x++) {
                 struct swim_member self, m;
 
-                if (!there[x] || !swim_find_member(s->nodes[x].swim, s->nodes[x].name, &self))
+                if (!participating[x] || !swim_find_member(s->nodes[x].swim, s->nodes[x].name, &self))
                         continue;
                 for (unsigned y = 0; y < s->conf.n; y++)
-                        if (there[y] && swim_find_member(s->nodes[y].swim, s->nodes[x].name, &m) &&
+                        if (participating[y] && swim_find_member(s->nodes[y].swim, s->nodes[x].name, &m) &&
                                 m.incarnation != self.incarnation)
                                 return false;
         }
         return true;
 }
 
-static void check_end(struct round *r)
+static void check_end(struct schedule *r)
 {
         struct sim *s = r->s;
         unsigned n = s->conf.n;
-        bool *there = sim_alloc(n, sizeof(bool)), *seen = sim_alloc(n, sizeof(bool));
+        bool *participating = sim_alloc(n, sizeof(bool)), *seen = sim_alloc(n, sizeof(bool));
 
         for (unsigned x = 0; x < n; x++)
-                there[x] = takes_part(s, x);
-        for (unsigned y = 0; y < n && !r->bad; y++)
-                if (there[y])
-                        check_view(r, y, there, seen);
-        for (unsigned i = 0; !r->bad && !views_are_fresh(s, there); i++) {
+                participating[x] = is_participating(s, x);
+        for (unsigned y = 0; y < n && !r->failed; y++)
+                if (participating[y])
+                        check_view(r, y, participating, seen);
+        for (unsigned i = 0; !r->failed && !views_are_fresh(s, participating); i++) {
                 if (i == 30)
-                        wrong(r, "in the end the views differ, also after many push/pulls");
-                run_to_promises(r, s->now_ms + s->tuning.push_pull_interval / 3);
+                        report_failure(r, "in the end the views differ, also after many push/pulls");
+                run_and_check(r, s->now_ms + s->tuning.push_pull_interval / 3);
         }
-        free(there);
+        free(participating);
         free(seen);
 }
 
-unsigned sim_round_members(uint64_t seed)
+unsigned sim_schedule_members(uint64_t seed)
 {
         struct rng rng = { seed * 31 + 7 };
-        uint64_t dice = rng_below(&rng, 1000);
+        uint64_t roll = rng_below(&rng, 1000);
 
         if (seed % 500 == 499)
                 return 1000;
-        if (dice < 700)
+        if (roll < 700)
                 return 3 + (unsigned)rng_below(&rng, 4);
-        if (dice < 950)
+        if (roll < 950)
                 return 7 + (unsigned)rng_below(&rng, 14);
-        if (dice < 990)
+        if (roll < 990)
                 return 21 + (unsigned)rng_below(&rng, 40);
         return 61 + (unsigned)rng_below(&rng, 90);
 }
 
-int sim_round(uint64_t seed, unsigned members, bool trace)
+int sim_run_schedule(uint64_t seed, unsigned members, bool trace)
 {
-        unsigned n = members ? members : sim_round_members(seed);
-        struct round *r = sim_alloc(1, sizeof(*r));
+        unsigned n = members ? members : sim_schedule_members(seed);
+        struct schedule *r = sim_alloc(1, sizeof(*r));
         int ret;
 
         r->seed = seed;
@@ -621,28 +621,28 @@ int sim_round(uint64_t seed, unsigned members, bool trace)
                 .event = on_event,
                 .ctx = r });
         r->s->trace = trace;
-        r->calm_ms = r->began_ms = r->s->now_ms;
-        weather(r);
-        set_watches(r);
-        plan(r, n < 200 ? 25000 : 8000);
-        for (size_t i = 0; i < r->n_actions && !r->bad; i++) {
+        r->last_fault_ms = r->began_ms = r->s->now_ms;
+        randomize_network(r);
+        set_fast_pings(r);
+        plan_faults(r, n < 200 ? 25000 : 8000);
+        for (size_t i = 0; i < r->n_actions && !r->failed; i++) {
                 struct action *a = &r->actions[i];
 
-                run_to_promises(r, a->at_ms);
-                if (r->bad)
+                run_and_check(r, a->at_ms);
+                if (r->failed)
                         break;
                 if (trace)
                         printf("%8.3f -- %s %d of n%u\n", (double)r->s->now_ms / 1000,
                                 a->ends ? "end" : "begin", (int)a->fault, a->k);
                 if (a->ends)
-                        end(r, a);
+                        end_fault(r, a);
                 else
-                        begin(r, a);
+                        begin_fault(r, a);
         }
-        if (!r->bad)
-                run_to_promises(r, r->s->now_ms + quiet_ms(r->s));
+        if (!r->failed)
+                run_and_check(r, r->s->now_ms + convergence_ms(r->s));
         check_end(r);
-        ret = r->bad;
+        ret = r->failed;
         sim_free(r->s);
         free(r->views);
         free(r);

@@ -14,9 +14,9 @@
 
 #define SIM_WHEEL   4096 /* maximum delay of a packet, in milliseconds */
 #define SIM_CUTS    8
-#define SIM_WATCHES 8 /* maximum fast ping targets per member */
-#define SIM_EVERY   100 /* fast ping interval */
-#define SIM_TIMEOUT 100 /* fast ping ack timeout */
+#define SIM_FAST_PING_TARGETS 8 /* maximum fast ping targets per member */
+#define SIM_FAST_PING_MS   100 /* fast ping interval */
+#define SIM_FAST_PING_TIMEOUT_MS 100 /* fast ping ack timeout */
 /* A join that has not connected by then counts as failed. A real kernel would retry the connection. */
 #define SIM_DIAL_MS 1000
 #define SIM_INBOX   4096 /* packets buffered for a paused process */
@@ -34,30 +34,30 @@ struct sim_layer {
 
 struct sim_cut { /* A network partition: members on side A cannot reach the others. */
         bool on, both_ways, datagrams, streams, lan;
-        bool *a; /* per member: true if it is on side A */
+        bool *in_a; /* per member: true if it is on side A */
 };
 
 struct sim_node {
         struct swim *swim; /* NULL: the node is down */
         void *layer;
-        void *owner; /* context of the SWIM callbacks in members.c */
-        unsigned k, life;
+        void *callback_ctx; /* context of the SWIM callbacks in members.c */
+        unsigned k, generation;
         bool paused;
         char name[16];
         uint64_t disturbed_ms; /* time of this node's last start, stop, pause, resume or isolation */
         uint64_t silent_ms; /* when the node last crashed or was paused */
         struct join_list joins; /* lists all other nodes as peers */
-        uint64_t *dialled_ms; /* per peer: start time of the join in progress; 0: none */
-        uint64_t peer_ms; /* when to check next for peers to join */
+        uint64_t *dialed_ms; /* per peer: start time of the join in progress; 0: none */
+        uint64_t next_join_ms; /* when to check next for peers to join */
         uint32_t incarnation; /* the highest incarnation that the node ever had */
         struct sim_packet *inbox, **inbox_end; /* packets received while paused */
         size_t n_inbox, heap_at;
         uint64_t wake_ms;
-        unsigned watches[SIM_WATCHES];
+        unsigned targets[SIM_FAST_PING_TARGETS];
         /* Time of the first miss in the current series; 0: none since the last ack. */
-        uint64_t missed_ms[SIM_WATCHES];
-        uint64_t third_ms[SIM_WATCHES];
-        unsigned n_watches;
+        uint64_t first_miss_ms[SIM_FAST_PING_TARGETS];
+        uint64_t third_miss_ms[SIM_FAST_PING_TARGETS];
+        unsigned n_targets;
 };
 
 struct sim_conf {
@@ -77,13 +77,13 @@ struct sim {
         uint64_t now_ms, net_ms; /* net_ms is the time of the last cut or heal */
         struct sim_node *nodes;
         struct sim_cut cuts[SIM_CUTS];
-        unsigned loss, twice, late; /* probabilities per 1000 datagrams */
+        unsigned loss, duplicate, late; /* probabilities per 1000 datagrams */
         unsigned delay_min, delay_max, delay_late; /* in milliseconds */
         struct sim_packet *wheel[SIM_WHEEL], **wheel_end[SIM_WHEEL];
-        size_t n_flying;
+        size_t n_in_flight;
         struct sim_node **heap; /* min-heap by wake_ms */
         size_t n_heap;
-        bool mute; /* The initial cluster is being set up, so no packets are delivered. */
+        bool forming; /* The initial cluster is being set up, so no packets are delivered. */
         bool trace;
         uint64_t n_packets, n_events;
 };
@@ -97,7 +97,7 @@ void sim_start(struct sim *s, unsigned k);
 void sim_crash(struct sim *s, unsigned k);
 void sim_leave(struct sim *s, unsigned k); /* Leaves gracefully. Call sim_crash() to end the process. */
 void sim_pause(struct sim *s, unsigned k, bool paused);
-void sim_watch(struct sim *s, unsigned k, const unsigned *targets, unsigned n);
+void sim_set_fast_ping(struct sim *s, unsigned k, const unsigned *targets, unsigned n);
 /* Creates a partition and returns its index, or -1 if all cut slots are in use. @in_a marks the members on
  * side A and is copied. */
 int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, bool streams, bool lan);
@@ -109,20 +109,20 @@ void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_
 /* Call this if the layer's deadline changed outside a simulator callback. */
 void sim_wake(struct sim *s, unsigned k);
 
-unsigned sim_number(const char *name); /* returns k for the member name "n<k>" */
-bool sim_up(const struct sim *s, unsigned k); /* true if the node is up and not paused */
+unsigned sim_member_index(const char *name); /* returns k for the member name "n<k>" */
+bool sim_is_running(const struct sim *s, unsigned k); /* true if the node is up and not paused */
 
 /* ---- Entry points in round.c, timings.c and fault.c ---- */
 
 /* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
-int sim_round(uint64_t seed, unsigned members, bool trace);
-unsigned sim_round_members(uint64_t seed);
-void sim_figures(unsigned percent); /* Prints all timings, using @percent of the usual number of rounds. */
+int sim_run_schedule(uint64_t seed, unsigned members, bool trace);
+unsigned sim_schedule_members(uint64_t seed);
+void sim_print_timings(unsigned percent); /* Prints all timings, using @percent of the usual number of rounds. */
 /* Prints one row of the timings: the outage after an owner dies. */
-void sim_outage(unsigned members, unsigned rounds);
-void sim_watch_cost(unsigned members);
+void sim_measure_outage(unsigned members, unsigned rounds);
+void sim_measure_fast_ping_cost(unsigned members);
 /* Counts takeovers from live owners when @loss of 1000 datagrams and frames are lost. Runs clusters one after
  * another, starting at @seed, until @pairs fast-pinged pairs are covered. */
-void sim_false_alarms(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed);
-bool sim_fault(const char *name); /* Injects the named bug. Returns false for an unknown name. */
+void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed);
+bool sim_inject_fault(const char *name); /* Injects the named bug. Returns false for an unknown name. */
 const char *sim_fault_name(size_t i); /* NULL after the last name */

@@ -12,26 +12,26 @@
 #include "test/sim/failover.h"
 #include "test/sim/internal.h"
 
-enum what { DEATH, GOOD_BYE, WATCH, HEAL, SPLIT };
+enum scenario { DEATH, LEAVE, FAST_PING, HEAL, SPLIT };
 
-struct figure {
-        enum what what;
+struct benchmark {
+        enum scenario scenario;
         const char *name;
         unsigned members, rounds;
 };
 
-static const struct figure all[] = {
+static const struct benchmark benchmarks[] = {
         { DEATH, "swim death", 3, 3000 },
         { DEATH, "swim death", 10, 3000 },
         { DEATH, "swim death", 100, 600 },
         { DEATH, "swim death", 1000, 100 },
-        { GOOD_BYE, "good-bye", 3, 3000 },
-        { GOOD_BYE, "good-bye", 10, 3000 },
-        { GOOD_BYE, "good-bye", 100, 600 },
-        { GOOD_BYE, "good-bye", 1000, 100 },
-        { WATCH, "watch miss", 3, 3000 },
-        { WATCH, "watch miss", 100, 600 },
-        { WATCH, "watch miss", 1000, 100 },
+        { LEAVE, "good-bye", 3, 3000 },
+        { LEAVE, "good-bye", 10, 3000 },
+        { LEAVE, "good-bye", 100, 600 },
+        { LEAVE, "good-bye", 1000, 100 },
+        { FAST_PING, "watch miss", 3, 3000 },
+        { FAST_PING, "watch miss", 100, 600 },
+        { FAST_PING, "watch miss", 1000, 100 },
         { HEAL, "watched heal", 3, 1000 },
         { HEAL, "watched heal", 100, 200 },
         { HEAL, "watched heal", 1000, 20 },
@@ -40,7 +40,7 @@ static const struct figure all[] = {
         { SPLIT, "split heals", 100, 20 },
 };
 
-static int by_size(const void *a, const void *b)
+static int compare_u64(const void *a, const void *b)
 {
         uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 
@@ -51,67 +51,67 @@ static void print(const char *name, unsigned members, uint64_t *ms, size_t n)
 {
         if (n == 0)
                 return;
-        qsort(ms, n, sizeof(*ms), by_size);
+        qsort(ms, n, sizeof(*ms), compare_u64);
         printf("%-20s %5u %8.3f %8.3f %8.3f %8.3f %6zu\n", name, members, (double)ms[n / 2] / 1000,
                 (double)ms[n * 95 / 100] / 1000, (double)ms[n * 99 / 100] / 1000, (double)ms[n - 1] / 1000,
                 n);
 }
 
-static bool holds(const struct sim *s, unsigned y, unsigned x, bool gone)
+static bool sees_as(const struct sim *s, unsigned y, unsigned x, bool down)
 {
         struct swim_member m;
 
         if (!swim_find_member(s->nodes[y].swim, s->nodes[x].name, &m))
-                return gone;
-        return (m.status == SWIM_DEAD || m.status == SWIM_LEFT) == gone;
+                return down;
+        return (m.status == SWIM_DEAD || m.status == SWIM_LEFT) == down;
 }
 
 /* Returns the time until @y sees @x as dead or left (if @down) or as alive. Gives up after two minutes. */
-static uint64_t until(struct sim *s, unsigned y, unsigned x, bool gone)
+static uint64_t time_until_seen_as(struct sim *s, unsigned y, unsigned x, bool down)
 {
         uint64_t began = s->now_ms;
 
-        while (!holds(s, y, x, gone) && s->now_ms - began < 120000)
+        while (!sees_as(s, y, x, down) && s->now_ms - began < 120000)
                 sim_run(s, s->now_ms + 5);
         return s->now_ms - began;
 }
 
-static uint64_t until_missed(struct sim *s, unsigned y, bool thrice)
+static uint64_t time_until_missed(struct sim *s, unsigned y, bool thrice)
 {
         uint64_t began = s->now_ms;
         const struct sim_node *n = &s->nodes[y];
 
-        while ((thrice ? n->third_ms[0] : n->missed_ms[0]) == 0 && s->now_ms - began < 120000)
+        while ((thrice ? n->third_miss_ms[0] : n->first_miss_ms[0]) == 0 && s->now_ms - began < 120000)
                 sim_run(s, s->now_ms + 1);
         return s->now_ms - began;
 }
 
-static void cut_alone(struct sim *s, unsigned x, uint64_t ms)
+static void isolate(struct sim *s, unsigned x, uint64_t ms)
 {
-        bool *side = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
         int cut;
 
-        side[x] = true;
-        cut = sim_cut(s, side, true, true, true, true);
-        free(side);
+        in_a[x] = true;
+        cut = sim_cut(s, in_a, true, true, true, true);
+        free(in_a);
         sim_run(s, s->now_ms + ms);
         sim_heal(s, cut);
 }
 
 /* Cuts off a quarter of the cluster for ten seconds to an hour (at most a minute in a large cluster). Returns
  * the time from the heal until all members see each other again. */
-static uint64_t split(struct sim *s)
+static uint64_t time_to_merge(struct sim *s)
 {
         static const uint64_t lengths_ms[4] = { 10000, 32000, 60000, 3600000 };
-        bool *side = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
         uint64_t began;
         unsigned y = 0;
         int cut;
 
         for (unsigned k = 0; k < (s->conf.n + 3) / 4; k++)
-                side[k] = true;
-        cut = sim_cut(s, side, true, true, true, true);
-        free(side);
+                in_a[k] = true;
+        cut = sim_cut(s, in_a, true, true, true, true);
+        free(in_a);
         sim_run(s,
                 s->now_ms + lengths_ms[s->conf.seed % (s->conf.n < 100 ? 4 : 3)] + rng_below(&s->rng, 1000));
         sim_heal(s, cut);
@@ -119,7 +119,7 @@ static uint64_t split(struct sim *s)
         while (y < s->conf.n && s->now_ms - began < 120000) {
                 unsigned x = 0;
 
-                while (x < s->conf.n && holds(s, y, x, false))
+                while (x < s->conf.n && sees_as(s, y, x, false))
                         x++;
                 if (x == s->conf.n)
                         y++;
@@ -130,96 +130,96 @@ static uint64_t split(struct sim *s)
 }
 
 /* Takes one measurement in the settled cluster @s. Member @x fails or leaves, and member @y must notice. */
-static uint64_t measure(struct sim *s, enum what what, unsigned x, unsigned y, uint64_t *third)
+static uint64_t measure(struct sim *s, enum scenario scenario, unsigned x, unsigned y, uint64_t *ret_extra)
 {
         uint64_t ms = 0;
 
-        if (what == WATCH || what == HEAL)
-                sim_watch(s, y, &x, 1);
+        if (scenario == FAST_PING || scenario == HEAL)
+                sim_set_fast_ping(s, y, &x, 1);
         sim_run(s, s->now_ms + 3000 + rng_below(&s->rng, 1000));
-        switch (what) {
+        switch (scenario) {
         case DEATH:
                 sim_crash(s, x);
-                ms = until(s, y, x, true);
+                ms = time_until_seen_as(s, y, x, true);
                 break;
-        case GOOD_BYE:
+        case LEAVE:
                 sim_leave(s, x);
-                ms = until(s, y, x, true);
+                ms = time_until_seen_as(s, y, x, true);
                 sim_run(s, s->now_ms + 2000);
                 sim_crash(s, x);
                 break;
-        case WATCH:
+        case FAST_PING:
                 sim_crash(s, x);
-                ms = until_missed(s, y, false);
-                *third = ms + until_missed(s, y, true);
+                ms = time_until_missed(s, y, false);
+                *ret_extra = ms + time_until_missed(s, y, true);
                 break;
         case HEAL:
-                cut_alone(s, x, 20000 + rng_below(&s->rng, 1000));
-                ms = until(s, y, x, false);
-                *third = ms + until(s, x, y, false);
+                isolate(s, x, 20000 + rng_below(&s->rng, 1000));
+                ms = time_until_seen_as(s, y, x, false);
+                *ret_extra = ms + time_until_seen_as(s, x, y, false);
                 return ms;
-        case SPLIT: return split(s);
+        case SPLIT: return time_to_merge(s);
         }
         return ms;
 }
 
-static void figure(const struct figure *f, unsigned rounds)
+static void run_benchmark(const struct benchmark *f, unsigned rounds)
 {
-        uint64_t *ms = sim_alloc(rounds, sizeof(*ms)), *thirds = sim_alloc(rounds, sizeof(*thirds));
-        size_t per_ring = f->members >= 100 && f->what != SPLIT ? 10 : 1, n = 0;
+        uint64_t *ms = sim_alloc(rounds, sizeof(*ms)), *extra_ms = sim_alloc(rounds, sizeof(*extra_ms));
+        size_t per_cluster = f->members >= 100 && f->scenario != SPLIT ? 10 : 1, n = 0;
 
         while (n < rounds) {
                 struct sim *s = sim_new(&(struct sim_conf){ .n = f->members, .seed = 1000 + n });
 
                 sim_run(s, s->now_ms + 2000);
-                for (size_t i = 0; i < per_ring && n < rounds; i++) {
+                for (size_t i = 0; i < per_cluster && n < rounds; i++) {
                         /* Each measurement uses a different pair of members. */
                         unsigned x = (unsigned)(2 * i), y = (unsigned)(2 * i + 1);
 
-                        ms[n] = measure(s, f->what, x, y, &thirds[n]);
-                        sim_watch(s, y, NULL, 0);
+                        ms[n] = measure(s, f->scenario, x, y, &extra_ms[n]);
+                        sim_set_fast_ping(s, y, NULL, 0);
                         n++;
                 }
                 sim_free(s);
         }
         print(f->name, f->members, ms, n);
-        if (f->what == WATCH)
-                print("  three in a row", f->members, thirds, n);
-        else if (f->what == HEAL)
-                print("  both sides", f->members, thirds, n);
+        if (f->scenario == FAST_PING)
+                print("  three in a row", f->members, extra_ms, n);
+        else if (f->scenario == HEAL)
+                print("  both sides", f->members, extra_ms, n);
         free(ms);
-        free(thirds);
+        free(extra_ms);
 }
 
 /* Measures the outage that a client sees when a VIP's owner dies, and then each of its successors in turn. */
-void sim_outage(unsigned members, unsigned rounds)
+void sim_measure_outage(unsigned members, unsigned rounds)
 {
         uint64_t *ms = sim_alloc(rounds, sizeof(*ms));
         unsigned deaths = MIN(members - 2, 4u), n = 0;
 
-        for (unsigned ring = 0; n < rounds; ring++) {
-                struct duties d = { .failback_ms = 0 };
+        for (unsigned cluster = 0; n < rounds; cluster++) {
+                struct sim_failover d = { .failback_ms = 0 };
                 /* In a small cluster, the owners of several VIPs would die together. */
-                unsigned vips = members < 100 ? 1 : DUTIES_VIPS;
+                unsigned vips = members < 100 ? 1 : SIM_FAILOVER_VIPS;
 
-                duties_init(&d, members, vips, 5000 + ring);
+                sim_failover_init(&d, members, vips, 5000 + cluster);
                 sim_run(d.s, d.s->now_ms + 10000 + rng_below(&d.rng, 1000));
                 for (unsigned i = 0; i < vips * deaths && n < rounds; i++) {
-                        unsigned vip = i % vips, place = i / vips;
+                        unsigned vip = i % vips, rank = i / vips;
                         uint64_t began = d.s->now_ms;
 
                         /* The node is a candidate for two VIPs and was already killed for the other one. */
-                        if (!duties_answers(&d, d.line[vip][place], vip) ||
-                                !sim_up(d.s, d.line[vip][place + 1]))
+                        if (!sim_failover_answers(&d, d.candidates[vip][rank], vip) ||
+                                !sim_is_running(d.s, d.candidates[vip][rank + 1]))
                                 continue;
-                        sim_crash(d.s, d.line[vip][place]);
-                        while (!duties_answers(&d, d.line[vip][place + 1], vip) &&
+                        sim_crash(d.s, d.candidates[vip][rank]);
+                        while (!sim_failover_answers(&d, d.candidates[vip][rank + 1], vip) &&
                                 d.s->now_ms - began < 120000)
                                 sim_run(d.s, d.s->now_ms + 1);
                         ms[n++] = d.s->now_ms - began;
                         sim_run(d.s, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
                 }
-                duties_fini(&d);
+                sim_failover_fini(&d);
         }
         print("outage at a death", members, ms, rounds);
         free(ms);
@@ -227,19 +227,19 @@ void sim_outage(unsigned members, unsigned rounds)
 
 /* Compares the packets sent in one minute when each member fast-pings the next with those sent without fast
  * pings. */
-void sim_watch_cost(unsigned members)
+void sim_measure_fast_ping_cost(unsigned members)
 {
         uint64_t packets[2];
 
-        for (int watching = 0; watching < 2; watching++) {
+        for (int fast_ping = 0; fast_ping < 2; fast_ping++) {
                 struct sim *s = sim_new(&(struct sim_conf){ .n = members, .seed = 1 });
 
-                for (unsigned k = 0; k < members && watching; k++)
-                        sim_watch(s, k, &(unsigned){ (k + 1) % members }, 1);
+                for (unsigned k = 0; k < members && fast_ping; k++)
+                        sim_set_fast_ping(s, k, &(unsigned){ (k + 1) % members }, 1);
                 sim_run(s, s->now_ms + 5000);
-                packets[watching] = s->n_packets;
+                packets[fast_ping] = s->n_packets;
                 sim_run(s, s->now_ms + 60000);
-                packets[watching] = s->n_packets - packets[watching];
+                packets[fast_ping] = s->n_packets - packets[fast_ping];
                 sim_free(s);
         }
         printf("packets a second: %.2f a watched pair, %.2f a member that watches nobody\n",
@@ -248,15 +248,15 @@ void sim_watch_cost(unsigned members)
 
 /* No node ever fails here, so every takeover is false. Runs one cluster after another, each with eight
  * members and four VIPs. */
-void sim_false_alarms(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed)
+void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed)
 {
         uint64_t taken = 0, misses = 0;
-        unsigned rings = (pairs + DUTIES_VIPS - 1) / DUTIES_VIPS;
+        unsigned clusters = (pairs + SIM_FAILOVER_VIPS - 1) / SIM_FAILOVER_VIPS;
 
-        for (unsigned ring = 0; ring < rings; ring++) {
-                struct duties d = { .failback_ms = 30000 };
+        for (unsigned cluster = 0; cluster < clusters; cluster++) {
+                struct sim_failover d = { .failback_ms = 30000 };
 
-                duties_init(&d, 8, DUTIES_VIPS, seed + ring);
+                sim_failover_init(&d, 8, SIM_FAILOVER_VIPS, seed + cluster);
                 sim_run(d.s, d.s->now_ms + 120000);
                 d.taken = 0;
                 d.s->loss = loss;
@@ -268,19 +268,19 @@ void sim_false_alarms(unsigned hours, unsigned pairs, unsigned loss, uint64_t se
                         swim_get_stats(d.s->nodes[k].swim, &c);
                         misses += c.fast_ping_misses;
                 }
-                duties_fini(&d);
+                sim_failover_fini(&d);
         }
         printf("false take-overs: %" PRIu64 " in %u hours of %u watched pairs, %.1f%% loss, %" PRIu64
                " pings missed\n",
-                taken, hours, rings * DUTIES_VIPS, loss / 10.0, misses);
+                taken, hours, clusters * SIM_FAILOVER_VIPS, loss / 10.0, misses);
 }
 
-void sim_figures(unsigned percent)
+void sim_print_timings(unsigned percent)
 {
         printf("%-20s %5s %8s %8s %8s %8s %6s\n", "seconds", "ring", "p50", "p95", "p99", "max", "n");
-        sim_outage(3, MAX(1u, 1000 * percent / 100));
-        sim_outage(100, MAX(1u, 200 * percent / 100));
-        sim_outage(1000, MAX(1u, 100 * percent / 100));
-        for (size_t i = 0; i < ARRAY_LEN(all); i++)
-                figure(&all[i], MAX(1u, all[i].rounds * percent / 100));
+        sim_measure_outage(3, MAX(1u, 1000 * percent / 100));
+        sim_measure_outage(100, MAX(1u, 200 * percent / 100));
+        sim_measure_outage(1000, MAX(1u, 100 * percent / 100));
+        for (size_t i = 0; i < ARRAY_LEN(benchmarks); i++)
+                run_benchmark(&benchmarks[i], MAX(1u, benchmarks[i].rounds * percent / 100));
 }
