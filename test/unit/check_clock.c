@@ -29,21 +29,21 @@ static void on_timer(uv_timer_t *t)
         *(bool *)t->data = true;
 }
 
-START_TEST(half_an_hour_passes_at_once)
+START_TEST(long_timer_fires_without_real_delay)
 {
         int64_t mono = read_ms(CLOCK_MONOTONIC), wall = read_ms(CLOCK_REALTIME),
                 cpu = read_ms(CLOCK_PROCESS_CPUTIME_ID);
         time_t day = time(NULL);
         struct timeval tv;
-        bool rang = false;
+        bool fired = false;
         uv_loop_t loop;
-        uv_timer_t timer = { .data = &rang };
+        uv_timer_t timer = { .data = &fired };
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         ck_assert_int_eq(uv_timer_init(&loop, &timer), 0);
         ck_assert_int_eq(uv_timer_start(&timer, on_timer, LONG_MS, 0), 0);
         (void)uv_run(&loop, UV_RUN_DEFAULT);
-        ck_assert(rang);
+        ck_assert(fired);
         uv_close((uv_handle_t *)&timer, NULL);
         fake_finish_loop(&loop);
         ck_assert_int_eq(gettimeofday(&tv, NULL), 0);
@@ -56,7 +56,7 @@ START_TEST(half_an_hour_passes_at_once)
 }
 END_TEST
 
-START_TEST(names_no_time_of_an_unknown_clock)
+START_TEST(unknown_clock_returns_einval)
 {
         struct timespec t;
 
@@ -67,8 +67,8 @@ START_TEST(names_no_time_of_an_unknown_clock)
 END_TEST
 
 struct readers {
-        _Atomic bool end;
-        _Atomic unsigned n_back;
+        _Atomic bool stop;
+        _Atomic unsigned n_backwards;
 };
 
 static int64_t read_ns(void)
@@ -79,60 +79,60 @@ static int64_t read_ns(void)
         return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
-static void *reads(void *arg)
+static void *reader_thread(void *arg)
 {
         struct readers *r = arg;
 
-        for (int64_t last = 0; !atomic_load(&r->end);) {
+        for (int64_t last = 0; !atomic_load(&r->stop);) {
                 int64_t now = read_ns();
 
                 if (now < last)
-                        atomic_fetch_add(&r->n_back, 1);
+                        atomic_fetch_add(&r->n_backwards, 1);
                 last = now;
         }
         return NULL;
 }
 
 /* Uses more reader threads than CPUs, so that some threads are preempted while reading the clock. */
-START_TEST(never_goes_back)
+START_TEST(monotonic_clock_never_goes_backwards)
 {
-        struct readers r = { .end = false };
+        struct readers r = { .stop = false };
         pthread_t threads[8];
         int64_t end;
 
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
-                ck_assert_int_eq(pthread_create(&threads[i], NULL, reads, &r), 0);
+                ck_assert_int_eq(pthread_create(&threads[i], NULL, reader_thread, &r), 0);
         for (end = read_ns() + 300000000 / CLOCK_SLOWDOWN; read_ns() < end;)
                 ;
-        atomic_store(&r.end, true);
+        atomic_store(&r.stop, true);
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
                 ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
-        ck_assert_uint_eq(atomic_load(&r.n_back), 0);
+        ck_assert_uint_eq(atomic_load(&r.n_backwards), 0);
 }
 END_TEST
 
 /* A predicate during which time passes. The timer becomes due meanwhile, so the loop makes the predicate true
  * just before the loop would go to sleep. */
-static bool slow_look(void *ctx)
+static bool slow_predicate(void *ctx)
 {
-        bool rang = *(bool *)ctx;
+        bool fired = *(bool *)ctx;
 
         (void)poll(NULL, 0, 20);
-        return rang;
+        return fired;
 }
 
-START_TEST(no_sleep_on_a_condition_that_is_true)
+START_TEST(run_until_does_not_sleep_once_predicate_is_true)
 {
-        int64_t begun = read_ms(CLOCK_MONOTONIC);
-        bool rang = false;
+        int64_t start_ms = read_ms(CLOCK_MONOTONIC);
+        bool fired = false;
         uv_loop_t loop;
-        uv_timer_t timer = { .data = &rang };
+        uv_timer_t timer = { .data = &fired };
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         ck_assert_int_eq(uv_timer_init(&loop, &timer), 0);
         ck_assert_int_eq(uv_timer_start(&timer, on_timer, 10, 0), 0);
-        ck_assert(fake_run_until(&loop, slow_look, &rang));
-        ck_assert_int_lt(read_ms(CLOCK_MONOTONIC) - begun, 1000);
+        ck_assert(fake_run_until(&loop, slow_predicate, &fired));
+        ck_assert_int_lt(read_ms(CLOCK_MONOTONIC) - start_ms, 1000);
         uv_close((uv_handle_t *)&timer, NULL);
         fake_finish_loop(&loop);
 }
@@ -144,10 +144,10 @@ int main(void)
         TCase *tc = tcase_create("clock");
 
         clock_enable_virtual();
-        tcase_add_test(tc, half_an_hour_passes_at_once);
-        tcase_add_test(tc, names_no_time_of_an_unknown_clock);
-        tcase_add_test(tc, never_goes_back);
-        tcase_add_test(tc, no_sleep_on_a_condition_that_is_true);
+        tcase_add_test(tc, long_timer_fires_without_real_delay);
+        tcase_add_test(tc, unknown_clock_returns_einval);
+        tcase_add_test(tc, monotonic_clock_never_goes_backwards);
+        tcase_add_test(tc, run_until_does_not_sleep_once_predicate_is_true);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
