@@ -3,69 +3,69 @@
 #include "cli/commands.h"
 #include "test/unit/cli/fixture.h"
 
-#define VIP(env, args) \
+#define KUBE_VIP(env, args) \
         "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: vip, namespace: kube-system}\n" \
         "spec: {template: {spec: {containers: [{image: 'ghcr.io/kube-vip/kube-vip:v0.8.0', args: [manager" args \
         "], env: [{name: cp_enable, value: 'true'}" env "]}]}}}\n"
 #define IPVS(strict) \
         "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: kube-proxy, namespace: kube-system}\n" \
         "data: {config.conf: 'mode: ipvs\n\n  ipvs: {strictARP: " strict "}'}\n"
-#define ANSWERED \
+#define KERNEL_REPLY_REPORT \
         SPEAKER("n2", \
                 "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]}")
-#define ANSWERS \
+#define KERNEL_REPLY_ROW \
         "FAIL      strictARP           192.168.1.240: the kernel of n2 answers for it too: it has it on kube-ipvs0, " \
         "and strictARP is off\n"
-#define RIVAL "FAIL      other controllers   kube-vip in kube-system/vip gives out addresses too\n"
-#define NONE  "ok        other controllers   none is known to this check\n"
+#define OTHER_LB_ROW "FAIL      other controllers   kube-vip in kube-system/vip gives out addresses too\n"
+#define NO_OTHER_LB_ROW  "ok        other controllers   none is known to this check\n"
 
 /* A node whose speaker reports n1 as dead although n1 is healthy. */
-#define PIECE(n) \
+#define NODE_THAT_LOST_N1(n) \
         NODE(META("n" n)) \
-        PROGRAM("s" n, "speaker", "n" n, "True", "") \
+        COMPONENT_POD("s" n, "speaker", "n" n, "True", "") \
         SPEAKER("n" n, "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n1\",\"s\":\"dead\"}]}}")
 
 /* A speaker that has tried all its peers and is the only member of its memberlist cluster. */
-#define ALONE(n) \
+#define ISOLATED_SPEAKER(n) \
         SPEAKER("n" n, \
                 "{\"v\":1,\"ring\":{\"joined\":true,\"alive\":1,\"members\":[{\"n\":\"n" n \
                 "\",\"s\":\"alive\"}]}}")
-#define MET "{\"v\":1,\"ring\":{\"joined\":false,\"alive\":2}}"
+#define CONTACTED_REPORT "{\"v\":1,\"ring\":{\"joined\":false,\"alive\":2}}"
 
 static const struct {
         const char *name, *objects, *row;
         int code;
 } cases[] = {
-        { "kube-vip for Services", VIP(", {name: svc_enable, value: 'true'}", ""), RIVAL, CLI_EXIT_FINDINGS },
-        { "kube-vip by a flag", VIP("", ", --services"), RIVAL, CLI_EXIT_FINDINGS },
-        { "kube-vip, told elsewhere", VIP(", {name: svc_enable, valueFrom: {}}", ""), RIVAL, CLI_EXIT_FINDINGS },
-        { "kube-vip for the control plane", VIP(", {name: svc_enable, value: 'false'}", ""), NONE,
+        { "kube-vip for Services", KUBE_VIP(", {name: svc_enable, value: 'true'}", ""), OTHER_LB_ROW, CLI_EXIT_FINDINGS },
+        { "kube-vip by a flag", KUBE_VIP("", ", --services"), OTHER_LB_ROW, CLI_EXIT_FINDINGS },
+        { "kube-vip, told elsewhere", KUBE_VIP(", {name: svc_enable, valueFrom: {}}", ""), OTHER_LB_ROW, CLI_EXIT_FINDINGS },
+        { "kube-vip for the control plane", KUBE_VIP(", {name: svc_enable, value: 'false'}", ""), NO_OTHER_LB_ROW,
                 CLI_EXIT_OK },
         { "ServiceLB in our own namespace",
                 "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: svclb, namespace: metallb-system}\n"
                 "spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}\n",
                 "FAIL      other controllers   ServiceLB of k3s in metallb-system/svclb gives out addresses too\n",
                 CLI_EXIT_FINDINGS },
-        { "kube-vip for nothing else", VIP("", ""), NONE, CLI_EXIT_OK },
+        { "kube-vip for nothing else", KUBE_VIP("", ""), NO_OTHER_LB_ROW, CLI_EXIT_OK },
         { "strictARP, where nothing tells", "",
                 "unknown   strictARP           no ConfigMap kube-system/kube-proxy that can be read\n",
                 CLI_EXIT_OK },
-        { "... but a speaker", ANSWERED, ANSWERS, CLI_EXIT_FINDINGS },
+        { "... but a speaker", KERNEL_REPLY_REPORT, KERNEL_REPLY_ROW, CLI_EXIT_FINDINGS },
         { "strictARP", IPVS("true"),
                 "ok        strictARP           kube-proxy is in mode ipvs with strictARP\n", CLI_EXIT_OK },
-        { "... that kube-proxy has not read yet", IPVS("true") ANSWERED, ANSWERS, CLI_EXIT_FINDINGS },
-        { "no strictARP, as a speaker sees, too", IPVS("false") ANSWERED,
+        { "... that kube-proxy has not read yet", IPVS("true") KERNEL_REPLY_REPORT, KERNEL_REPLY_ROW, CLI_EXIT_FINDINGS },
+        { "no strictARP, as a speaker sees, too", IPVS("false") KERNEL_REPLY_REPORT,
                 "FAIL      strictARP           kube-proxy is in mode ipvs without strictARP: every node answers for every "
                 "address\n",
                 CLI_EXIT_FINDINGS },
-        { "a ring in pieces", PIECE("3") PIECE("4") PIECE("5") PIECE("6") PIECE("7") PIECE("8") PIECE("9"),
+        { "a ring in pieces", NODE_THAT_LOST_N1("3") NODE_THAT_LOST_N1("4") NODE_THAT_LOST_N1("5") NODE_THAT_LOST_N1("6") NODE_THAT_LOST_N1("7") NODE_THAT_LOST_N1("8") NODE_THAT_LOST_N1("9"),
                 "FAIL      port 7946           ... and 2 more like that\n", CLI_EXIT_FINDINGS },
-        { "rings of one, which never heard of each other", ALONE("1") ALONE("2"),
+        { "rings of one, which never heard of each other", ISOLATED_SPEAKER("1") ISOLATED_SPEAKER("2"),
                 "FAIL      port 7946           n1 hears 0 of 1 other speakers: TCP and UDP 7946 open?\n"
                 "FAIL      port 7946           n2 hears 0 of 1 other speakers: TCP and UDP 7946 open?\n",
                 CLI_EXIT_FINDINGS },
         { "a ring whose speakers have not been told of each other, but met",
-                SPEAKER("n1", MET) SPEAKER("n2", MET),
+                SPEAKER("n1", CONTACTED_REPORT) SPEAKER("n2", CONTACTED_REPORT),
                 "ok        port 7946           the 2 speakers that tell reach each other\n", CLI_EXIT_OK },
         { "a pool in part beside the nodes", POOL("far", "addresses: [192.168.1.250-192.168.2.9]"),
                 "warning   subnets             pool far: 192.168.1.250-192.168.2.9 is only in part in a subnet of a node",
@@ -100,7 +100,7 @@ static const struct {
                 CLI_EXIT_OK },
 };
 
-#define HOOK(ca) \
+#define WEBHOOK(ca) \
         "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\nmetadata: {name: w-1, namespace: metallb-system, " \
         "labels: {kubernetes.io/service-name: w}}\nendpoints: [{nodeName: n1}]\n" \
         "---\napiVersion: admissionregistration.k8s.io/v1\nkind: ValidatingWebhookConfiguration\nmetadata: {name: hook}\n" \
@@ -110,32 +110,32 @@ static const struct {
 /* Cases for the probe results: the response to the invalid pool, and missing RBAC permissions. */
 static const struct {
         const char *name, *objects;
-        int offered;
-        const char *refusal;
+        int dry_run_status;
+        const char *dry_run_message;
         /* The first verb of this component's rule for this resource is denied. If only resource is NULL, the
          * component's permissions are unknown. If both are NULL, everything is allowed. */
-        const char *who, *resource;
+        const char *component, *resource;
         const char *row;
         int code;
-} asked_cases[] = {
-        { "a wrong pool is refused", HOOK("x"), 403, DENIED, NULL, NULL,
+} probe_cases[] = {
+        { "a wrong pool is refused", WEBHOOK("x"), 403, DENIED, NULL, NULL,
                 "ok        admission           a wrong pool is refused (a dry run: nothing was stored)\n",
                 CLI_EXIT_OK },
-        { "by somebody else", HOOK("x"), 403, "admission webhook \"policy.example\" denied the request: no",
+        { "by somebody else", WEBHOOK("x"), 403, "admission webhook \"policy.example\" denied the request: no",
                 NULL, NULL,
                 "unknown   admission           nobody could offer a wrong pool: admission webhook \"policy",
                 CLI_EXIT_OK },
-        { "who asks may not", HOOK("x"), 403, "ipaddresspools.metallb.io is forbidden", NULL, NULL,
+        { "who asks may not", WEBHOOK("x"), 403, "ipaddresspools.metallb.io is forbidden", NULL, NULL,
                 "unknown   admission           nobody could offer a wrong pool: ipaddresspools.metallb.io is forbidden\n",
                 CLI_EXIT_OK },
-        { "nobody answers the API server", HOOK("x"), 500, "failed calling webhook: connection refused", NULL,
+        { "nobody answers the API server", WEBHOOK("x"), 500, "failed calling webhook: connection refused", NULL,
                 NULL,
                 "FAIL      admission           pools cannot be changed: failed calling webhook: connection refused\n",
                 CLI_EXIT_FINDINGS },
-        { "no answer at all", HOOK("x"), 0, "", NULL, NULL,
+        { "no answer at all", WEBHOOK("x"), 0, "", NULL, NULL,
                 "FAIL      admission           pools cannot be changed: the API server does not answer\n",
                 CLI_EXIT_FINDINGS },
-        { "it would be stored", HOOK("x"), 201, "", NULL, NULL,
+        { "it would be stored", WEBHOOK("x"), 201, "", NULL, NULL,
                 "FAIL      admission           a wrong pool would be stored: the webhook does not answer\n",
                 CLI_EXIT_FINDINGS },
         { "all is allowed", "", 403, DENIED, NULL, NULL,
@@ -152,61 +152,61 @@ static const struct {
                 CLI_EXIT_OK },
 };
 
-START_TEST(check_says_what_was_asked)
+START_TEST(check_reports_probe_results)
 {
-        struct cli_check_probes asked = { .dry_run_status = asked_cases[_i].offered };
+        struct cli_check_probes probes = { .dry_run_status = probe_cases[_i].dry_run_status };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct model w;
+        struct model m;
         int r;
 
-        memcpy(asked.dry_run_message, asked_cases[_i].refusal, strlen(asked_cases[_i].refusal) + 1);
+        memcpy(probes.dry_run_message, probe_cases[_i].dry_run_message, strlen(probe_cases[_i].dry_run_message) + 1);
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
-                asked.permissions[i].known = asked.permissions[i].allowed = ~0u;
-                if (!asked_cases[_i].who || strcmp(check_rbac_rules[i].component, asked_cases[_i].who) != 0)
+                probes.permissions[i].known = probes.permissions[i].allowed = ~0u;
+                if (!probe_cases[_i].component || strcmp(check_rbac_rules[i].component, probe_cases[_i].component) != 0)
                         continue;
-                if (!asked_cases[_i].resource)
-                        asked.permissions[i].known = 0;
-                else if (strcmp(check_rbac_rules[i].resource, asked_cases[_i].resource) == 0)
-                        asked.permissions[i].allowed = ~1u;
+                if (!probe_cases[_i].resource)
+                        probes.permissions[i].known = 0;
+                else if (strcmp(check_rbac_rules[i].resource, probe_cases[_i].resource) == 0)
+                        probes.permissions[i].allowed = ~1u;
         }
-        build(&s, asked_cases[_i].objects);
-        read_into(&s, CONTROLLER("True", ""));
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        r = cli_cmd_check(&p, &w, &asked, NULL);
+        fixture_build(&s, probe_cases[_i].objects);
+        fixture_add_yaml(&s, ALL_PODS("True", ""));
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        r = cli_cmd_check(&p, &m, &probes, NULL);
         ck_assert_msg(
-                strstr(buf_str(&out), asked_cases[_i].row), "%s:\n%s", asked_cases[_i].name, buf_str(&out));
-        ck_assert_msg(r == asked_cases[_i].code, "%s: %d", asked_cases[_i].name, r);
-        model_fini(&w);
+                strstr(buf_str(&out), probe_cases[_i].row), "%s:\n%s", probe_cases[_i].name, buf_str(&out));
+        ck_assert_msg(r == probe_cases[_i].code, "%s: %d", probe_cases[_i].name, r);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
 
-#define CLEAR \
+#define NO_POOL_ROW \
         "ok        ranges              there is no IPAddressPool in metallb-system; keep it clear of pods and Services: " \
         "10.244.0.0/16, 10.96.0.0/12\n"
 
 /* Before MetalLB is installed, `check` reports what would get in the way of an installation. */
-START_TEST(check_before_anything_is_installed)
+START_TEST(check_runs_before_installation)
 {
         static const char *const rows[] = {
                 "ok        installation        there is none yet: this is what it would find\n",
                 "FAIL      port 7946           kube-system/swarm takes it on its nodes, and speakers need it\n",
-                "warning   exclude label       1 of 2 nodes never announce (n2): " LABEL "\n",
+                "warning   exclude label       1 of 2 nodes never announce (n2): " EXCLUDE_LABEL "\n",
                 "FAIL      other controllers   MetalLB in metallb-system/speaker gives out addresses too\n",
-                CLEAR,
+                NO_POOL_ROW,
         };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct cli_check_probes asked = { .dry_run_status = -1 };
+        struct cli_check_probes probes = { .dry_run_status = -1 };
         struct cli_output p = { .buf = &out };
         struct snapshot s = SNAPSHOT_INIT;
-        struct model w;
+        struct model m;
 
         memcpy(s.ns, "metallb-system", sizeof("metallb-system"));
-        read_into(&s,
-                NODE(META("n1")) EXCLUDED("n2") "---\napiVersion: apps/v1\nkind: DaemonSet\n" OURS(
+        fixture_add_yaml(&s,
+                NODE(META("n1")) EXCLUDED("n2") "---\napiVersion: apps/v1\nkind: DaemonSet\n" INSTALL_META(
                         "speaker") "spec: {template: "
                                    "{spec: {containers: [{image: 'quay.io/metallb/speaker:v0.15.2'}]}}}\n"
                                    "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: swarm, namespace: kube-system}\n"
@@ -217,34 +217,34 @@ START_TEST(check_before_anything_is_installed)
                                            "kubernetes") "spec: {cidrs: [10.96.0.0/12]}\n");
         s.lists[SNAP_POOL].state = s.lists[SNAP_AD].state = SNAP_NOT_SERVED;
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        ck_assert_int_eq(cli_cmd_check(&p, &w, &asked, NULL), CLI_EXIT_FINDINGS);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_check(&p, &m, &probes, NULL), CLI_EXIT_FINDINGS);
         for (size_t i = 0; i < ARRAY_LEN(rows); i++)
                 ck_assert_msg(strstr(buf_str(&out), rows[i]), "%s in:\n%s", rows[i], buf_str(&out));
         ck_assert_msg(
                 !strstr(buf_str(&out), "RBAC") && !strstr(buf_str(&out), "webhook"), "%s", buf_str(&out));
-        model_fini(&w);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
 
-START_TEST(check_has_the_row)
+START_TEST(check_prints_expected_row)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct model w;
+        struct model m;
         int r;
 
-        build(&s, cases[_i].objects);
-        read_into(&s, CONTROLLER("True", ""));
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        r = cli_cmd_check(&p, &w, NULL, NULL);
+        fixture_build(&s, cases[_i].objects);
+        fixture_add_yaml(&s, ALL_PODS("True", ""));
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        r = cli_cmd_check(&p, &m, NULL, NULL);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].row), "%s:\n%s", cases[_i].name, buf_str(&out));
         ck_assert_int_eq(r, cases[_i].code);
-        model_fini(&w);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
@@ -254,9 +254,9 @@ static Suite *suite(void)
         Suite *s = suite_create("explain check");
         TCase *tc = tcase_create("check");
 
-        tcase_add_loop_test(tc, check_says_what_was_asked, 0, (int)ARRAY_LEN(asked_cases));
-        tcase_add_test(tc, check_before_anything_is_installed);
-        tcase_add_loop_test(tc, check_has_the_row, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, check_reports_probe_results, 0, (int)ARRAY_LEN(probe_cases));
+        tcase_add_test(tc, check_runs_before_installation);
+        tcase_add_loop_test(tc, check_prints_expected_row, 0, (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);
         return s;
 }

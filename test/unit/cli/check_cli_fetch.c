@@ -14,16 +14,16 @@
 
 #define URL_MAX 64
 
-struct cluster_of_test {
+struct fake_cluster {
         const cJSON *objects;
         const char *denied; /* Requests whose URL contains this text get a 403 response; "" denies nothing. */
-        bool is_early; /* The server does not serve the metallb.io kinds. */
+        bool not_installed; /* The server does not serve the metallb.io kinds. */
 };
 
 /* ---- Fake API server: serves namespaced and cluster-wide lists, and single Services ---- */
 
 /* Returns the URL segment that follows @key in @target, or "" if @key does not occur. */
-static const char *behind(const char *target, const char *key, char out[static 64])
+static const char *value_after(const char *target, const char *key, char out[static 64])
 {
         const char *at = strstr(target, key);
 
@@ -40,34 +40,34 @@ static const char *plural_of(const cJSON *o)
         return "";
 }
 
-static bool is_asked(const cJSON *o, const char *target)
+static bool matches_request(const cJSON *o, const char *target)
 {
         const char *of_ns = json_str_at(o, "metadata.namespace", ""),
                    *called = json_str_at(o, "metadata.name", "");
         char word[64], list[64];
 
         (void)snprintf(list, sizeof(list), "/%s", plural_of(o));
-        if (strcmp(list, "/namespaces") != 0 && behind(target, "/namespaces/", word)[0] != '\0' &&
+        if (strcmp(list, "/namespaces") != 0 && value_after(target, "/namespaces/", word)[0] != '\0' &&
                 strcmp(word, of_ns) != 0)
                 return false;
         if (!strstr(target, list))
                 return false;
-        if (behind(target, "metadata.name%3D", word)[0] != '\0')
+        if (value_after(target, "metadata.name%3D", word)[0] != '\0')
                 return strcmp(word, called) == 0;
         (void)snprintf(list, sizeof(list), "/%s/", plural_of(o));
-        return behind(target, list, word)[0] == '\0' || strcmp(word, called) == 0;
+        return value_after(target, list, word)[0] == '\0' || strcmp(word, called) == 0;
 }
 
 /* Handles the probes. Only the chart's ServiceAccounts have permissions, and the speaker's "delete" verb is
  * denied. A dry run that creates a pool is rejected as a webhook would reject it. */
-static void answer_post(struct fake_conn *c, const struct fake_request *req)
+static void handle_post(struct fake_conn *c, const struct fake_request *req)
 {
-        bool is_no =
+        bool denied =
                 !strstr(req->body, ":metallb-system:metallb-") || strstr(req->body, "\"verb\":\"delete\"");
 
         if (strstr(req->target, "/subjectaccessreviews"))
                 fake_reply(c, 201, "",
-                        is_no ? "{\"status\":{\"allowed\":false}}" : "{\"status\":{\"allowed\":true}}");
+                        denied ? "{\"status\":{\"allowed\":false}}" : "{\"status\":{\"allowed\":true}}");
         else if (strcmp(req->target,
                          "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools?dryRun=All") == 0)
                 fake_reply(c, 403, "", "{\"kind\":\"Status\",\"message\":\"denied the request\"}");
@@ -75,23 +75,23 @@ static void answer_post(struct fake_conn *c, const struct fake_request *req)
                 fake_reply(c, 500, "", "");
 }
 
-static void answer(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static void handle_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        const struct cluster_of_test *t = ctx;
+        const struct fake_cluster *t = ctx;
         bool single = strstr(req->target, "/services/") != NULL;
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const cJSON *o;
         size_t n = 0;
 
         if (strcmp(req->method, "POST") == 0) {
-                answer_post(c, req);
+                handle_post(c, req);
                 return;
         }
         if (strcmp(t->denied, "html") == 0) {
                 fake_reply(c, 200, "", "<html>log in</html>");
                 return;
         }
-        if (t->is_early && strstr(req->target, "metallb.io")) {
+        if (t->not_installed && strstr(req->target, "metallb.io")) {
                 fake_reply(c, 404, "", "404 page not found");
                 return;
         }
@@ -103,7 +103,7 @@ static void answer(void *ctx, struct fake_conn *c, const struct fake_request *re
         cJSON_ArrayForEach (o, t->objects) {
                 char *text;
 
-                if (!is_asked(o, req->target))
+                if (!matches_request(o, req->target))
                         continue;
                 text = cJSON_PrintUnformatted(o);
                 buf_addf(&b, "%s%s", n++ > 0 ? "," : "", text);
@@ -113,7 +113,7 @@ static void answer(void *ctx, struct fake_conn *c, const struct fake_request *re
         fake_reply(c, single && n == 0 ? 404 : 200, "", buf_str(&b));
 }
 
-static pid_t serve(const char *objects, const char *denied, char url[static URL_MAX])
+static pid_t start_server(const char *objects, const char *denied, char url[static URL_MAX])
 {
         int ends[2];
         pid_t pid;
@@ -123,7 +123,7 @@ static pid_t serve(const char *objects, const char *denied, char url[static URL_
         pid = fork();
         ck_assert_int_ge(pid, 0);
         if (pid == 0) {
-                struct cluster_of_test t = { .denied = denied, .is_early = strcmp(denied, "early") == 0 };
+                struct fake_cluster t = { .denied = denied, .not_installed = strcmp(denied, "early") == 0 };
                 cJSON *tree = NULL;
                 uv_loop_t loop;
 
@@ -131,7 +131,7 @@ static pid_t serve(const char *objects, const char *denied, char url[static URL_
                 if (yaml_parse_all(&tree, objects, strlen(objects), NULL) < 0 || uv_loop_init(&loop) < 0)
                         _exit(1);
                 t.objects = tree;
-                (void)snprintf(url, URL_MAX, "%s", fake_http_url(fake_http_new(&loop, answer, &t)));
+                (void)snprintf(url, URL_MAX, "%s", fake_http_url(fake_http_new(&loop, handle_request, &t)));
                 if (write(ends[1], url, URL_MAX) == URL_MAX)
                         (void)uv_run(&loop, UV_RUN_DEFAULT);
                 _exit(1);
@@ -149,10 +149,10 @@ static pid_t serve(const char *objects, const char *denied, char url[static URL_
         (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_AD | 1u << SNAP_L2STATUS | \
                 1u << SNAP_NAMESPACE | 1u << SNAP_POD | 1u << SNAP_WORKLOAD)
 
-static void look(struct snapshot *s, const char *objects, const char *denied, struct fetch_conf *conf)
+static void fetch_snapshot(struct snapshot *s, const char *objects, const char *denied, struct fetch_conf *conf)
 {
         char url[URL_MAX];
-        pid_t pid = serve(objects, denied, url);
+        pid_t pid = start_server(objects, denied, url);
         const struct kube_conf kube = { .server = url };
         struct err e = { "" };
 
@@ -165,11 +165,11 @@ static void look(struct snapshot *s, const char *objects, const char *denied, st
         ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
 }
 
-START_TEST(a_page_to_log_in_at_is_no_cluster)
+START_TEST(login_page_is_not_an_api_server)
 {
         struct snapshot s = SNAPSHOT_INIT;
         char url[URL_MAX], want[URL_MAX + 64];
-        pid_t pid = serve("", "html", url);
+        pid_t pid = start_server("", "html", url);
         const struct kube_conf kube = { .server = url };
         const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
         struct err e = { "" };
@@ -185,16 +185,16 @@ END_TEST
 
 #define SERVICES_WEB \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: svc}\nspec: {type: ClusterIP}\n"
-#define STRAY \
+#define MISPLACED_POOL \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: a, namespace: default}\n" \
         "spec: {addresses: [10.0.0.0/24]}\n"
 
-START_TEST(pools_elsewhere_do_not_count)
+START_TEST(pools_in_other_namespaces_are_ignored)
 {
         struct fetch_conf conf = { .kube = NULL };
         struct snapshot s;
 
-        look(&s, STRAY POOL("lan", "addresses: [192.168.1.0/24]") NODE(META("n1")) SERVICE("web", "", ""), "",
+        fetch_snapshot(&s, MISPLACED_POOL POOL("lan", "addresses: [192.168.1.0/24]") NODE(META("n1")) SERVICE("web", "", ""), "",
                 &conf);
         ck_assert_str_eq(s.ns, "metallb-system");
         ck_assert_uint_eq(s.lists[SNAP_POOL].n, 1);
@@ -204,12 +204,12 @@ START_TEST(pools_elsewhere_do_not_count)
 END_TEST
 
 /* "why svc/web" selects the Service in the namespace "svc" if that Service exists. */
-START_TEST(a_namespace_may_be_called_svc)
+START_TEST(namespace_named_svc_is_preferred)
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web", .service_preferred_ns = "svc" };
         struct snapshot s;
 
-        look(&s, _i ? SERVICE("web", "", "") SERVICES_WEB : SERVICE("web", "", ""), "", &conf);
+        fetch_snapshot(&s, _i ? SERVICE("web", "", "") SERVICES_WEB : SERVICE("web", "", ""), "", &conf);
         ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "svc", "web") != NULL, _i);
         ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "shop", "web") != NULL, !_i);
         snapshot_fini(&s);
@@ -220,34 +220,34 @@ END_TEST
 #define LABELLED(name, component) \
         "metadata: {name: " name \
         ", namespace: metallb-system, labels: {app.kubernetes.io/component: " component "}}\n"
-#define PROGRAMS \
+#define COMPONENTS \
         "---\napiVersion: v1\nkind: Pod\n" LABELLED("c", "controller") "spec: {" RUNS_AS( \
                 "metallb-controller") "}\n---\napiVersion: apps/v1\nkind: DaemonSet\n" LABELLED("s", \
                 "speaker") "spec: {template: {spec: {" RUNS_AS("metallb-speaker") "}}}\n"
 
-enum { INSTALLED, EARLY, NO_PROGRAM, N_CASES };
+enum { INSTALLED, NOT_INSTALLED, NO_COMPONENTS, N_CASES };
 
 /* `check` sends its probes only if MetalLB is installed. The speaker has a DaemonSet but no Pod yet, so its
  * ServiceAccount must come from the DaemonSet. */
-START_TEST(check_asks)
+START_TEST(check_sends_rbac_and_admission_probes)
 {
-        struct cli_check_probes asked;
-        struct fetch_conf conf = { .probes = &asked };
+        struct cli_check_probes probes;
+        struct fetch_conf conf = { .probes = &probes };
         struct snapshot s;
 
-        look(&s, _i == NO_PROGRAM ? NODE(META("n1")) : NODE(META("n1")) PROGRAMS, _i == EARLY ? "early" : "",
+        fetch_snapshot(&s, _i == NO_COMPONENTS ? NODE(META("n1")) : NODE(META("n1")) COMPONENTS, _i == NOT_INSTALLED ? "early" : "",
                 &conf);
-        ck_assert_int_eq(s.lists[SNAP_POOL].state, _i == EARLY ? SNAP_NOT_SERVED : SNAP_KNOWN);
-        ck_assert_int_eq(asked.dry_run_status, _i == EARLY ? -1 : 403);
-        ck_assert_str_eq(asked.dry_run_message, _i == EARLY ? "" : "denied the request");
+        ck_assert_int_eq(s.lists[SNAP_POOL].state, _i == NOT_INSTALLED ? SNAP_NOT_SERVED : SNAP_KNOWN);
+        ck_assert_int_eq(probes.dry_run_status, _i == NOT_INSTALLED ? -1 : 403);
+        ck_assert_str_eq(probes.dry_run_message, _i == NOT_INSTALLED ? "" : "denied the request");
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
                 bool deletes = strcmp(check_rbac_rules[i].verbs, "list watch create patch delete") == 0;
                 unsigned verbs = 1;
 
                 for (const char *v = check_rbac_rules[i].verbs; *v; v++)
                         verbs += *v == ' ';
-                ck_assert_uint_eq(asked.permissions[i].known, _i ? 0 : (1u << verbs) - 1);
-                ck_assert_uint_eq(asked.permissions[i].allowed, _i ? 0 : (1u << (verbs - deletes)) - 1);
+                ck_assert_uint_eq(probes.permissions[i].known, _i ? 0 : (1u << verbs) - 1);
+                ck_assert_uint_eq(probes.permissions[i].allowed, _i ? 0 : (1u << (verbs - deletes)) - 1);
         }
         snapshot_fini(&s);
 }
@@ -255,87 +255,87 @@ END_TEST
 
 static const struct {
         /* manager is NULL if the field manager is not fetched or cannot be read. */
-        const char *objects, *denied, *address, *writer;
-} writers[] = {
-        { WRITTEN("kube-vip", "ip: 192.168.1.240"), "", NULL, "kube-vip" },
-        { WRITTEN("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.240", "kube-vip" },
-        { WRITTEN("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.241", NULL },
-        { WRITTEN("kube-vip", "ip: 192.168.1.240") L2("n1"), "", NULL, NULL },
-        { WRITTEN("kube-vip", "ip: 192.168.1.240"), "/services/web", NULL, NULL },
+        const char *objects, *denied, *address, *manager;
+} manager_cases[] = {
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", NULL, "kube-vip" },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.240", "kube-vip" },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.241", NULL },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240") L2STATUS("n1"), "", NULL, NULL },
+        { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "/services/web", NULL, NULL },
 };
 
-START_TEST(who_wrote_a_status_is_asked_where_it_matters)
+START_TEST(status_manager_is_fetched_only_when_needed)
 {
-        const char *ip = writers[_i].address;
+        const char *ip = manager_cases[_i].address;
         struct fetch_conf conf = {
                 .address = ip, .service_ns = ip ? NULL : "shop", .service_name = ip ? NULL : "web"
         };
         const struct object *o;
         struct snapshot s;
 
-        look(&s, writers[_i].objects, writers[_i].denied, &conf);
+        fetch_snapshot(&s, manager_cases[_i].objects, manager_cases[_i].denied, &conf);
         o = snapshot_find(&s, SNAP_STATUS_MANAGER, "shop", "web");
-        ck_assert_int_eq(o != NULL, writers[_i].writer != NULL);
+        ck_assert_int_eq(o != NULL, manager_cases[_i].manager != NULL);
         if (o)
-                ck_assert_str_eq(snapshot_summary_of(o)->text, writers[_i].writer);
+                ck_assert_str_eq(snapshot_summary_of(o)->text, manager_cases[_i].manager);
         snapshot_fini(&s);
 }
 END_TEST
 
 #define CONDITION(type, status, message) \
         "{type: metallb.io/" type ", status: '" status "', reason: R, message: '" message "'}"
-#define SAYS(ip, conditions) "status: {loadBalancer: {ingress: [" ip "]}, conditions: [" conditions "]}\n"
+#define STATUS_WITH(ip, conditions) "status: {loadBalancer: {ingress: [" ip "]}, conditions: [" conditions "]}\n"
 #define IP                   "{ip: 192.168.1.240}"
 
 static const struct {
         const char *denied, *status, *lines;
-} tenants[] = {
-        { "/nodes", SAYS("", CONDITION("IPAllocated", "False", "pool lan is full")), "pool lan is full\n" },
+} tenant_cases[] = {
+        { "/nodes", STATUS_WITH("", CONDITION("IPAllocated", "False", "pool lan is full")), "pool lan is full\n" },
         { "/ipaddresspools",
-                SAYS(IP,
+                STATUS_WITH(IP,
                         CONDITION("IPAllocated", "True", "Assigned IP") ", " CONDITION(
                                 "Announced", "True", "announced by node n1")),
                 "192.168.1.240: announced by node n1\n  Assigned IP\n" },
-        { "/nodes", SAYS(IP, CONDITION("Announced", "False", "no speaker")), "192.168.1.240: no speaker\n" },
-        { "/nodes", SAYS(IP, ""), "192.168.1.240: nothing on the Service says who announces it\n" },
-        { "/nodes", SAYS("{hostname: lb.example}", ""), "lb.example: a host name, and no address\n" },
+        { "/nodes", STATUS_WITH(IP, CONDITION("Announced", "False", "no speaker")), "192.168.1.240: no speaker\n" },
+        { "/nodes", STATUS_WITH(IP, ""), "192.168.1.240: nothing on the Service says who announces it\n" },
+        { "/nodes", STATUS_WITH("{hostname: lb.example}", ""), "lb.example: a host name, and no address\n" },
         { "/nodes", "", "no address, and nothing on the Service says why\n" },
         { "/l2advertisements", "status: {}\nspec: {type: ClusterIP}\n",
                 "not of type LoadBalancer: it gets no address\n" },
 };
 
-START_TEST(a_tenant_reads_what_the_controller_says)
+START_TEST(restricted_user_sees_service_conditions)
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         CLEANUP(buf_fini) struct buf out = BUF_INIT, all = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct model w;
+        struct model m;
 
-        buf_adds(&all, "---\napiVersion: v1\nkind: Service\n" SHOP("web"));
-        if (!strstr(tenants[_i].status, "spec:"))
+        buf_adds(&all, "---\napiVersion: v1\nkind: Service\n" SHOP_META("web"));
+        if (!strstr(tenant_cases[_i].status, "spec:"))
                 buf_adds(&all, "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n");
-        buf_adds(&all, tenants[_i].status);
-        look(&s, buf_str(&all), tenants[_i].denied, &conf);
+        buf_adds(&all, tenant_cases[_i].status);
+        fetch_snapshot(&s, buf_str(&all), tenant_cases[_i].denied, &conf);
         ck_assert(s.conditions_only);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        ck_assert_int_eq(cli_cmd_why(&p, &w, "shop", "web", NULL), 0);
-        ck_assert_str_eq(buf_str(&out) + strlen("shop/web: "), tenants[_i].lines);
-        ck_assert_int_eq(cli_cmd_why(&p, &w, "shop", "other", NULL), ERR_MISSING);
-        model_fini(&w);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_why(&p, &m, "shop", "web", NULL), 0);
+        ck_assert_str_eq(buf_str(&out) + strlen("shop/web: "), tenant_cases[_i].lines);
+        ck_assert_int_eq(cli_cmd_why(&p, &m, "shop", "other", NULL), ERR_MISSING);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
 
 /* A pending Service is normally compared with all other Services. If those may not be listed, the fetch
  * continues with a partial list. */
-START_TEST(others_may_be_closed)
+START_TEST(forbidden_service_list_gives_partial_snapshot)
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         struct snapshot s;
 
-        look(&s, SERVICE("web", "", "") SERVICES_WEB, "/v1/services", &conf);
+        fetch_snapshot(&s, SERVICE("web", "", "") SERVICES_WEB, "/v1/services", &conf);
         ck_assert(!s.conditions_only && s.lists[SNAP_SERVICE].partial && snapshot_knows(&s, SNAP_SERVICE));
         ck_assert_uint_eq(s.lists[SNAP_SERVICE].n, 1);
         snapshot_fini(&s);
@@ -347,13 +347,13 @@ static Suite *suite(void)
         Suite *s = suite_create("explain gather");
         TCase *tc = tcase_create("gather");
 
-        tcase_add_test(tc, a_page_to_log_in_at_is_no_cluster);
-        tcase_add_test(tc, pools_elsewhere_do_not_count);
-        tcase_add_loop_test(tc, a_namespace_may_be_called_svc, 0, 2);
-        tcase_add_loop_test(tc, a_tenant_reads_what_the_controller_says, 0, (int)ARRAY_LEN(tenants));
-        tcase_add_test(tc, others_may_be_closed);
-        tcase_add_loop_test(tc, check_asks, 0, N_CASES);
-        tcase_add_loop_test(tc, who_wrote_a_status_is_asked_where_it_matters, 0, (int)ARRAY_LEN(writers));
+        tcase_add_test(tc, login_page_is_not_an_api_server);
+        tcase_add_test(tc, pools_in_other_namespaces_are_ignored);
+        tcase_add_loop_test(tc, namespace_named_svc_is_preferred, 0, 2);
+        tcase_add_loop_test(tc, restricted_user_sees_service_conditions, 0, (int)ARRAY_LEN(tenant_cases));
+        tcase_add_test(tc, forbidden_service_list_gives_partial_snapshot);
+        tcase_add_loop_test(tc, check_sends_rbac_and_admission_probes, 0, N_CASES);
+        tcase_add_loop_test(tc, status_manager_is_fetched_only_when_needed, 0, (int)ARRAY_LEN(manager_cases));
         suite_add_tcase(s, tc);
         return s;
 }

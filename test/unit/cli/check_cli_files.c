@@ -33,8 +33,8 @@ static int read_text(struct snapshot *s, const char *text, size_t len, struct er
 #define OBJECT(name) "apiVersion: v1\nkind: Node\nmetadata: {name: " name "}\n"
 
 static const struct {
-        const char *text, *words;
-} misread[] = {
+        const char *text, *message;
+} malformed_cases[] = {
         { OBJECT("a") OBJECT("b"),
                 "line 4: a second object begins here: put a line \"---\" between two objects" },
         { "---\n" OBJECT("a") "---\n" OBJECT("b") "kind: Node\n",
@@ -50,20 +50,20 @@ static const struct {
                 "line 2: a template is no YAML yet: render it first (helm template)" },
 };
 
-START_TEST(what_cannot_be_read_is_explained)
+START_TEST(parse_errors_are_explained)
 {
         struct snapshot s = SNAPSHOT_INIT;
-        const char *text = misread[_i].text;
+        const char *text = malformed_cases[_i].text;
         struct err e = { "" };
 
         ck_assert_int_eq(read_text(&s, text, strlen(text), &e), ERR_MALFORMED);
-        ck_assert_str_eq(e.text, misread[_i].words);
+        ck_assert_str_eq(e.text, malformed_cases[_i].message);
         snapshot_fini(&s);
 }
 END_TEST
 
 /* Running `kubectl get -o json` once per kind produces concatenated JSON documents. */
-START_TEST(json_may_follow_json)
+START_TEST(concatenated_json_is_accepted)
 {
         static const char text[] =
                 "{\"kind\": \"List\", \"apiVersion\": \"v1\", \"items\": ["
@@ -79,7 +79,7 @@ START_TEST(json_may_follow_json)
 END_TEST
 
 /* NUL bytes occur in UTF-16 without a byte order mark, and in corrupted files. */
-START_TEST(nul_is_no_text)
+START_TEST(nul_byte_is_rejected)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
@@ -90,7 +90,7 @@ START_TEST(nul_is_no_text)
 }
 END_TEST
 
-START_TEST(a_large_file_is_better_as_json)
+START_TEST(oversized_yaml_suggests_json)
 {
         size_t len = FETCH_FILE_MAX / 10 + 1;
         CLEANUP(freep) char *text = malloc(len);
@@ -107,25 +107,25 @@ END_TEST
 
 /* ---- Files that parse but are incomplete ---- */
 
-static const char *const cut[] = {
+static const char *const truncated_files[] = {
         " {\"items\": [\n{\"kind\":\n",
         "apiVersion: v1\nitems:\n- apiVersion: v1\n  kind: Node\n  metadata: {name: a}\n- apiVersion: v1\n",
 };
 
-START_TEST(what_was_cut_off_is_no_cluster)
+START_TEST(truncated_file_is_rejected)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
 
-        ck_assert_int_eq(read_text(&s, cut[_i], strlen(cut[_i]), &e), -ENODATA);
+        ck_assert_int_eq(read_text(&s, truncated_files[_i], strlen(truncated_files[_i]), &e), -ENODATA);
         ck_assert_str_eq(e.text, "it ends in the middle");
         snapshot_fini(&s);
 }
 END_TEST
 
 static const struct {
-        const char *text, *file, *words; /* message is NULL if the file is complete enough. */
-} lacking[] = {
+        const char *text, *file, *message; /* message is NULL if the file is complete enough. */
+} incomplete_cases[] = {
         { "", "now.yaml", "now.yaml holds no Service and no Node" SAVE },
         { "error: the server is gone\n", "now.yaml", "now.yaml holds no Service and no Node" SAVE },
         { POOL("lan", ""), NULL, "the files hold no Service and no Node" SAVE },
@@ -136,32 +136,32 @@ static const struct {
         { SERVICE("web", "", "") NODE(META("n1")), "now.yaml", NULL },
 };
 
-START_TEST(a_cluster_has_services_and_nodes)
+START_TEST(dump_requires_services_and_nodes)
 {
         struct snapshot s = SNAPSHOT_INIT;
-        const char *words = lacking[_i].words;
+        const char *message = incomplete_cases[_i].message;
         struct err e = { "" };
         int r;
 
-        ck_assert_int_eq(read_text(&s, lacking[_i].text, strlen(lacking[_i].text), &e), 0);
-        r = completeness_check_cluster(&s, ~0u, lacking[_i].file, &e);
-        ck_assert_int_eq(r, words ? ERR_MISSING : 0);
-        ck_assert_msg(strncmp(e.text, words ? words : "", strlen(words ? words : "")) == 0, "%s", e.text);
-        ck_assert(!words || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
+        ck_assert_int_eq(read_text(&s, incomplete_cases[_i].text, strlen(incomplete_cases[_i].text), &e), 0);
+        r = completeness_check_cluster(&s, ~0u, incomplete_cases[_i].file, &e);
+        ck_assert_int_eq(r, message ? ERR_MISSING : 0);
+        ck_assert_msg(strncmp(e.text, message ? message : "", strlen(message ? message : "")) == 0, "%s", e.text);
+        ck_assert(!message || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
         snapshot_fini(&s);
 }
 END_TEST
 
 /* A dump without pools is valid, unless a Service has an IP that was allocated from a pool. */
-START_TEST(a_cluster_may_be_without_pools)
+START_TEST(dump_requires_pools_only_if_referenced)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
 
         s.from_files = true;
-        read_into(&s, SERVICE("web", "", ""));
+        fixture_add_yaml(&s, SERVICE("web", "", ""));
         ck_assert_int_eq(completeness_check_pools(&s, &e), 0);
-        read_into(&s,
+        fixture_add_yaml(&s,
                 "{apiVersion: v1, kind: Service, metadata: {name: a, annotations: {metallb.io/ip-allocated-from-pool: x}}}");
         ck_assert_int_eq(completeness_check_pools(&s, &e), ERR_MISSING);
         ck_assert_str_eq(strrchr(e.text, ':'),
@@ -172,42 +172,42 @@ START_TEST(a_cluster_may_be_without_pools)
 END_TEST
 
 static const struct {
-        const char *objects, *headline;
-} blames[] = {
-        { SERVICE("web", HAS("192.168.1.240"), "") NODE(META("n1")),
+        const char *objects, *summary;
+} missing_kind_cases[] = {
+        { SERVICE("web", INGRESS_IP("192.168.1.240"), "") NODE(META("n1")),
                 "192.168.1.240 is not announced: the files hold no IPAddressPool" },
         { SERVICE("web", "", "") NODE(META("n1")), "no address: the files hold no IPAddressPool" },
-        { SERVICE("web", HAS("192.168.1.240"), "") NODE(META("n1")) SLICE("{nodeName: n1}")
+        { SERVICE("web", INGRESS_IP("192.168.1.240"), "") NODE(META("n1")) ENDPOINTSLICE("{nodeName: n1}")
                         POOL("lan", "addresses: [192.168.1.0/24]"),
                 "192.168.1.240 is not announced: the files hold no L2Advertisement" },
 };
 
-START_TEST(what_files_lack_is_no_fault_of_the_cluster)
+START_TEST(missing_kinds_are_attributed_to_the_files)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct diagnose_result v;
-        struct model w;
+        struct model m;
 
         s.from_files = true;
-        read_into(&s, blames[_i].objects);
+        fixture_add_yaml(&s, missing_kind_cases[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        ck_assert_int_eq(diagnose_service(&v, &w, model_find_service(&w, "shop", "web")), 0);
-        ck_assert_str_eq(diagnose_summary(&w, &v), blames[_i].headline);
-        model_fini(&w);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        ck_assert_int_eq(diagnose_service(&v, &m, model_find_service(&m, "shop", "web")), 0);
+        ck_assert_str_eq(diagnose_summary(&m, &v), missing_kind_cases[_i].summary);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
 
-START_TEST(who_announces_may_be_missing)
+START_TEST(missing_l2status_is_noted_only_when_relevant)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct snapshot s = SNAPSHOT_INIT;
 
         s.from_files = true;
-        read_into(&s, SERVICE("web", "", ""));
+        fixture_add_yaml(&s, SERVICE("web", "", ""));
         ck_assert_ptr_null(cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
-        read_into(&s, SERVICE("dns", HAS("192.168.1.240"), ""));
+        fixture_add_yaml(&s, SERVICE("dns", INGRESS_IP("192.168.1.240"), ""));
         /* The command does not use this kind. */
         ck_assert_ptr_null(cli_missing_data_note(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS));
         ck_assert_str_eq(cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS),
@@ -221,15 +221,15 @@ static Suite *suite(void)
         Suite *s = suite_create("explain files");
         TCase *tc = tcase_create("files");
 
-        tcase_add_loop_test(tc, what_cannot_be_read_is_explained, 0, (int)ARRAY_LEN(misread));
-        tcase_add_test(tc, json_may_follow_json);
-        tcase_add_test(tc, nul_is_no_text);
-        tcase_add_test(tc, a_large_file_is_better_as_json);
-        tcase_add_loop_test(tc, what_was_cut_off_is_no_cluster, 0, (int)ARRAY_LEN(cut));
-        tcase_add_loop_test(tc, a_cluster_has_services_and_nodes, 0, (int)ARRAY_LEN(lacking));
-        tcase_add_test(tc, a_cluster_may_be_without_pools);
-        tcase_add_loop_test(tc, what_files_lack_is_no_fault_of_the_cluster, 0, (int)ARRAY_LEN(blames));
-        tcase_add_test(tc, who_announces_may_be_missing);
+        tcase_add_loop_test(tc, parse_errors_are_explained, 0, (int)ARRAY_LEN(malformed_cases));
+        tcase_add_test(tc, concatenated_json_is_accepted);
+        tcase_add_test(tc, nul_byte_is_rejected);
+        tcase_add_test(tc, oversized_yaml_suggests_json);
+        tcase_add_loop_test(tc, truncated_file_is_rejected, 0, (int)ARRAY_LEN(truncated_files));
+        tcase_add_loop_test(tc, dump_requires_services_and_nodes, 0, (int)ARRAY_LEN(incomplete_cases));
+        tcase_add_test(tc, dump_requires_pools_only_if_referenced);
+        tcase_add_loop_test(tc, missing_kinds_are_attributed_to_the_files, 0, (int)ARRAY_LEN(missing_kind_cases));
+        tcase_add_test(tc, missing_l2status_is_noted_only_when_relevant);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -13,7 +13,7 @@
 #include "common/base/buf.h"
 #include "test/unit/cli/fixture.h"
 
-#define WORDS_MAX 16
+#define ARGS_MAX 16
 #define OUT_MAX   65536
 
 /* A second Service called "web", in the namespace "services". It is appended to the saved cluster. */
@@ -32,13 +32,13 @@ static void write_file(const char *name, const char *text)
 /* Runs the CLI with the arguments in @line, captures stdout and stderr in @out, and returns the exit code. */
 static int run(const char *program, const char *line, char out[static OUT_MAX])
 {
-        char words[256], *argv[WORDS_MAX] = { words }, *rest = words, *word;
+        char copy[256], *argv[ARGS_MAX] = { copy }, *rest = copy, *arg;
         int argc = 1, saved[2] = { dup(1), dup(2) }, r, fd;
         ssize_t n;
 
-        memcpy(words, line, strlen(line) + 1);
-        while ((word = strsep(&rest, " ")))
-                argv[argc++] = word;
+        memcpy(copy, line, strlen(line) + 1);
+        while ((arg = strsep(&rest, " ")))
+                argv[argc++] = arg;
         fd = memfd_create("out", MFD_CLOEXEC);
         ck_assert(fflush(stdout) == 0 && dup2(fd, 1) == 1 && dup2(fd, 2) == 2);
         r = cli_main(program, argc, argv);
@@ -53,7 +53,7 @@ static int run(const char *program, const char *line, char out[static OUT_MAX])
 static const struct {
         const char *line;
         int code;
-        const char *first; /* Expected start of the output. */
+        const char *output_prefix; /* Expected start of the output. */
 } cases[] = {
         { "why web --from now -n shop", 0, "shop/web: 192.168.1.240 is announced by n1\n" },
         { "why shop/web --from now", 0, "shop/web: 192.168.1.240 is announced by n1\n" },
@@ -88,17 +88,17 @@ static const struct {
                 "it: typo: L2Advertisement ad would be refused: unknown field spec.interface (interfaces?)\n" },
 };
 
-START_TEST(it_answers)
+START_TEST(commands_give_expected_output_and_exit_code)
 {
         char dir[] = "/tmp/check_explain_main.XXXXXX", out[OUT_MAX];
         CLEANUP(buf_fini) struct buf now = BUF_INIT;
         int back = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
 
         ck_assert(back >= 0 && mkdtemp(dir) && chdir(dir) == 0);
-        buf_addf(&now, "%s%s%s", base, speakers, SERVICES);
+        buf_addf(&now, "%s%s%s", base_cluster, base_speakers, SERVICES);
         write_file("now", buf_str(&now));
         write_file("pools", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"));
-        write_file("typo", AD("ad", "interface: [eth0]"));
+        write_file("typo", L2ADV("ad", "interface: [eth0]"));
         write_file("odd", POOL("lan", "addresses: [10.0.0.0/24]") "\"\\e[2J\\x9b\": 1\n");
         write_file("nothing", "");
         write_file("cut", "apiVersion: v1\nitems:\n- apiVersion: v1\n");
@@ -107,7 +107,7 @@ START_TEST(it_answers)
         write_file("folder/notes", "{");
         ck_assert_int_eq(mkdir("folder/old.yaml", 0700), 0);
         r = run("it", cases[_i].line, out);
-        ck_assert_msg(r == cases[_i].code && strncmp(out, cases[_i].first, strlen(cases[_i].first)) == 0,
+        ck_assert_msg(r == cases[_i].code && strncmp(out, cases[_i].output_prefix, strlen(cases[_i].output_prefix)) == 0,
                 "%s: %d\n%s", cases[_i].line, r, out);
         for (const char *const *f = (const char *const[]){ "now", "pools", "typo", "odd", "nothing", "cut",
                      "folder/a.yml", "folder/notes", "folder/old.yaml", "folder", NULL };
@@ -117,7 +117,7 @@ START_TEST(it_answers)
 }
 END_TEST
 
-START_TEST(a_full_disk_is_told)
+START_TEST(write_error_is_reported)
 {
         char *argv[] = { (char[]){ "it" }, (char[]){ "version" } }, out[64] = "";
         int saved[2] = { dup(1), dup(2) }, full = open("/dev/full", O_WRONLY | O_CLOEXEC),
@@ -139,7 +139,7 @@ END_TEST
 /* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. On a
  * mismatch the new output is written to /tmp/answers.txt. After an intended change, review the diff and
  * replace the golden file. */
-START_TEST(answers_are_as_they_were)
+START_TEST(output_matches_golden_file)
 {
         static char want[OUT_MAX], out[OUT_MAX];
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
@@ -174,9 +174,9 @@ static Suite *suite(void)
         Suite *s = suite_create("explain main");
         TCase *tc = tcase_create("main");
 
-        tcase_add_loop_test(tc, it_answers, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, a_full_disk_is_told);
-        tcase_add_test(tc, answers_are_as_they_were);
+        tcase_add_loop_test(tc, commands_give_expected_output_and_exit_code, 0, (int)ARRAY_LEN(cases));
+        tcase_add_test(tc, write_error_is_reported);
+        tcase_add_test(tc, output_matches_golden_file);
         suite_add_tcase(s, tc);
         return s;
 }

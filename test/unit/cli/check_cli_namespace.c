@@ -16,7 +16,7 @@
 
 static const struct {
         const char *name, *objects, *ns;
-} homes[] = {
+} namespace_cases[] = {
         { "nothing", "", "metallb-system" },
         { "the only pool", IN("IPAddressPool", "lb", "a"), "lb" },
         { "a stray pool", IN("IPAddressPool", "default", "a") IN("IPAddressPool", "metallb-system", "b"),
@@ -34,30 +34,30 @@ static const struct {
         { "a pod of others", IN("IPAddressPool", "lb", "a") INGRESS, "lb" },
 };
 
-START_TEST(the_installation_is_found)
+START_TEST(install_namespace_is_detected)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
-        read_into(&s, homes[_i].objects);
+        fixture_add_yaml(&s, namespace_cases[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_msg(strcmp(namespace_detect(&s), homes[_i].ns) == 0, "%s: %s", homes[_i].name, namespace_detect(&s));
+        ck_assert_msg(strcmp(namespace_detect(&s), namespace_cases[_i].ns) == 0, "%s: %s", namespace_cases[_i].name, namespace_detect(&s));
         namespace_set(&s, namespace_detect(&s));
         ck_assert_int_eq(namespace_filter(&s), 0);
-        ck_assert_str_eq(s.ns, homes[_i].ns);
+        ck_assert_str_eq(s.ns, namespace_cases[_i].ns);
         SNAPSHOT_FOREACH(o, &s, SNAP_POOL)
-        ck_assert_str_eq(o->ns, homes[_i].ns);
+        ck_assert_str_eq(o->ns, namespace_cases[_i].ns);
         snapshot_fini(&s);
 }
 END_TEST
 
 static const struct {
-        const char *objects, *headline;
-} strays[] = {
+        const char *objects, *summary;
+} misplaced_cases[] = {
         { SERVICE("web", "", "") IN("IPAddressPool", "default", "a"),
                 "no address: there is no address pool; IPAddressPool a is in namespace default, where it counts for nothing" },
-        { SERVICE("web", HAS("10.0.0.1"), "") IN("IPAddressPool", "default", "a"),
+        { SERVICE("web", INGRESS_IP("10.0.0.1"), "") IN("IPAddressPool", "default", "a"),
                 "10.0.0.1 is not announced: no IPAddressPool holds it; IPAddressPool a is in namespace default, where it counts for nothing" },
-        { SERVICE("web", HAS("10.0.0.1"), "") SLICE("{nodeName: n1}") IN("L2Advertisement", "default", "a")
+        { SERVICE("web", INGRESS_IP("10.0.0.1"), "") ENDPOINTSLICE("{nodeName: n1}") IN("L2Advertisement", "default", "a")
                         POOL("lan", "addresses: [10.0.0.1/32]"),
                 "10.0.0.1 is not announced: no L2Advertisement covers pool \"lan\"; L2Advertisement a is in namespace default, where it counts "
                 "for nothing" },
@@ -65,53 +65,53 @@ static const struct {
 
 /* A misplaced object is reported as the cause even for a snapshot from files, because the files do contain an
  * object of that kind. */
-START_TEST(what_is_elsewhere_is_the_cause)
+START_TEST(misplaced_object_is_reported_as_cause)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct diagnose_result v;
-        struct model w;
+        struct model m;
 
         s.from_files = true;
-        read_into(&s, strays[_i].objects);
+        fixture_add_yaml(&s, misplaced_cases[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
         namespace_set(&s, "metallb-system");
         ck_assert_int_eq(namespace_filter(&s), 0);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        ck_assert_int_eq(diagnose_service(&v, &w, model_find_service(&w, "shop", "web")), 0);
-        ck_assert_str_eq(diagnose_summary(&w, &v), strays[_i].headline);
-        model_fini(&w);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        ck_assert_int_eq(diagnose_service(&v, &m, model_find_service(&m, "shop", "web")), 0);
+        ck_assert_str_eq(diagnose_summary(&m, &v), misplaced_cases[_i].summary);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
 
 /* If the only pool is in another namespace, the output names it, because the user expects to see that
  * pool. */
-START_TEST(a_stray_pool_is_named)
+START_TEST(pools_command_names_misplaced_pool)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
         struct cli_output p = { .buf = &out };
-        struct model w;
+        struct model m;
 
-        read_into(&s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
+        fixture_add_yaml(&s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
         namespace_set(&s, namespace_detect(&s));
         ck_assert_int_eq(namespace_filter(&s), 0);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        ck_assert_int_eq(cli_cmd_pools(&p, &w, NULL), 0);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_pools(&p, &m, NULL), 0);
         ck_assert_str_eq(buf_str(&out),
                 "no IPAddressPool in namespace lb; IPAddressPool a is in namespace default, where it counts for nothing\n");
-        model_fini(&w);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
 
 /* A list with only unrelated Pods does not show whether the controller and the speakers are running. */
-START_TEST(pods_of_others_alone_tell_nothing)
+START_TEST(unrelated_pods_leave_pod_list_unknown)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
-        read_into(&s, INGRESS);
+        fixture_add_yaml(&s, INGRESS);
         namespace_set(&s, "lb");
         ck_assert_int_eq(namespace_filter(&s), 0);
         ck_assert(!snapshot_knows(&s, SNAP_POD));
@@ -137,21 +137,21 @@ static const struct {
 
 /* The component label alone identifies a speaker. No other application uses that label, and chart values can
  * change all other labels and the image. */
-START_TEST(a_speaker_is_a_speaker)
+START_TEST(speaker_is_recognised_by_component_label)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
-        read_into(&s, POD("lb", "component: speaker, app: mine, app.kubernetes.io/name: lb", "mirror/s:1"));
+        fixture_add_yaml(&s, POD("lb", "component: speaker, app: mine, app.kubernetes.io/name: lb", "mirror/s:1"));
         ck_assert(pods_is_speaker(pod_of(s.lists[SNAP_POD].v[0])));
         snapshot_fini(&s);
 }
 END_TEST
 
-START_TEST(controllers_of_others_are_none)
+START_TEST(other_controllers_are_not_recognised)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
-        read_into(&s, pods[_i].pod);
+        fixture_add_yaml(&s, pods[_i].pod);
         ck_assert_uint_eq(s.lists[SNAP_POD].n, 1);
         ck_assert_int_eq(pods_is_controller(pod_of(s.lists[SNAP_POD].v[0])), pods[_i].controller);
         snapshot_fini(&s);
@@ -163,32 +163,32 @@ END_TEST
 #define SVC(name, annotation, class) \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: " name \
         ", annotations: {metallb.io/" annotation ": lan}}\nspec: {type: LoadBalancer" class "}\n"
-#define OF_X     ", loadBalancerClass: x/y"
-#define FROM     "ip-allocated-from-pool"
-#define SPEAKING "spec: {containers: [{image: metallb/speaker, args: [--port=1, --lb-class=p/q]}]}\n"
+#define CLASS_X     ", loadBalancerClass: x/y"
+#define FROM_POOL     "ip-allocated-from-pool"
+#define SPEC_WITH_CLASS "spec: {containers: [{image: metallb/speaker, args: [--port=1, --lb-class=p/q]}]}\n"
 #define SPEAKER_POD(spec) \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: s, namespace: lb, labels: {component: speaker}}\n" spec
 
 static const struct {
-        const char *name, *objects, *told, *class; /* class is NULL if the class is expected to be unknown. */
+        const char *name, *objects, *user_class, *class; /* class is NULL if the class is expected to be unknown. */
 } classes[] = {
         { "nothing of the kind", SVC("a", "other", ""), NULL, "" },
-        { "told", SPEAKER_POD(SPEAKING), "a/b", "a/b" },
-        { "told to have none", SVC("a", "other", OF_X), "", "" },
-        { "by a flag", SPEAKER_POD(SPEAKING) SVC("a", FROM, OF_X), NULL, "p/q" },
-        { "by the lack of a flag", SPEAKER_POD("") SVC("a", FROM, OF_X), NULL, "" },
-        { "by who has an address", SVC("a", FROM, OF_X) SVC("b", "other", ""), NULL, "x/y" },
-        { "by who has an address, without one", SVC("a", "other", OF_X) SVC("b", FROM, ""), NULL, "" },
-        { "by nothing", SVC("a", "other", OF_X), NULL, NULL },
-        { "by two that differ", SVC("a", FROM, OF_X) SVC("b", FROM, ""), NULL, NULL },
+        { "told", SPEAKER_POD(SPEC_WITH_CLASS), "a/b", "a/b" },
+        { "told to have none", SVC("a", "other", CLASS_X), "", "" },
+        { "by a flag", SPEAKER_POD(SPEC_WITH_CLASS) SVC("a", FROM_POOL, CLASS_X), NULL, "p/q" },
+        { "by the lack of a flag", SPEAKER_POD("") SVC("a", FROM_POOL, CLASS_X), NULL, "" },
+        { "by who has an address", SVC("a", FROM_POOL, CLASS_X) SVC("b", "other", ""), NULL, "x/y" },
+        { "by who has an address, without one", SVC("a", "other", CLASS_X) SVC("b", FROM_POOL, ""), NULL, "" },
+        { "by nothing", SVC("a", "other", CLASS_X), NULL, NULL },
+        { "by two that differ", SVC("a", FROM_POOL, CLASS_X) SVC("b", FROM_POOL, ""), NULL, NULL },
 };
 
-START_TEST(the_class_is_found)
+START_TEST(lb_class_is_detected)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
-        read_into(&s, classes[_i].objects);
-        pods_detect_lb_class(&s, classes[_i].told);
+        fixture_add_yaml(&s, classes[_i].objects);
+        pods_detect_lb_class(&s, classes[_i].user_class);
         ck_assert_msg(s.class_unknown == !classes[_i].class, "%s", classes[_i].name);
         ck_assert_str_eq(s.lb_class, classes[_i].class ? classes[_i].class : "");
         snapshot_fini(&s);
@@ -200,13 +200,13 @@ static Suite *suite(void)
         Suite *s = suite_create("explain home");
         TCase *tc = tcase_create("home");
 
-        tcase_add_loop_test(tc, the_installation_is_found, 0, (int)ARRAY_LEN(homes));
-        tcase_add_loop_test(tc, what_is_elsewhere_is_the_cause, 0, (int)ARRAY_LEN(strays));
-        tcase_add_test(tc, a_stray_pool_is_named);
-        tcase_add_test(tc, pods_of_others_alone_tell_nothing);
-        tcase_add_test(tc, a_speaker_is_a_speaker);
-        tcase_add_loop_test(tc, controllers_of_others_are_none, 0, (int)ARRAY_LEN(pods));
-        tcase_add_loop_test(tc, the_class_is_found, 0, (int)ARRAY_LEN(classes));
+        tcase_add_loop_test(tc, install_namespace_is_detected, 0, (int)ARRAY_LEN(namespace_cases));
+        tcase_add_loop_test(tc, misplaced_object_is_reported_as_cause, 0, (int)ARRAY_LEN(misplaced_cases));
+        tcase_add_test(tc, pools_command_names_misplaced_pool);
+        tcase_add_test(tc, unrelated_pods_leave_pod_list_unknown);
+        tcase_add_test(tc, speaker_is_recognised_by_component_label);
+        tcase_add_loop_test(tc, other_controllers_are_not_recognised, 0, (int)ARRAY_LEN(pods));
+        tcase_add_loop_test(tc, lb_class_is_detected, 0, (int)ARRAY_LEN(classes));
         suite_add_tcase(s, tc);
         return s;
 }

@@ -9,21 +9,21 @@
 #include "common/base/yaml.h"
 #include "test/lib/unit.h"
 
-#define WORDS_MAX 20
+#define ARGS_MAX 20
 
-static int split(char *words[static WORDS_MAX], char *line)
+static int split(char *args[static ARGS_MAX], char *line)
 {
         int n = 1;
 
-        words[0] = line; /* Placeholder for argv[0], which the parser ignores. */
-        for (char *word; n < WORDS_MAX && (word = strsep(&line, " "));)
-                words[n++] = word;
+        args[0] = line; /* Placeholder for argv[0], which the parser ignores. */
+        for (char *arg; n < ARGS_MAX && (arg = strsep(&line, " "));)
+                args[n++] = arg;
         return n;
 }
 
 static const struct {
         const char *line, *error; /* error is NULL if the command line is valid. */
-} lines[] = {
+} command_lines[] = {
         { "status", NULL },
         { "status -o wide --no-color", NULL },
         { "-o json status", NULL },
@@ -64,29 +64,29 @@ static const struct {
         { "-w", "--watch is not for use without a command" },
 };
 
-START_TEST(lines_are_read)
+START_TEST(command_lines_are_validated)
 {
-        char line[128], *words[WORDS_MAX];
+        char line[128], *args[ARGS_MAX];
         struct err e = { "" };
         struct cli_options o;
         int r;
 
-        memcpy(line, lines[_i].line, strlen(lines[_i].line) + 1);
-        r = cli_options_parse(&o, split(words, line), words, &e);
-        ck_assert_msg((r == 0) == !lines[_i].error, "%s: %s", lines[_i].line, e.text);
-        if (lines[_i].error)
-                ck_assert_msg(strncmp(e.text, lines[_i].error, strlen(lines[_i].error)) == 0, "%s", e.text);
+        memcpy(line, command_lines[_i].line, strlen(command_lines[_i].line) + 1);
+        r = cli_options_parse(&o, split(args, line), args, &e);
+        ck_assert_msg((r == 0) == !command_lines[_i].error, "%s: %s", command_lines[_i].line, e.text);
+        if (command_lines[_i].error)
+                ck_assert_msg(strncmp(e.text, command_lines[_i].error, strlen(command_lines[_i].error)) == 0, "%s", e.text);
 }
 END_TEST
 
-START_TEST(fields_are_filled)
+START_TEST(flags_are_stored_in_options)
 {
         char line[] =
                 "plan -f a --from=b -f c -o yaml --prune --timeout 7 --lb-class x/y --metallb-namespace m";
-        char *words[WORDS_MAX];
+        char *args[ARGS_MAX];
         struct cli_options o;
 
-        ck_assert_int_eq(cli_options_parse(&o, split(words, line), words, NULL), 0);
+        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, NULL), 0);
         ck_assert(o.command == CLI_CMD_PLAN && o.format == CLI_FORMAT_YAML && o.prune && o.timeout_s == 7);
         ck_assert(o.n_files == 2 && o.n_from == 1);
         ck_assert_str_eq(o.files[1], "c");
@@ -94,13 +94,13 @@ START_TEST(fields_are_filled)
 }
 END_TEST
 
-START_TEST(an_empty_value_is_none)
+START_TEST(empty_flag_value_means_unset)
 {
         char line[] = "why web -n= --context= --metallb-namespace= --lb-class=";
-        char *words[WORDS_MAX];
+        char *args[ARGS_MAX];
         struct cli_options o;
 
-        ck_assert_int_eq(cli_options_parse(&o, split(words, line), words, NULL), 0);
+        ck_assert_int_eq(cli_options_parse(&o, split(args, line), args, NULL), 0);
         ck_assert(!o.ns && !o.context && !o.install_ns);
         /* An empty class is kept: it means Services without a loadBalancerClass. */
         ck_assert_str_eq(o.lb_class, "");
@@ -137,22 +137,22 @@ static const struct {
         { "pools --prune", ":4" },
 };
 
-START_TEST(words_are_completed)
+START_TEST(arguments_are_completed)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        char line[64], *words[WORDS_MAX];
+        char line[64], *args[ARGS_MAX];
         const char *want = completions[_i].want;
         int n;
 
         memcpy(line, completions[_i].line, strlen(completions[_i].line) + 1);
-        n = split(words, line);
-        cli_options_complete(&out, words + 1, (size_t)n - 1);
+        n = split(args, line);
+        cli_options_complete(&out, args + 1, (size_t)n - 1);
         ck_assert_msg(strncmp(buf_str(&out), want, strlen(want)) == 0, "%s", buf_str(&out));
         ck_assert_int_eq(buf_str(&out)[out.len - 1], '\n');
 }
 END_TEST
 
-START_TEST(scripts_for_shells)
+START_TEST(completion_scripts_are_generated)
 {
         static const char *const shells[] = { "bash", "zsh", "fish" };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -174,7 +174,7 @@ static void add_yaml(struct snapshot *s, const char *text)
         ck_assert_int_eq(snapshot_add_json(s, tree), 0);
 }
 
-START_TEST(lists_and_documents_are_sorted_in)
+START_TEST(lists_and_documents_are_loaded_by_kind)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -200,7 +200,7 @@ END_TEST
 
 /* ---- Output formatting ---- */
 
-START_TEST(columns_and_foreign_text)
+START_TEST(table_aligns_columns_and_sanitizes_text)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -232,7 +232,7 @@ static const struct {
         { INT64_MAX, "" },
 };
 
-START_TEST(ages_are_short)
+START_TEST(ages_are_formatted_like_kubectl)
 {
         char text[CLI_AGE_MAX];
 
@@ -262,7 +262,7 @@ static int make_doc(struct buf *out, enum cli_format f)
         return encode_finish(&d, out, f);
 }
 
-START_TEST(documents_read_back)
+START_TEST(encoded_documents_round_trip)
 {
         static const enum cli_format formats[] = { CLI_FORMAT_JSON, CLI_FORMAT_YAML };
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -282,18 +282,18 @@ static Suite *suite(void)
         Suite *s = suite_create("explain words");
         TCase *tc = tcase_create("options");
 
-        tcase_add_loop_test(tc, lines_are_read, 0, (int)ARRAY_LEN(lines));
-        tcase_add_test(tc, fields_are_filled);
-        tcase_add_test(tc, an_empty_value_is_none);
+        tcase_add_loop_test(tc, command_lines_are_validated, 0, (int)ARRAY_LEN(command_lines));
+        tcase_add_test(tc, flags_are_stored_in_options);
+        tcase_add_test(tc, empty_flag_value_means_unset);
         tcase_add_test(tc, every_command_has_help_and_examples);
-        tcase_add_loop_test(tc, words_are_completed, 0, (int)ARRAY_LEN(completions));
-        tcase_add_loop_test(tc, scripts_for_shells, 0, 3);
+        tcase_add_loop_test(tc, arguments_are_completed, 0, (int)ARRAY_LEN(completions));
+        tcase_add_loop_test(tc, completion_scripts_are_generated, 0, 3);
         suite_add_tcase(s, tc);
         tc = tcase_create("looks");
-        tcase_add_test(tc, lists_and_documents_are_sorted_in);
-        tcase_add_loop_test(tc, columns_and_foreign_text, 0, 2);
-        tcase_add_loop_test(tc, ages_are_short, 0, (int)ARRAY_LEN(ages));
-        tcase_add_loop_test(tc, documents_read_back, 0, 2);
+        tcase_add_test(tc, lists_and_documents_are_loaded_by_kind);
+        tcase_add_loop_test(tc, table_aligns_columns_and_sanitizes_text, 0, 2);
+        tcase_add_loop_test(tc, ages_are_formatted_like_kubectl, 0, (int)ARRAY_LEN(ages));
+        tcase_add_loop_test(tc, encoded_documents_round_trip, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }

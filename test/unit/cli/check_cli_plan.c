@@ -8,18 +8,18 @@
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
-#define ELSEWHERE(name) \
+#define MISPLACED_POOL(name) \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: " name \
         ", namespace: other}\nspec: {addresses: [10.1.0.0/24]}\n"
-#define FAR(pool, ip) \
+#define OFF_SUBNET_NOTE(pool, ip) \
         "IPAddressPool " pool ": " ip " is in no subnet of any node: who is on the LAN needs a route\n"
-#define YOUNG(name, range) \
+#define NEWER_POOL(name, range) \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: " name \
         ", namespace: metallb-system, creationTimestamp: '2026-02-01T00:00:00Z'}\nspec: {addresses: [" range \
         "]}\n"
 
 static const struct {
-        const char *name, *now, *files;
+        const char *name, *current, *files;
         bool prune;
         int code;
         const char *text;
@@ -27,27 +27,27 @@ static const struct {
         { "the same again", "", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"), false, 0,
                 "no Service would change\n" },
         { "a new pool", "", POOL("more", "addresses: [10.0.0.0/24]"), false, 0,
-                "IPAddressPool more is new\n" FAR("more", "10.0.0.0") "no Service would change\n" },
+                "IPAddressPool more is new\n" OFF_SUBNET_NOTE("more", "10.0.0.0") "no Service would change\n" },
         { "renumbered", "", POOL("lan", "addresses: [192.168.1.250/32]"), false, 2,
                 "shop/web   renumbered   192.168.1.240 (lan) -> 192.168.1.250 (lan)\n1 renumbered\n" },
         { "released", "", POOL("lan", "addresses: ['fd00::/120']"), false, 2,
-                FAR("lan",
+                OFF_SUBNET_NOTE("lan",
                         "fd00::") "shop/web   released   192.168.1.240 (lan): pool \"lan\" has no IPv4 range\n"
                                   "1 released\n" },
-        { "no longer announced", "", AD("ad", "ipAddressPools: [x]"), false, 2,
+        { "no longer announced", "", L2ADV("ad", "ipAddressPools: [x]"), false, 2,
                 "L2Advertisement ad: it selects no pool; there is no pool \"x\"\n"
                 "shop/web   no longer announced   192.168.1.240 is not announced: no L2Advertisement covers pool "
                 "\"lan\"\n1 no longer announced\n" },
-        { "announced", AD("ad", "ipAddressPools: [x]"), AD("ad", ""), false, 2,
+        { "announced", L2ADV("ad", "ipAddressPools: [x]"), L2ADV("ad", ""), false, 2,
                 "shop/web   announced   192.168.1.240 by n1\n1 announced\n" },
         { "moved", "",
-                AD("ad",
+                L2ADV("ad",
                         "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]") "---\napiVersion: v1\nkind: Node\nmetadata: {name: n2, labels: {a: b}}\n",
                 false, 0, "1 object of other kinds in the files: left out here\nno Service would change\n" },
         { "moved, preferred", NODE("metadata: {name: n2, labels: {a: b}}\n"),
-                AD("ad", "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]"), false,
+                L2ADV("ad", "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]"), false,
                 2, "shop/web   moves   192.168.1.240: n1 -> n2\n1 moves\n" },
-        { "an advertisement of another pool alone", AD("ad", "ipAddressPools: [lan]"),
+        { "an advertisement of another pool alone", L2ADV("ad", "ipAddressPools: [lan]"),
                 POOL("lan", "addresses: [192.168.1.250/32], autoAssign: false")
                         POOL("more", "addresses: [192.168.1.240/32]"),
                 false, 2,
@@ -55,7 +55,7 @@ static const struct {
                 "IPAddressPool more: nobody answers for its addresses: no L2Advertisement that works selects it\n"
                 "shop/web   no longer announced   192.168.1.240 is not announced: no L2Advertisement covers pool "
                 "\"more\"\n1 no longer announced\n" },
-        { "renumbered into silence", AD("ad", "ipAddressPools: [lan]"),
+        { "renumbered into silence", L2ADV("ad", "ipAddressPools: [lan]"),
                 POOL("lan", "addresses: [192.168.1.250/32], autoAssign: false")
                         POOL("more", "addresses: [192.168.1.251/32]"),
                 false, 2,
@@ -64,41 +64,41 @@ static const struct {
                 "shop/web   renumbered            192.168.1.240 (lan) -> 192.168.1.251 (more)\n"
                 "shop/web   no longer announced   192.168.1.251 is not announced: no L2Advertisement covers pool "
                 "\"more\"\n1 renumbered, 1 no longer announced\n" },
-        { "an interface that no node has", "", AD("ad", "interfaces: [eth7]"), false, 2,
+        { "an interface that no node has", "", L2ADV("ad", "interfaces: [eth7]"), false, 2,
                 "L2Advertisement ad: none of its nodes can announce on interface \"eth7\"\n"
                 "shop/web   no longer announced   192.168.1.240 is not announced: no node can: n1, n2 have no interface "
                 "eth7\n1 no longer announced\n" },
-        { "an interface that one has", SPEAKER("n2", TWO_LINKS), AD("ad", "interfaces: [eth1]"), false, 2,
+        { "an interface that one has", SPEAKER("n2", TWO_LINKS), L2ADV("ad", "interfaces: [eth1]"), false, 2,
                 "shop/web   moves   192.168.1.240: n1 -> n2\n1 moves\n" },
-        { "an interface of the one who announces already", SPEAKER("n2", TWO_LINKS) L2("n2"),
-                AD("ad", "interfaces: [eth1]"), false, 0, "no Service would change\n" },
-        { "an interface at last", AD("ad", "interfaces: [eth7]") L2("''"), AD("ad", ""), false, 2,
+        { "an interface of the one who announces already", SPEAKER("n2", TWO_LINKS) L2STATUS("n2"),
+                L2ADV("ad", "interfaces: [eth1]"), false, 0, "no Service would change\n" },
+        { "an interface at last", L2ADV("ad", "interfaces: [eth7]") L2STATUS("''"), L2ADV("ad", ""), false, 2,
                 "shop/web   announced   192.168.1.240 by n1\n1 announced\n" },
         { "from the one who really announces",
-                L2("n2") NODE("metadata: {name: n3, labels: {a: b}}\n")
-                        SPEAKER("n3", FINE("02:00:00:00:00:03")),
-                AD("ad", "nodeSelectors: [{matchLabels: {a: b}}]"), false, 2,
+                L2STATUS("n2") NODE("metadata: {name: n3, labels: {a: b}}\n")
+                        SPEAKER("n3", HEALTHY_REPORT("02:00:00:00:00:03")),
+                L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"), false, 2,
                 "shop/web   moves   192.168.1.240: n2 -> n3\n1 moves\n" },
-        { "who is ahead of the first stays so", L2("n2"), AD("ad", ""), false, 0,
+        { "who is ahead of the first stays so", L2STATUS("n2"), L2ADV("ad", ""), false, 0,
                 "no Service would change\n" },
         { "given", SERVICE("late", "", ", loadBalancerIP: 10.0.0.1"),
                 POOL("more", "addresses: [10.0.0.0/24]"), false, 2,
-                "IPAddressPool more is new\n" FAR("more",
+                "IPAddressPool more is new\n" OFF_SUBNET_NOTE("more",
                         "10.0.0.0") "shop/late   given an address   10.0.0.1 (more)\n1 given an address\n" },
         { "given one, not renumbered", SERVICE("late", "", ""),
                 POOL("lan", "addresses: [192.168.1.240/32, 192.168.1.250/32]"), false, 2,
                 "shop/late   given an address   192.168.1.250 (lan)\n1 given an address\n" },
         { "given a second one, and deprived of it",
-                SERVICE("two", HAS("192.168.1.241"),
+                SERVICE("two", INGRESS_IP("192.168.1.241"),
                         ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: PreferDualStack"),
                 POOL("six", "addresses: ['fd00::/127']"), false, 2,
-                "IPAddressPool six is new\n" FAR(
+                "IPAddressPool six is new\n" OFF_SUBNET_NOTE(
                         "six", "fd00::") "shop/two   given an address   fd00:: (six)\n1 given an address\n" },
-        { "what waits for the controller anyway", SERVICE("late", "", ""), AD("ad", ""), false, 0,
+        { "what waits for the controller anyway", SERVICE("late", "", ""), L2ADV("ad", ""), false, 0,
                 "no Service would change\n" },
-        { "pruned", "", AD("ad", ""), true, 2,
+        { "pruned", "", L2ADV("ad", ""), true, 2,
                 "IPAddressPool lan would be deleted\nL2Advertisement ad: it selects no pool\nshop/web   released   192.168.1.240 (lan): there is no address pool\n1 released\n" },
-        { "elsewhere", "", POOL("lan", "addresses: [10.0.0.0/24]") ELSEWHERE("x"), false, -EINVAL,
+        { "elsewhere", "", POOL("lan", "addresses: [10.0.0.0/24]") MISPLACED_POOL("x"), false, -EINVAL,
                 "IPAddressPool x would be refused: it must be in namespace metallb-system, where the programs are, not in "
                 "other" },
         { "an advertisement elsewhere", "",
@@ -107,11 +107,11 @@ static const struct {
                 "L2Advertisement x would be refused: it must be in namespace metallb-system" },
         { "a bad range", "", POOL("lan", "addresses: [10.0.0.0/33]"), false, -EINVAL,
                 "IPAddressPool lan would be refused: invalid CIDR \"10.0.0.0/33\"" },
-        { "a pool twice", "", AD("ad", "ipAddressPools: [lan, lan]"), false, -EINVAL,
+        { "a pool twice", "", L2ADV("ad", "ipAddressPools: [lan, lan]"), false, -EINVAL,
                 "L2Advertisement ad would be refused: duplicate definition of ipAddressPools \"lan\"" },
         { "an overlap", "", POOL("more", "addresses: [192.168.1.0/24]"), false, -EINVAL,
                 "IPAddressPool more would be refused: " },
-        { "over a younger pool", YOUNG("lab", "192.168.1.250/32"),
+        { "over a younger pool", NEWER_POOL("lab", "192.168.1.250/32"),
                 POOL("lan", "addresses: [192.168.1.240-192.168.1.250]"), false, -EINVAL,
                 "IPAddressPool lan would be refused: \"lab\" could no longer be used: " },
         { "over one that makes room later", "",
@@ -129,22 +129,22 @@ static const struct {
                 "IPAddressPool more is new\n"
                 "IPAddressPool more gives out nothing until lan no longer has its addresses\nno Service would change\n" },
         { "another under a new name", "",
-                POOL("home", "addresses: [192.168.1.240-192.168.1.241]") AD("ad", ""), true, 0,
+                POOL("home", "addresses: [192.168.1.240-192.168.1.241]") L2ADV("ad", ""), true, 0,
                 "IPAddressPool home is new\nIPAddressPool lan would be deleted\nno Service would change\n" },
         { "over one that made room", "",
                 POOL("lan", "addresses: [192.168.1.240/32]") POOL("more", "addresses: [192.168.1.241/32]"),
                 false, 0, "IPAddressPool more is new\nno Service would change\n" },
         { "two new ones", "", POOL("b", "addresses: [10.0.0.0/24]") POOL("a", "addresses: [10.0.0.0/25]"),
                 false, -EINVAL, "IPAddressPool a would be refused: CIDR" },
-        { "as it is, although it overlaps", YOUNG("lab", "192.168.1.240/32"),
-                YOUNG("lab", "192.168.1.240/32"), false, 0,
+        { "as it is, although it overlaps", NEWER_POOL("lab", "192.168.1.240/32"),
+                NEWER_POOL("lab", "192.168.1.240/32"), false, 0,
                 "IPAddressPool lab gives out nothing until lan no longer has its addresses\n"
                 "no Service would change\n" },
         { "nothing of ours", "", NODE(META("n7")), false, -EINVAL,
                 "no IPAddressPool and no L2Advertisement in the files" },
 };
 
-static int run_plan_as(struct buf *out, const struct snapshot *now, const char *files, bool prune,
+static int run_plan_as(struct buf *out, const struct snapshot *current, const char *files, bool prune,
         enum cli_format f, struct err *e)
 {
         struct snapshot change = SNAPSHOT_INIT;
@@ -152,28 +152,28 @@ static int run_plan_as(struct buf *out, const struct snapshot *now, const char *
         bool paused = alloc_fault_pause();
         int r;
 
-        read_into(&change, files);
+        fixture_add_yaml(&change, files);
         alloc_fault_resume(paused);
-        r = cli_cmd_plan(&p, now, &change, prune, f, e);
+        r = cli_cmd_plan(&p, current, &change, prune, f, e);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
         snapshot_fini(&change);
         return r;
 }
 
-static int run_plan(struct buf *out, const struct snapshot *now, const char *files, bool prune, struct err *e)
+static int run_plan(struct buf *out, const struct snapshot *current, const char *files, bool prune, struct err *e)
 {
-        return run_plan_as(out, now, files, prune, CLI_FORMAT_TEXT, e);
+        return run_plan_as(out, current, files, prune, CLI_FORMAT_TEXT, e);
 }
 
-START_TEST(plan_says_what_changes)
+START_TEST(plan_reports_changes)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
         struct snapshot s;
         int r;
 
-        build(&s, plans[_i].now);
+        fixture_build(&s, plans[_i].current);
         r = run_plan(&out, &s, plans[_i].files, plans[_i].prune, &e);
         ck_assert_msg(r == plans[_i].code, "%s: %d %s\n%s", plans[_i].name, r, e.text, buf_str(&out));
         if (r < 0)
@@ -186,32 +186,32 @@ START_TEST(plan_says_what_changes)
 }
 END_TEST
 
-static int run_one(struct buf *out, const struct snapshot *now, int i)
+static int run_one(struct buf *out, const struct snapshot *current, int i)
 {
-        return run_plan(out, now, plans[i].files, plans[i].prune, NULL);
+        return run_plan(out, current, plans[i].files, plans[i].prune, NULL);
 }
 
-START_TEST(plan_survives_no_memory)
+START_TEST(plan_handles_allocation_failure)
 {
         struct snapshot s;
 
-        build(&s, plans[_i].now);
-        survive(run_one, &s, _i, plans[_i].code);
+        fixture_build(&s, plans[_i].current);
+        fixture_fail_each_allocation(run_one, &s, _i, plans[_i].code);
         snapshot_fini(&s);
 }
 END_TEST
 
 /* If a pool already exists in another namespace, files that contain the same pool are accepted with a
  * note. */
-START_TEST(what_lies_elsewhere_may_stay_there)
+START_TEST(existing_misplaced_pool_is_accepted)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
         struct snapshot s;
 
-        build(&s, ELSEWHERE("x"));
+        fixture_build(&s, MISPLACED_POOL("x"));
         ck_assert_int_eq(namespace_filter(&s), 0);
-        ck_assert_msg(run_plan(&out, &s, ELSEWHERE("x"), false, &e) == 0, "%s", e.text);
+        ck_assert_msg(run_plan(&out, &s, MISPLACED_POOL("x"), false, &e) == 0, "%s", e.text);
         ck_assert_str_eq(buf_str(&out),
                 "IPAddressPool x is in namespace other, where it counts for nothing\nno Service would change\n");
         snapshot_fini(&s);
@@ -219,7 +219,7 @@ START_TEST(what_lies_elsewhere_may_stay_there)
 END_TEST
 
 /* If required data is unknown, `plan` must fail and not wrongly print "no Service would change". */
-START_TEST(what_is_not_known_is_no_answer)
+START_TEST(plan_fails_without_required_data)
 {
         static const char by_label[] = POOL("shop",
                 "addresses: [10.0.0.0/24], serviceAllocation: {namespaceSelectors: [{matchLabels: {a: b}}]}");
@@ -227,10 +227,10 @@ START_TEST(what_is_not_known_is_no_answer)
         struct err e = { "" };
         struct snapshot s;
 
-        build(&s, _i == 0 ? by_label : "");
+        fixture_build(&s, _i == 0 ? by_label : "");
         s.lists[SNAP_NAMESPACE] = (struct snapshot_list){ .state = SNAP_DENIED, .error = "forbidden" };
         s.class_unknown = _i == 2;
-        ck_assert_int_eq(run_plan(&out, &s, _i == 1 ? by_label : AD("ad", ""), false, &e), ERR_MISSING);
+        ck_assert_int_eq(run_plan(&out, &s, _i == 1 ? by_label : L2ADV("ad", ""), false, &e), ERR_MISSING);
         ck_assert_msg(strstr(e.text,
                               _i == 2 ? "--lb-class"
                                       : "IPAddressPool shop is for namespaces by their labels, and "
@@ -240,25 +240,25 @@ START_TEST(what_is_not_known_is_no_answer)
 }
 END_TEST
 
-START_TEST(what_is_missing_is_said)
+START_TEST(plan_notes_unreadable_lists)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
 
-        build(&s, "");
+        fixture_build(&s, "");
         s.lists[SNAP_NAMESPACE].state = SNAP_DENIED;
-        ck_assert_int_eq(run_plan_as(&out, &s, AD("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL), 0);
+        ck_assert_int_eq(run_plan_as(&out, &s, L2ADV("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL), 0);
         ck_assert_msg(strstr(buf_str(&out), "not allowed to read namespaces"), "%s", buf_str(&out));
         snapshot_fini(&s);
 }
 END_TEST
 
-START_TEST(programs_are_told_the_same)
+START_TEST(json_output_includes_notes)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
 
-        build(&s, "");
+        fixture_build(&s, "");
         ck_assert_int_eq(
                 run_plan_as(&out, &s, POOL("more", "addresses: [192.168.1.0/25]"), false, CLI_FORMAT_JSON, NULL),
                 0);
@@ -273,12 +273,12 @@ static Suite *suite(void)
         Suite *s = suite_create("explain plan");
         TCase *tc = tcase_create("plan");
 
-        tcase_add_loop_test(tc, plan_says_what_changes, 0, (int)ARRAY_LEN(plans));
-        tcase_add_loop_test(tc, plan_survives_no_memory, 0, (int)ARRAY_LEN(plans));
-        tcase_add_test(tc, what_lies_elsewhere_may_stay_there);
-        tcase_add_loop_test(tc, what_is_not_known_is_no_answer, 0, 3);
-        tcase_add_loop_test(tc, what_is_missing_is_said, 0, 2);
-        tcase_add_test(tc, programs_are_told_the_same);
+        tcase_add_loop_test(tc, plan_reports_changes, 0, (int)ARRAY_LEN(plans));
+        tcase_add_loop_test(tc, plan_handles_allocation_failure, 0, (int)ARRAY_LEN(plans));
+        tcase_add_test(tc, existing_misplaced_pool_is_accepted);
+        tcase_add_loop_test(tc, plan_fails_without_required_data, 0, 3);
+        tcase_add_loop_test(tc, plan_notes_unreadable_lists, 0, 2);
+        tcase_add_test(tc, json_output_includes_notes);
         suite_add_tcase(s, tc);
         return s;
 }

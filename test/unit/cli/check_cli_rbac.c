@@ -9,8 +9,8 @@
 #include "test/lib/unit.h"
 
 struct granted {
-        const char *who, *group, *resource, *verb, *name;
-        bool at_home;
+        const char *component, *group, *resource, *verb, *name;
+        bool namespaced;
 };
 
 static void read_manifests(cJSON **ret)
@@ -36,11 +36,11 @@ static bool has_verb(const struct check_rbac_rule *r, const char *verb)
         return false;
 }
 
-static bool is_asked(const struct granted *g)
+static bool is_checked(const struct granted *g)
 {
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
-                if (strcmp(check_rbac_rules[i].component, g->who) == 0 && strcmp(check_rbac_rules[i].group, g->group) == 0 &&
-                        strcmp(check_rbac_rules[i].resource, g->resource) == 0 && check_rbac_rules[i].namespaced == g->at_home &&
+                if (strcmp(check_rbac_rules[i].component, g->component) == 0 && strcmp(check_rbac_rules[i].group, g->group) == 0 &&
+                        strcmp(check_rbac_rules[i].resource, g->resource) == 0 && check_rbac_rules[i].namespaced == g->namespaced &&
                         strcmp(check_rbac_rules[i].name ? check_rbac_rules[i].name : "", g->name) == 0 &&
                         has_verb(&check_rbac_rules[i], g->verb))
                         return true;
@@ -50,13 +50,13 @@ static bool is_asked(const struct granted *g)
 /* Returns true for a permission that `check` does not probe. The names of Secrets and Deployments depend on
  * the installation. "update" on services/status is granted for MetalLB's Go controller, until this controller
  * is ready. */
-static bool is_left_out(const struct granted *g)
+static bool is_exempt(const struct granted *g)
 {
         return strcmp(g->resource, "secrets") == 0 || strcmp(g->resource, "deployments") == 0 ||
                 (strcmp(g->resource, "services/status") == 0 && strcmp(g->verb, "update") == 0);
 }
 
-static size_t look_at_rule(struct granted *g, const cJSON *rule)
+static size_t count_rule_permissions(struct granted *g, const cJSON *rule)
 {
         const cJSON *group, *resource, *verb;
         size_t n = 0;
@@ -70,36 +70,36 @@ static size_t look_at_rule(struct granted *g, const cJSON *rule)
                                 g->group = group->valuestring;
                                 g->resource = resource->valuestring;
                                 g->verb = verb->valuestring;
-                                ck_assert_msg(is_left_out(g) || is_asked(g),
-                                        "nobody asks whether the %s may %s %s/%s", g->who, g->verb, g->group,
+                                ck_assert_msg(is_exempt(g) || is_checked(g),
+                                        "nobody asks whether the %s may %s %s/%s", g->component, g->verb, g->group,
                                         g->resource);
-                                n += !is_left_out(g);
+                                n += !is_exempt(g);
                         }
         return n;
 }
 
-START_TEST(each_right_of_the_manifests_is_asked_about)
+START_TEST(rules_match_manifest_permissions)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
         const cJSON *doc, *rule;
-        size_t granted = 0, asked = 0, len;
+        size_t granted = 0, checked = 0, len;
 
         read_manifests(&docs);
         cJSON_ArrayForEach (doc, docs) {
                 const char *kind = json_str_at(doc, "kind", ""),
                            *name = json_str_at(doc, "metadata.name", "");
-                struct granted g = { .who = strstr(name, "controller") ? "controller" : "speaker",
-                        .at_home = strcmp(kind, "Role") == 0 };
+                struct granted g = { .component = strstr(name, "controller") ? "controller" : "speaker",
+                        .namespaced = strcmp(kind, "Role") == 0 };
 
-                if (!g.at_home && strcmp(kind, "ClusterRole") != 0)
+                if (!g.namespaced && strcmp(kind, "ClusterRole") != 0)
                         continue;
                 cJSON_ArrayForEach (rule, json_at(doc, "rules"))
-                        granted += look_at_rule(&g, rule);
+                        granted += count_rule_permissions(&g, rule);
         }
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
                 for (unsigned k = 0; check_rbac_verb(&check_rbac_rules[i], k, &len); k++)
-                        asked++;
-        ck_assert_uint_eq(asked, granted);
+                        checked++;
+        ck_assert_uint_eq(checked, granted);
 }
 END_TEST
 
@@ -108,7 +108,7 @@ static Suite *suite(void)
         Suite *s = suite_create("explain rights");
         TCase *tc = tcase_create("rights");
 
-        tcase_add_test(tc, each_right_of_the_manifests_is_asked_about);
+        tcase_add_test(tc, rules_match_manifest_permissions);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -8,43 +8,43 @@
 #include "common/base/yaml.h"
 #include "test/lib/unit.h"
 
-#define OF(kind) "apiVersion: metallb.io/v1beta1\nkind: " kind "\nmetadata: {name: a}\n"
+#define OBJECT_HEADER(kind) "apiVersion: metallb.io/v1beta1\nkind: " kind "\nmetadata: {name: a}\n"
 #define POOL(more) \
-        OF("IPAddressPool") \
+        OBJECT_HEADER("IPAddressPool") \
         "spec: {addresses: [10.0.0.0/24]" more "}\n"
-#define AD(spec) \
-        OF("L2Advertisement") \
+#define L2ADV(spec) \
+        OBJECT_HEADER("L2Advertisement") \
         "spec: {" spec "}\n"
 
 static const struct {
         /* message is the text after "KIND NAME would be refused: ", or NULL if the object is accepted. */
-        const char *text, *words;
+        const char *text, *message;
 } cases[] = {
         { POOL(""), NULL },
-        { AD(""), NULL },
-        { OF("L2Advertisement"), NULL },
+        { L2ADV(""), NULL },
+        { OBJECT_HEADER("L2Advertisement"), NULL },
         { "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Secret, data: 5}\n", NULL },
         { "apiVersion: metallb.io/v1beta2\nkind: BGPPeer\nspec: 5\n", NULL },
         { POOL(", autoAssign: null"), NULL },
-        { AD("ipAddressPool: [x]"), "unknown field spec.ipAddressPool (ipAddressPools?)" },
+        { L2ADV("ipAddressPool: [x]"), "unknown field spec.ipAddressPool (ipAddressPools?)" },
         { POOL(", autoasign: false"), "unknown field spec.autoasign (autoAssign?)" },
         { POOL(", nothingLikeIt: false"), "unknown field spec.nothingLikeIt" },
         { POOL(", serviceAllocation: {namespace: [x]}"),
                 "unknown field spec.serviceAllocation.namespace (namespaces?)" },
-        { AD("nodeSelectors: [{matchLabel: {a: b}}]"),
+        { L2ADV("nodeSelectors: [{matchLabel: {a: b}}]"),
                 "unknown field spec.nodeSelectors.matchLabel (matchLabels?)" },
-        { OF("L2Advertisement") "sepc: {}\n", "unknown field sepc (spec?)" },
+        { OBJECT_HEADER("L2Advertisement") "sepc: {}\n", "unknown field sepc (spec?)" },
         { POOL(", autoAssign: 'false'"), "spec.autoAssign must be true or false, without quotes" },
         { POOL(", serviceAllocation: {priority: '5'}"),
                 "spec.serviceAllocation.priority must be a whole number, without quotes" },
-        { AD("interfaces: eth0"), "spec.interfaces must be a list" },
-        { AD("interfaces: [1]"), "spec.interfaces must be a text: put it in quotes" },
-        { AD("interfaces: [[a]]"), "spec.interfaces must be a text" },
-        { AD("preferredNodeSelectors: [{weight: 1000, preference: {}}]"),
+        { L2ADV("interfaces: eth0"), "spec.interfaces must be a list" },
+        { L2ADV("interfaces: [1]"), "spec.interfaces must be a text: put it in quotes" },
+        { L2ADV("interfaces: [[a]]"), "spec.interfaces must be a text" },
+        { L2ADV("preferredNodeSelectors: [{weight: 1000, preference: {}}]"),
                 "spec.preferredNodeSelectors.weight must be from 1 to 100" },
-        { AD("preferredNodeSelectors: [{weight: 10}]"), "spec.preferredNodeSelectors.preference is missing" },
-        { OF("IPAddressPool") "spec: {}\n", "spec.addresses is missing" },
-        { OF("IPAddressPool"), "spec is missing" },
+        { L2ADV("preferredNodeSelectors: [{weight: 10}]"), "spec.preferredNodeSelectors.preference is missing" },
+        { OBJECT_HEADER("IPAddressPool") "spec: {}\n", "spec.addresses is missing" },
+        { OBJECT_HEADER("IPAddressPool"), "spec is missing" },
         { "apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: a, labels: {v: 1.0}}\n",
                 "metadata.labels.v must be a text: put it in quotes" },
         { "apiVersion: metallb.io/v1\nkind: IPAddressPool\nmetadata: {name: a}\n",
@@ -52,8 +52,8 @@ static const struct {
         { "kind: IPAddressPool\nmetadata: {name: a}\n", "its apiVersion must be metallb.io/v1beta1" },
         { "apiVersion: metalb.io/v1beta1\nkind: BGPPeer\nmetadata: {name: a}\n",
                 "its apiVersion must be metallb.io/v1beta2" },
-        { OF("IPAdressPool"), "there is no such kind (IPAddressPool?)" },
-        { OF("Something"), "there is no such kind" },
+        { OBJECT_HEADER("IPAdressPool"), "there is no such kind (IPAddressPool?)" },
+        { OBJECT_HEADER("Something"), "there is no such kind" },
 };
 
 static int check(const char *text, struct err *e)
@@ -64,21 +64,21 @@ static int check(const char *text, struct err *e)
         return schema_check(tree, e);
 }
 
-START_TEST(what_would_be_refused_is_said)
+START_TEST(schema_violations_are_reported)
 {
         struct err e = { "" };
-        const char *words = cases[_i].words, *said;
+        const char *message = cases[_i].message, *actual;
         int r = check(cases[_i].text, &e);
 
-        ck_assert_msg(r == (words ? -EINVAL : 0), "%s\n%s", cases[_i].text, e.text);
-        said = strstr(e.text, " a would be refused: ");
-        ck_assert_msg(!words == !said, "%s", e.text);
-        if (words)
-                ck_assert_str_eq(said + strlen(" a would be refused: "), words);
+        ck_assert_msg(r == (message ? -EINVAL : 0), "%s\n%s", cases[_i].text, e.text);
+        actual = strstr(e.text, " a would be refused: ");
+        ck_assert_msg(!message == !actual, "%s", e.text);
+        if (message)
+                ck_assert_str_eq(actual + strlen(" a would be refused: "), message);
 }
 END_TEST
 
-START_TEST(an_object_has_a_kind_and_a_name)
+START_TEST(kind_and_string_name_are_required)
 {
         struct err e = { "" };
 
@@ -93,7 +93,7 @@ END_TEST
 
 static const struct {
         const char *name;
-        bool is_taken;
+        bool is_valid;
 } names[] = {
         { "a", true },
         { "home-lan.2", true },
@@ -108,7 +108,7 @@ static const struct {
 };
 
 /* The CRDs do not restrict names; the API server applies its own rule. */
-START_TEST(a_name_is_one_that_the_api_takes)
+START_TEST(name_must_be_rfc1123_subdomain)
 {
         char text[128];
         struct err e = { "" };
@@ -118,9 +118,9 @@ START_TEST(a_name_is_one_that_the_api_takes)
                 "apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: %s}\n",
                 names[_i].name);
         r = check(text, &e);
-        ck_assert_msg(r == (names[_i].is_taken ? 0 : -EINVAL), "%s: %s", names[_i].name, e.text);
+        ck_assert_msg(r == (names[_i].is_valid ? 0 : -EINVAL), "%s: %s", names[_i].name, e.text);
         ck_assert_msg(
-                names[_i].is_taken || strstr(e.text, "metadata.name must be of a-z, 0-9"), "%s", e.text);
+                names[_i].is_valid || strstr(e.text, "metadata.name must be of a-z, 0-9"), "%s", e.text);
 }
 END_TEST
 
@@ -149,7 +149,7 @@ static cJSON *sample(const cJSON *schema)
         return o;
 }
 
-static void read_definitions(cJSON **ret)
+static void read_manifests(cJSON **ret)
 {
         static char text[1 << 20];
         FILE *f = fopen("manifests/metallb.yaml", "r"); /* Tests run in the root of the source tree. */
@@ -161,13 +161,13 @@ static void read_definitions(cJSON **ret)
         ck_assert_int_eq(yaml_parse_all(ret, text, n, NULL), 0);
 }
 
-START_TEST(every_field_of_the_definitions_is_known)
+START_TEST(every_crd_field_is_accepted)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
         const cJSON *doc, *version;
         size_t n = 0;
 
-        read_definitions(&docs);
+        read_manifests(&docs);
         cJSON_ArrayForEach (doc, docs) {
                 if (strcmp(json_str_at(doc, "kind", ""), "CustomResourceDefinition") != 0)
                         continue;
@@ -198,10 +198,10 @@ static Suite *suite(void)
         Suite *s = suite_create("explain schema");
         TCase *tc = tcase_create("schema");
 
-        tcase_add_loop_test(tc, what_would_be_refused_is_said, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, an_object_has_a_kind_and_a_name);
-        tcase_add_loop_test(tc, a_name_is_one_that_the_api_takes, 0, (int)ARRAY_LEN(names));
-        tcase_add_test(tc, every_field_of_the_definitions_is_known);
+        tcase_add_loop_test(tc, schema_violations_are_reported, 0, (int)ARRAY_LEN(cases));
+        tcase_add_test(tc, kind_and_string_name_are_required);
+        tcase_add_loop_test(tc, name_must_be_rfc1123_subdomain, 0, (int)ARRAY_LEN(names));
+        tcase_add_test(tc, every_crd_field_is_accepted);
         suite_add_tcase(s, tc);
         return s;
 }

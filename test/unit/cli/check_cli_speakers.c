@@ -3,39 +3,39 @@
 #include "cli/commands.h"
 #include "test/unit/cli/fixture.h"
 
-#define RING(joined, alive, members) \
+#define MEMBERSHIP_REPORT(joined, alive, members) \
         "{\"v\":1,\"ring\":{\"joined\":" joined ",\"alive\":" alive ",\"dead\":0,\"members\":[" members "]}}"
 #define DEAD(name) "{\"n\":\"" name "\",\"s\":\"dead\"}"
 
 static const struct {
-        const char *name, *objects, *words;
+        const char *name, *objects, *expected;
 } cases[] = {
-        { "found by others, without a right to look for them", SPEAKER("n1", RING("false", "2", "")),
+        { "found by others, without a right to look for them", SPEAKER("n1", MEMBERSHIP_REPORT("false", "2", "")),
                 "alive     -         2 alive   " },
-        { "alone, and looking", SPEAKER("n1", RING("false", "1", "")), "1 alive, not joined" },
+        { "alone, and looking", SPEAKER("n1", MEMBERSHIP_REPORT("false", "1", "")), "1 alive, not joined" },
         { "a few that do not hear each other",
                 SPEAKER("n1",
-                        RING("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d") "," DEAD("e"))),
+                        MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d") "," DEAD("e"))),
                 "\nn1 sees d dead\nn1 sees e dead\n" },
         { "many",
-                SPEAKER("n1", RING("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d")))
-                        SPEAKER("n2", RING("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c"))),
+                SPEAKER("n1", MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d")))
+                        SPEAKER("n2", MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c"))),
                 "\nn1 sees d dead\nn2 sees a dead\n... and 2 more like that\n" },
 };
 
-START_TEST(what_is_said_of_speakers)
+START_TEST(speakers_table_shows_membership)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct model w;
+        struct model m;
 
-        build(&s, cases[_i].objects);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        ck_assert_int_eq(cli_cmd_speakers(&p, &w, NULL), 0);
-        ck_assert_msg(strstr(buf_str(&out), cases[_i].words), "%s:\n%s", cases[_i].name, buf_str(&out));
-        model_fini(&w);
+        fixture_build(&s, cases[_i].objects);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_speakers(&p, &m, NULL), 0);
+        ck_assert_msg(strstr(buf_str(&out), cases[_i].expected), "%s:\n%s", cases[_i].name, buf_str(&out));
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
@@ -45,7 +45,7 @@ static Suite *suite(void)
         Suite *s = suite_create("explain speakers");
         TCase *tc = tcase_create("speakers");
 
-        tcase_add_loop_test(tc, what_is_said_of_speakers, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, speakers_table_shows_membership, 0, (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);
         return s;
 }

@@ -6,8 +6,8 @@
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
-#define OTHER(name, ip) SERVICE(name, ip, ", loadBalancerClass: x/y")
-#define HEARS(node, counts) \
+#define OTHER_CLASS_SERVICE(name, ip) SERVICE(name, ip, ", loadBalancerClass: x/y")
+#define MEMBER_COUNTS(node, counts) \
         SPEAKER(node, "{\"v\":1,\"ring\":{" counts "}," LINK("true", "02:00:00:00:00:01") "}")
 
 static const struct {
@@ -16,30 +16,30 @@ static const struct {
          * checked. */
         const char *has[2], *lacks;
 } cases[] = {
-        { "all is well", CONTROLLER("True", ""),
+        { "all is well", ALL_PODS("True", ""),
                 { "no problems\n", "CONTROLLER   1 ready, serves Services without a loadBalancerClass\n" },
                 NULL },
-        { "no controller is ready", CONTROLLER("False", ""),
+        { "no controller is ready", ALL_PODS("False", ""),
                 { "no controller pod is ready", "CONTROLLER   0 ready" }, "no problems" },
         { "the controller was scaled down", "---\n{apiVersion: v1, kind: PodList, items: []}\n",
                 { "there is no controller pod: nothing is given or taken back", "CONTROLLER   0 ready" },
                 "no problems" },
         { "nobody may look at pods", "", { "no problems\n", "CONTROLLER   unknown, serves" }, NULL },
-        { "an interface that nobody has", AD("ad", "interfaces: [eth7]"),
+        { "an interface that nobody has", L2ADV("ad", "interfaces: [eth7]"),
                 { "L2Advertisement   ad         none of its nodes can announce on interface \"eth7\"\n",
                         "IPAddressPool     lan        nobody answers for its addresses: no L2Advertisement that works "
                         "selects it; without an interface: \"ad\"\n" },
                 "no problems" },
-        { "who is elected does not announce", L2("''"),
+        { "who is elected does not announce", L2STATUS("''"),
                 { "no speaker says yet that it announces it", "1 of type LoadBalancer, 0 announced" },
                 "no problems" },
-        { "port 7946 is closed", HEARS("n1", "\"alive\":1,\"dead\":1") HEARS("n2", "\"alive\":1"),
+        { "port 7946 is closed", MEMBER_COUNTS("n1", "\"alive\":1,\"dead\":1") MEMBER_COUNTS("n2", "\"alive\":1"),
                 { "Speaker   n1   it hears 0 of 1 other speakers: TCP and UDP 7946 open?\n",
                         "Speaker   n2   it hears 0 of 1 other speakers" },
                 "no problems" },
-        { "the ring is whole", HEARS("n1", "\"alive\":2") HEARS("n2", "\"alive\":1,\"suspect\":1"),
+        { "the ring is whole", MEMBER_COUNTS("n1", "\"alive\":2") MEMBER_COUNTS("n2", "\"alive\":1,\"suspect\":1"),
                 { "no problems\n", NULL }, NULL },
-        { "Services of others", OTHER("a", "") OTHER("b", HAS("10.0.0.1")),
+        { "Services of others", OTHER_CLASS_SERVICE("a", "") OTHER_CLASS_SERVICE("b", INGRESS_IP("10.0.0.1")),
                 { "1 of type LoadBalancer, 1 announced; 2 of another loadBalancerClass, 1 of them without an address\n",
                         NULL },
                 NULL },
@@ -50,27 +50,27 @@ static const struct {
                 "no address is free" },
 };
 
-static int ask_status(struct buf *out, const struct snapshot *s, enum cli_format f)
+static int run_status(struct buf *out, const struct snapshot *s, enum cli_format f)
 {
         struct cli_output p = { .buf = out };
-        struct model w;
-        int r = model_init(&w, s);
+        struct model m;
+        int r = model_init(&m, s);
 
         if (r < 0)
                 return r;
-        p.arena = w.arena;
-        r = cli_cmd_status(&p, &w, f, NULL);
-        model_fini(&w);
+        p.arena = m.arena;
+        r = cli_cmd_status(&p, &m, f, NULL);
+        model_fini(&m);
         return r >= 0 && !buf_ok(out) ? -ENOMEM : r;
 }
 
-START_TEST(status_tells)
+START_TEST(status_prints_expected_text)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
 
-        build(&s, cases[_i].objects);
-        ck_assert_int_eq(ask_status(&out, &s, CLI_FORMAT_TEXT), 0);
+        fixture_build(&s, cases[_i].objects);
+        ck_assert_int_eq(run_status(&out, &s, CLI_FORMAT_TEXT), 0);
         for (size_t i = 0; i < 2 && cases[_i].has[i]; i++)
                 ck_assert_msg(
                         strstr(buf_str(&out), cases[_i].has[i]), "%s:\n%s", cases[_i].name, buf_str(&out));
@@ -80,17 +80,17 @@ START_TEST(status_tells)
 }
 END_TEST
 
-static int ask_as(struct buf *out, const struct snapshot *s, int i)
+static int run_status_in_format(struct buf *out, const struct snapshot *s, int i)
 {
-        return ask_status(out, s, i == 0 ? CLI_FORMAT_WIDE : CLI_FORMAT_JSON);
+        return run_status(out, s, i == 0 ? CLI_FORMAT_WIDE : CLI_FORMAT_JSON);
 }
 
-START_TEST(status_survives_no_memory)
+START_TEST(status_handles_allocation_failure)
 {
         struct snapshot s;
 
-        build(&s, "");
-        survive(ask_as, &s, _i, 0);
+        fixture_build(&s, "");
+        fixture_fail_each_allocation(run_status_in_format, &s, _i, 0);
         snapshot_fini(&s);
 }
 END_TEST
@@ -100,8 +100,8 @@ static Suite *suite(void)
         Suite *s = suite_create("explain status");
         TCase *tc = tcase_create("status");
 
-        tcase_add_loop_test(tc, status_tells, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, status_survives_no_memory, 0, 2);
+        tcase_add_loop_test(tc, status_prints_expected_text, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, status_handles_allocation_failure, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -3,13 +3,13 @@
 #include "cli/commands.h"
 #include "test/unit/cli/fixture.h"
 
-#define DUAL \
-        "---\napiVersion: v1\nkind: Service\n" SHOP( \
+#define DUAL_STACK \
+        "---\napiVersion: v1\nkind: Service\n" SHOP_META( \
                 "web") "spec: {type: LoadBalancer, clusterIPs: [10.96.0.5, 'fd00:96::5'], ports: [{port: 80}]}\n" \
                        "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}, {ip: 'fd00::1'}]}}\n" POOL( \
                                "six", "addresses: ['fd00::/120']")
 
-#define FAR "fd00::1 is in no subnet of any node: who is on the LAN needs a route"
+#define OFF_SUBNET_NOTE "fd00::1 is in no subnet of any node: who is on the LAN needs a route"
 
 static const struct {
         const char *name, *objects, *ip, *lines; /* lines is the expected start of the output. */
@@ -29,17 +29,17 @@ static const struct {
                 "'10.0.0.1, 10.0.0.4-10.0.0.6'}}\nspec: {addresses: [10.0.0.0/24]}\n",
                 "10.0.0.5",
                 "10.0.0.5 is reserved on pool big: nobody is given it\n10.0.0.5 is in pool big " },
-        { "one of two is fine", DUAL AD("ad", "ipAddressPools: [six]"), "fd00::1",
-                "shop/web: fd00::1 is announced by n1; " FAR "\n"
+        { "one of two is fine", DUAL_STACK L2ADV("ad", "ipAddressPools: [six]"), "fd00::1",
+                "shop/web: fd00::1 is announced by n1; " OFF_SUBNET_NOTE "\n"
                 "  192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"\n\nRANK" },
-        { "the other is not", DUAL AD("ad", "ipAddressPools: [six]"), "192.168.1.240",
+        { "the other is not", DUAL_STACK L2ADV("ad", "ipAddressPools: [six]"), "192.168.1.240",
                 "shop/web: 192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"\n"
-                "  " FAR "\n  fd00::1 is announced by n1\n\n"
+                "  " OFF_SUBNET_NOTE "\n  fd00::1 is announced by n1\n\n"
                 "RANK   NODE   FOR 192.168.1.240\n"
                 "-      n1     able, but the address is not announced at all\n" },
         { "a Service of another class",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: x, namespace: a}\n"
-                "spec: {type: LoadBalancer, loadBalancerClass: p/q}\n" HAS("192.168.1.241"),
+                "spec: {type: LoadBalancer, loadBalancerClass: p/q}\n" INGRESS_IP("192.168.1.241"),
                 "192.168.1.241",
                 "a/x holds 192.168.1.241: not ours: its loadBalancerClass is \"p/q\", this installation serves those "
                 "without one\n"
@@ -48,36 +48,36 @@ static const struct {
                 "---\napiVersion: v1\nkind: Node\nmetadata: {name: n2}\n"
                 "status: {addresses: [{type: InternalIP, address: 192.168.1.241}]}\n"
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: x, namespace: a, uid: u}\n"
-                "spec: {type: LoadBalancer, clusterIP: 10.96.0.7, ports: [{port: 80}]}\n" HAS(
+                "spec: {type: LoadBalancer, clusterIP: 10.96.0.7, ports: [{port: 80}]}\n" INGRESS_IP(
                         "192.168.1.241"),
                 "192.168.1.241",
                 "a/x: not ours: its status holds node addresses 192.168.1.241, as ServiceLB" },
         { "a node's own beside one of ours",
                 "---\napiVersion: v1\nkind: Node\nmetadata: {name: n2}\n"
                 "status: {addresses: [{type: InternalIP, address: 192.168.1.241}]}\n"
-                "---\napiVersion: v1\nkind: Service\n" SHOP(
+                "---\napiVersion: v1\nkind: Service\n" SHOP_META(
                         "web") "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n"
                                "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}, {ip: 192.168.1.241}]}}\n",
                 "192.168.1.241",
                 "shop/web: 192.168.1.241 is not announced: it is an address of a node, which answers for it itself\n" },
-        { "both are fine", DUAL AD("ad", ""), "fd00::1",
-                "shop/web: fd00::1 is announced by n1; " FAR "\n\nRANK" },
+        { "both are fine", DUAL_STACK L2ADV("ad", ""), "fd00::1",
+                "shop/web: fd00::1 is announced by n1; " OFF_SUBNET_NOTE "\n\nRANK" },
 };
 
-START_TEST(who_speaks_of_that_address)
+START_TEST(who_describes_the_given_ip)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct model w;
+        struct model m;
 
-        build(&s, cases[_i].objects);
-        ck_assert_int_eq(model_init(&w, &s), 0);
-        p.arena = w.arena;
-        ck_assert_int_eq(cli_cmd_who(&p, &w, cases[_i].ip, NULL), 0);
+        fixture_build(&s, cases[_i].objects);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_who(&p, &m, cases[_i].ip, NULL), 0);
         ck_assert_msg(strncmp(buf_str(&out), cases[_i].lines, strlen(cases[_i].lines)) == 0, "%s:\n%s",
                 cases[_i].name, buf_str(&out));
-        model_fini(&w);
+        model_fini(&m);
         snapshot_fini(&s);
 }
 END_TEST
@@ -87,7 +87,7 @@ static Suite *suite(void)
         Suite *s = suite_create("explain who");
         TCase *tc = tcase_create("who");
 
-        tcase_add_loop_test(tc, who_speaks_of_that_address, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, who_describes_the_given_ip, 0, (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);
         return s;
 }

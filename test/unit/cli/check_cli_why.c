@@ -8,8 +8,8 @@
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
-#define ONE               "let one of the two serve it (loadBalancerClass)"
-#define OFF               "turn it off (k3s server --disable servicelb)"
+#define USE_CLASS_HINT               "let one of the two serve it (loadBalancerClass)"
+#define DISABLE_SERVICELB_HINT               "turn it off (k3s server --disable servicelb)"
 #define NODE_AT(name, ip) NODE(META(name) "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
 
 #define NODE_IS(name, ready) NODE(META(name) "status: {conditions: [{type: Ready, status: '" ready "'}]}\n")
@@ -20,78 +20,78 @@
                 "\"}]}," LINK("true", mac) "}")
 #define N1_SEES(life) SEES("n1", "n2", life, "02:00:00:00:00:01")
 #define N2_SEES(life) SEES("n2", "n1", life, "02:00:00:00:00:02")
-#define ALONE(node, mac) \
+#define ISOLATED_SPEAKER(node, mac) \
         SPEAKER(node, \
                 "{\"v\":1,\"ring\":{\"alive\":1,\"members\":[{\"n\":\"" node \
                 "\",\"s\":\"alive\"}]}," LINK("true", mac) "}")
-#define TWINS \
+#define SPLIT_BRAIN \
         "192.168.1.240 is announced by n1 and n2 at once, so connections may break: they do not hear each other, TCP and " \
         "UDP 7946 open?"
-#define ODD        "{matchExpressions: [{key: a, operator: Foo}]}"
-#define REMEMBERED "192.168.1.240 is announced by n1, but only until the speakers restart: "
-#define FOO        "unknown operator \"Foo\", want In, NotIn, Exists or DoesNotExist"
+#define BAD_SELECTOR        "{matchExpressions: [{key: a, operator: Foo}]}"
+#define UNTIL_RESTART "192.168.1.240 is announced by n1, but only until the speakers restart: "
+#define BAD_OPERATOR_ERROR        "unknown operator \"Foo\", want In, NotIn, Exists or DoesNotExist"
 #define UNLABELLED "serviceSelectors: [{matchExpressions: [{key: a, operator: DoesNotExist}]}]"
 #define N2_NEXT \
         "192.168.1.240: link eth0 of node n1 is down, so it belongs to n2, but no speaker says yet that it announces it"
-#define PODS(one, two) PROGRAM("s1", "speaker", "n1", one, "") PROGRAM("s2", "speaker", "n2", two, "")
+#define PODS(one, two) COMPONENT_POD("s1", "speaker", "n1", one, "") COMPONENT_POD("s2", "speaker", "n2", two, "")
 
 static const struct {
-        const char *name, *objects, *first;
+        const char *name, *objects, *summary;
 } causes[] = {
         { "all is well", "", "192.168.1.240 is announced by n1" },
-        { "missing advertisement", AD("ad", "ipAddressPools: [other]"),
+        { "missing advertisement", L2ADV("ad", "ipAddressPools: [other]"),
                 "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"" },
-        { "advertisement for others", AD("ad", "serviceSelectors: [{matchLabels: {a: b}}]"),
+        { "advertisement for others", L2ADV("ad", "serviceSelectors: [{matchLabels: {a: b}}]"),
                 "192.168.1.240 is not announced: no L2Advertisement for pool \"lan\" takes this Service: "
                 "serviceSelectors of ad do not match" },
-        { "selectors that cannot be read", AD("ad", "nodeSelectors: [" ODD "]"),
-                REMEMBERED "no node can: no L2Advertisement of the pool selects n1, n2; L2Advertisement "
-                           "ad is invalid: nodeSelectors[0]: matchExpressions[0]: " FOO },
-        { "... of Services", AD("ad", "serviceSelectors: [" ODD "]"),
-                REMEMBERED
+        { "selectors that cannot be read", L2ADV("ad", "nodeSelectors: [" BAD_SELECTOR "]"),
+                UNTIL_RESTART "no node can: no L2Advertisement of the pool selects n1, n2; L2Advertisement "
+                           "ad is invalid: nodeSelectors[0]: matchExpressions[0]: " BAD_OPERATOR_ERROR },
+        { "... of Services", L2ADV("ad", "serviceSelectors: [" BAD_SELECTOR "]"),
+                UNTIL_RESTART
                 "no L2Advertisement for pool \"lan\" takes this Service: "
-                "serviceSelectors of ad do not match; L2Advertisement ad is invalid: serviceSelectors[0]: matchExpressions[0]: " FOO },
-        { "... of pools", AD("ad", "ipAddressPoolSelectors: [" ODD "]"),
-                REMEMBERED
-                "no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: ipAddressPoolSelectors[0]: matchExpressions[0]: " FOO },
-        { "interfaces that cannot be read", AD("ad", "interfaces: x"),
-                REMEMBERED "no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: "
+                "serviceSelectors of ad do not match; L2Advertisement ad is invalid: serviceSelectors[0]: matchExpressions[0]: " BAD_OPERATOR_ERROR },
+        { "... of pools", L2ADV("ad", "ipAddressPoolSelectors: [" BAD_SELECTOR "]"),
+                UNTIL_RESTART
+                "no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: ipAddressPoolSelectors[0]: matchExpressions[0]: " BAD_OPERATOR_ERROR },
+        { "interfaces that cannot be read", L2ADV("ad", "interfaces: x"),
+                UNTIL_RESTART "no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: "
                            "interfaces is not a list of texts" },
-        { "... and nobody announces it", AD("ad", "interfaces: x") L2("''"),
+        { "... and nobody announces it", L2ADV("ad", "interfaces: x") L2STATUS("''"),
                 "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: "
                 "interfaces is not a list of texts" },
         { "... of another pool's advertisement",
-                AD("ad", "ipAddressPools: [other]")
-                        AD("odd", "ipAddressPools: [other], nodeSelectors: [" ODD "]"),
+                L2ADV("ad", "ipAddressPools: [other]")
+                        L2ADV("odd", "ipAddressPools: [other], nodeSelectors: [" BAD_SELECTOR "]"),
                 "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"\n" },
         { "an address to share, and advertisements for some Services",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: "
                 "{metallb.io/allow-shared-ip: k}}\n"
-                "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" HAS("192.168.1.240")
-                        AD("other", "ipAddressPools: [other], " UNLABELLED)
-                                AD("odd", "interfaces: x, " UNLABELLED) AD("some", UNLABELLED),
+                "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" INGRESS_IP("192.168.1.240")
+                        L2ADV("other", "ipAddressPools: [other], " UNLABELLED)
+                                L2ADV("odd", "interfaces: x, " UNLABELLED) L2ADV("some", UNLABELLED),
                 "192.168.1.240 is not announced: its annotation allow-shared-ip does not go with the serviceSelectors of "
                 "L2Advertisement some" },
         { "exclude label on all", EXCLUDED("n1") EXCLUDED("n2"),
-                "192.168.1.240 is not announced: no node can: n1, n2 carry the label " LABEL },
+                "192.168.1.240 is not announced: no node can: n1, n2 carry the label " EXCLUDE_LABEL },
         { "exclude label on one", EXCLUDED("n2"),
-                "192.168.1.240 is announced by n1; n2 carries the label " LABEL },
-        { "no endpoint", SLICE(""),
+                "192.168.1.240 is announced by n1; n2 carries the label " EXCLUDE_LABEL },
+        { "no endpoint", ENDPOINTSLICE(""),
                 "192.168.1.240 is not announced: the Service has no endpoint: no running pod matches its selector" },
-        { "no ready endpoint", SLICE("{nodeName: n1, conditions: {ready: false}}"),
+        { "no ready endpoint", ENDPOINTSLICE("{nodeName: n1, conditions: {ready: false}}"),
                 "192.168.1.240 is not announced: the Service has no ready endpoint (1 not ready)" },
         { "local policy",
-                SERVICE("web", HAS("192.168.1.240"), ", externalTrafficPolicy: Local")
-                        SLICE("{nodeName: n9}"),
+                SERVICE("web", INGRESS_IP("192.168.1.240"), ", externalTrafficPolicy: Local")
+                        ENDPOINTSLICE("{nodeName: n9}"),
                 "192.168.1.240 is not announced: no node can: externalTrafficPolicy is Local and no ready endpoint "
                 "is on n1, n2" },
         { "network unavailable",
                 NODE(META("n1") "status: {conditions: [{type: NetworkUnavailable, status: 'True'}]}\n") NODE(
                         META("n2") "status: {conditions: [{type: NetworkUnavailable, status: 'True'}]}\n"),
                 "192.168.1.240 is not announced: no node can: n1, n2 have the condition NetworkUnavailable" },
-        { "no node selected", AD("ad", "nodeSelectors: [{matchLabels: {a: b}}]"),
+        { "no node selected", L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"),
                 "192.168.1.240 is not announced: no node can: no L2Advertisement of the pool selects n1, n2" },
-        { "link down, moved", SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}") L2("n2"),
+        { "link down, moved", SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}") L2STATUS("n2"),
                 "192.168.1.240 is announced by n2, but link eth0 of node n1 is down" },
         { "link down at many others, in one note",
                 NODE(META("n3")) SPEAKER("n2", "{\"v\":1," LINK("false", "02:00:00:00:00:02") "}")
@@ -100,7 +100,7 @@ static const struct {
         { "link down, nobody answers",
                 SPEAKER("n1",
                         "{\"v\":1," LINK("false",
-                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" OURS("l2-a"),
+                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
                 N2_NEXT },
         { "link down at the next in line", SPEAKER("n2", "{\"v\":1," LINK("false", "02:00:00:00:00:02") "}"),
                 "192.168.1.240 is announced by n1; link eth0 of node n2 is down" },
@@ -108,47 +108,47 @@ static const struct {
                 SPEAKER("n1",
                         "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n2\",\"s\":\"alive\"}]}," LINK(
                                 "false",
-                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" OURS("l2-a"),
+                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
                 "192.168.1.240 is not announced: link eth0 of node n1 is down" },
         { "no link of that name",
-                AD("ad", "interfaces: [eth7]") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" OURS(
+                L2ADV("ad", "interfaces: [eth7]") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META(
                         "l2-a"),
                 "192.168.1.240 is not announced: no node can: n1, n2 have no interface eth7" },
-        { "no link of that name, and still announced", AD("ad", "interfaces: [eth7]"),
+        { "no link of that name, and still announced", L2ADV("ad", "interfaces: [eth7]"),
                 "192.168.1.240 is announced by n1, but n1, n2 have no interface eth7" },
-        { "an interface that one has", AD("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS) L2("n2"),
+        { "an interface that one has", L2ADV("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS) L2STATUS("n2"),
                 "192.168.1.240 is announced by n2" },
         { "an interface that one has, but a speaker of MetalLB's on n2 does not care",
-                AD("ad", "interfaces: [eth1]") SPEAKER("n1",
+                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n1",
                         "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n2\",\"s\":\"alive\"}]}," LINK("true",
-                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" OURS("l2-a"),
+                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
                 "192.168.1.240 is not announced: node n1 has none of the interfaces it may use" },
         { "a speaker of MetalLB's that is first does not care either",
-                AD("ad", "interfaces: [eth1]") SPEAKER("n1", FINE("02:00:00:00:00:01")) SPEAKER("n2",
+                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n1", HEALTHY_REPORT("02:00:00:00:00:01")) SPEAKER("n2",
                         "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n1\",\"s\":\"alive\"}]},\"links\":[{\"n\":\"eth1\","
                         "\"mac\":\"02:00:00:00:00:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}]}"),
                 "192.168.1.240 is announced by n1, but node n1 has none of the interfaces it may use" },
         { "... but among ours it counts, wherever there is one of theirs",
-                AD("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS) SPEAKER("n1",
+                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS) SPEAKER("n1",
                         "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n3\",\"s\":\"alive\"}]}," LINK(
-                                "true", "02:00:00:00:00:01") "}") L2("n2"),
+                                "true", "02:00:00:00:00:01") "}") L2STATUS("n2"),
                 "192.168.1.240 is announced by n2" },
         { "a subnet that one is on",
                 SPEAKER("n1",
                         "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"10.0.0.0/8\"]}]}")
-                        L2("n2"),
+                        L2STATUS("n2"),
                 "192.168.1.240 is announced by n2" },
         { "no subnet that any node is on",
-                POOL("lan", "addresses: [10.7.0.1/32]") SERVICE("web", HAS("10.7.0.1"), "") L2("n1"),
+                POOL("lan", "addresses: [10.7.0.1/32]") SERVICE("web", INGRESS_IP("10.7.0.1"), "") L2STATUS("n1"),
                 "10.7.0.1 is announced by n1; 10.7.0.1 is in no subnet of any node: who is on the LAN needs a route" },
         { "pool full",
-                SERVICE("old", HAS("192.168.1.241"), "") SERVICE("old2", HAS("192.168.1.240"), "")
+                SERVICE("old", INGRESS_IP("192.168.1.241"), "") SERVICE("old2", INGRESS_IP("192.168.1.240"), "")
                         SERVICE("web", "", ""),
                 "no address: pool \"lan\" is full (2 of 2 addresses in use)" },
         { "pool of another family", POOL("lan", "addresses: ['fd00::/120']") SERVICE("web", "", ""),
                 "no address: pool \"lan\" has no IPv4 range" },
         { "one address where two were preferred",
-                SERVICE("web", HAS("192.168.1.240"),
+                SERVICE("web", INGRESS_IP("192.168.1.240"),
                         ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: PreferDualStack"),
                 "192.168.1.240 is announced by n1; it has no second address: pool \"lan\" has no IPv6 range" },
         { "only on request",
@@ -175,7 +175,7 @@ static const struct {
                 SPEAKER("n1",
                         "{\"v\":1,\"held\":[{\"ip\":\"192.168.1.240\",\"s\":\"conflict\",\"mac\":"
                         "\"02:00:00:00:00:02\",\"if\":\"eth0\"}]," LINK("true", "02:00:00:00:00:01") "}")
-                        L2("n2"),
+                        L2STATUS("n2"),
                 "192.168.1.240 is announced by n2, ahead of n1, which is first in line" },
         { "foreign MAC beside the owner",
                 SPEAKER("n2",
@@ -207,51 +207,51 @@ static const struct {
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"silent\"}]," LINK(
                                 "true", "02:00:00:00:00:02") "}"),
                 "192.168.1.240 is announced by n1, but nobody answers on the LAN when n2 asks for it" },
-        { "in no pool", SERVICE("web", HAS("10.0.0.1"), ""),
+        { "in no pool", SERVICE("web", INGRESS_IP("10.0.0.1"), ""),
                 "10.0.0.1 is not announced: no IPAddressPool holds it" },
-        { "no address in the status", SERVICE("web", HAS("nonsense"), ""),
+        { "no address in the status", SERVICE("web", INGRESS_IP("nonsense"), ""),
                 "not announced: its status holds \"nonsense\", which is no address" },
         { "an address and something else in the status",
                 SERVICE("web", "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}, {ip: x}]}}\n", ""),
                 "not announced: its status holds \"x\", which is no address" },
         { "a host name",
-                L2("''") SERVICE("web", "status: {loadBalancer: {ingress: [{hostname: a.example}]}}\n", ""),
-                "not ours: its status holds a.example, as controllers of clouds write it; " ONE },
-        { "a host name and who wrote it", L2("''") WRITTEN("cloud-controller-manager", "hostname: a.example"),
-                "not ours: its status holds a.example, which cloud-controller-manager wrote; " ONE },
+                L2STATUS("''") SERVICE("web", "status: {loadBalancer: {ingress: [{hostname: a.example}]}}\n", ""),
+                "not ours: its status holds a.example, as controllers of clouds write it; " USE_CLASS_HINT },
+        { "a host name and who wrote it", L2STATUS("''") SERVICE_WRITTEN_BY("cloud-controller-manager", "hostname: a.example"),
+                "not ours: its status holds a.example, which cloud-controller-manager wrote; " USE_CLASS_HINT },
         { "addresses of nodes",
-                L2("''") NODE_AT("n1", "10.0.0.1") NODE_AT("n2", "10.0.0.2") SERVICE(
+                L2STATUS("''") NODE_AT("n1", "10.0.0.1") NODE_AT("n2", "10.0.0.2") SERVICE(
                         "web", "status: {loadBalancer: {ingress: [{ip: 10.0.0.1}, {ip: 10.0.0.2}]}}\n", ""),
-                "not ours: its status holds node addresses 10.0.0.1, 10.0.0.2, as ServiceLB of k3s writes them; " OFF
+                "not ours: its status holds node addresses 10.0.0.1, 10.0.0.2, as ServiceLB of k3s writes them; " DISABLE_SERVICELB_HINT
                 "\n" },
-        { "an address of the pool from another", L2("''") WRITTEN("kube-vip", "ip: 192.168.1.240"),
-                "not ours: its status holds 192.168.1.240, which kube-vip wrote; " ONE },
-        { "an address of the pool from our controller", L2("''") WRITTEN("controller", "ip: 192.168.1.240"),
+        { "an address of the pool from another", L2STATUS("''") SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"),
+                "not ours: its status holds 192.168.1.240, which kube-vip wrote; " USE_CLASS_HINT },
+        { "an address of the pool from our controller", L2STATUS("''") SERVICE_WRITTEN_BY("controller", "ip: 192.168.1.240"),
                 "192.168.1.240: n1 is elected, but no speaker says yet that it announces it" },
-        { "written by another, and announced", WRITTEN("kube-vip", "ip: 192.168.1.240"),
+        { "written by another, and announced", SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"),
                 "192.168.1.240 is announced by n1" },
         { "asks for another address now",
-                SERVICE("web", HAS("192.168.1.240"), ", loadBalancerIP: 192.168.1.241"),
+                SERVICE("web", INGRESS_IP("192.168.1.240"), ", loadBalancerIP: 192.168.1.241"),
                 "it should have 192.168.1.241, but the controller has not acted (is it running?)\n"
                 "  192.168.1.240 is announced by n1" },
         { "... and nobody is there to give it",
-                PODS("True", "True") SERVICE("web", HAS("192.168.1.240"), ", loadBalancerIP: 192.168.1.241"),
+                PODS("True", "True") SERVICE("web", INGRESS_IP("192.168.1.240"), ", loadBalancerIP: 192.168.1.241"),
                 "it should have 192.168.1.241, but there is no controller pod" },
         { "asks by an annotation that nobody reads",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: "
                 "{metallb.io/loadBalancerIP: 192.168.1.241}}\n"
-                "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" HAS(
+                "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" INGRESS_IP(
                         "192.168.1.240"),
                 "annotation loadBalancerIP is not read: did you mean metallb.io/loadBalancerIPs?\n"
                 "  192.168.1.240 is announced by n1" },
         { "another class", SERVICE("web", "", ", loadBalancerClass: x/y"),
                 "not ours: its loadBalancerClass is \"x/y\", this installation serves those without one" },
-        { "no load balancer", "---\napiVersion: v1\nkind: Service\n" SHOP("web") "spec: {type: ClusterIP}\n",
+        { "no load balancer", "---\napiVersion: v1\nkind: Service\n" SHOP_META("web") "spec: {type: ClusterIP}\n",
                 "not of type LoadBalancer: it gets no address" },
         { "elected, not heard of",
-                "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" OURS("l2-a"),
+                "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
                 "192.168.1.240: n1 is elected, but no speaker says yet that it announces it" },
-        { "another one announces", L2("n2"),
+        { "another one announces", L2STATUS("n2"),
                 "192.168.1.240 is announced by n2, ahead of n1, which is first in line" },
         { "the ring misses a node",
                 SPEAKER("n1",
@@ -272,45 +272,45 @@ static const struct {
                 NODE_IS("n1", "True") NODE_IS("n2", "True") PODS("False", "True"),
                 "192.168.1.240: n2 is elected, but no speaker says yet that it announces it" },
         { "gossip is cut, and both announce",
-                PODS("True", "True") N1_SEES("dead") N2_SEES("dead") L2_OF("l2-b", "n2"), TWINS },
+                PODS("True", "True") N1_SEES("dead") N2_SEES("dead") L2STATUS_NAMED("l2-b", "n2"), SPLIT_BRAIN },
         { "neither has ever heard of the other",
-                PODS("True", "True") ALONE("n1", "02:00:00:00:00:01") ALONE("n2", "02:00:00:00:00:02")
-                        L2_OF("l2-b", "n2"),
-                TWINS },
+                PODS("True", "True") ISOLATED_SPEAKER("n1", "02:00:00:00:00:01") ISOLATED_SPEAKER("n2", "02:00:00:00:00:02")
+                        L2STATUS_NAMED("l2-b", "n2"),
+                SPLIT_BRAIN },
         { "... on different LANs",
                 PODS("True", "True") N1_SEES("dead") SPEAKER("n2",
                         "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n1\",\"s\":\"dead\"}]},\"links\":[{\"n\":\"eth0\","
                         "\"mac\":\"02:00:00:00:00:02\",\"up\":true,\"nets\":[\"10.0.0.0/8\"]}]}")
-                        L2_OF("l2-b", "n2"),
+                        L2STATUS_NAMED("l2-b", "n2"),
                 "192.168.1.240 is announced by n1" },
         { "the one before has not taken back yet that it announces",
-                PODS("True", "True") N1_SEES("alive") N2_SEES("alive") L2_OF("l2-b", "n2"),
+                PODS("True", "True") N1_SEES("alive") N2_SEES("alive") L2STATUS_NAMED("l2-b", "n2"),
                 "192.168.1.240 is announced by n1" },
         { "one has just died, and the third has yet to hear of it",
-                PODS("True", "True") NODE(META("n3")) PROGRAM("s3", "speaker", "n3", "True", "")
+                PODS("True", "True") NODE(META("n3")) COMPONENT_POD("s3", "speaker", "n3", "True", "")
                         N1_SEES("alive") N2_SEES("dead") SEES("n3", "n1", "alive", "02:00:00:00:00:03")
-                                L2_OF("l2-b", "n2"),
+                                L2STATUS_NAMED("l2-b", "n2"),
                 "192.168.1.240 is announced by n1" },
         { "gossip is cut to one that tells nothing, and both announce",
-                PODS("True", "True") ALONE("n1", "02:00:00:00:00:01") SPEAKER("n2", "") L2_OF("l2-b", "n2"),
-                TWINS },
+                PODS("True", "True") ISOLATED_SPEAKER("n1", "02:00:00:00:00:01") SPEAKER("n2", "") L2STATUS_NAMED("l2-b", "n2"),
+                SPLIT_BRAIN },
         { "gossip is cut between two that live", PODS("True", "True") N1_SEES("dead") N2_SEES("dead"),
                 "192.168.1.240 is announced by n1" },
 };
 
-static int ask_why(struct buf *out, const struct snapshot *s)
+static int run_why(struct buf *out, const struct snapshot *s)
 {
         struct cli_output p = { .buf = out };
-        struct model w;
-        int r = model_init(&w, s);
+        struct model m;
+        int r = model_init(&m, s);
 
         if (r < 0)
                 return r;
-        p.arena = w.arena;
-        r = cli_cmd_why(&p, &w, "shop", "web", NULL);
+        p.arena = m.arena;
+        r = cli_cmd_why(&p, &m, "shop", "web", NULL);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
-        model_fini(&w);
+        model_fini(&m);
         return r;
 }
 
@@ -319,9 +319,9 @@ START_TEST(why_names_the_cause)
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct snapshot s;
 
-        build(&s, causes[_i].objects);
-        ck_assert_int_eq(ask_why(&out, &s), 0);
-        buf_addf(&want, "shop/web: %s\n", causes[_i].first);
+        fixture_build(&s, causes[_i].objects);
+        ck_assert_int_eq(run_why(&out, &s), 0);
+        buf_addf(&want, "shop/web: %s\n", causes[_i].summary);
         ck_assert_msg(strncmp(buf_str(&out), buf_str(&want), want.len) == 0, "%s:\n%s", causes[_i].name,
                 buf_str(&out));
         snapshot_fini(&s);
@@ -332,13 +332,13 @@ END_TEST
  * them. */
 #define N1_DOWN SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}")
 #define N2_DOWN SPEAKER("n2", "{\"v\":1," LINK("false", "02:00:00:00:00:02") "}")
-#define SAYS(status, message) \
+#define WITH_CONDITION(status, message) \
         SERVICE("web", \
                 "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}]}, conditions: [{type: metallb.io/Announced, status: '" status \
                 "', reason: x, message: '" message "'}]}\n", \
                 "")
-#define CAME(name, node, protocol, second) \
-        "---\napiVersion: v1\nkind: Event\n" SHOP( \
+#define ASSIGNED_EVENT(name, node, protocol, second) \
+        "---\napiVersion: v1\nkind: Event\n" SHOP_META( \
                 name) "involvedObject: {kind: Service, namespace: shop, name: web}\n" \
                       "reason: nodeAssigned\nmessage: announcing from node \"" node \
                       "\" with protocol \"" protocol "\"\n" \
@@ -346,70 +346,70 @@ END_TEST
 #define MAYBE_N2 \
         "192.168.1.240: link eth0 of node n1 is down, so it belongs to n2; whether n2 announces it is not known"
 #define BY_N2  "192.168.1.240 is announced by n2, but link eth0 of node n1 is down"
-#define NOBODY "192.168.1.240 is not announced: link eth0 of node n1 is down"
+#define NOT_ANNOUNCED "192.168.1.240 is not announced: link eth0 of node n1 is down"
 
 static const struct {
-        const char *name, *objects, *first;
-} hearsay[] = {
+        const char *name, *objects, *summary;
+} no_l2status_cases[] = {
         { "all is well", "", "192.168.1.240 belongs to n1" },
         { "the next in line can", N1_DOWN, MAYBE_N2 },
-        { "nobody can", N1_DOWN N2_DOWN, NOBODY },
-        { "the controller knows who", N1_DOWN SAYS("True", "announced by node \"n2\""), BY_N2 },
+        { "nobody can", N1_DOWN N2_DOWN, NOT_ANNOUNCED },
+        { "the controller knows who", N1_DOWN WITH_CONDITION("True", "announced by node \"n2\""), BY_N2 },
         { "... of one of two addresses",
-                N1_DOWN SAYS("False", "announced by node \"n2\", but not fd00::1: no L2Advertisement"),
+                N1_DOWN WITH_CONDITION("False", "announced by node \"n2\", but not fd00::1: no L2Advertisement"),
                 BY_N2 },
         { "... and of a pool that is called like a node",
-                N1_DOWN SAYS("False",
+                N1_DOWN WITH_CONDITION("False",
                         "announced by node \"n2\", but not fd00::1: no L2Advertisement of pool \"n1\" takes"),
                 BY_N2 },
-        { "... of several", N1_DOWN SAYS("True", "announced by the nodes \"n8\", \"n9\" and \"n2\""), BY_N2 },
-        { "... but the last name is cut", N1_DOWN SAYS("True", "announced by the nodes \"n9\", \"n2"),
+        { "... of several", N1_DOWN WITH_CONDITION("True", "announced by the nodes \"n8\", \"n9\" and \"n2\""), BY_N2 },
+        { "... but the last name is cut", N1_DOWN WITH_CONDITION("True", "announced by the nodes \"n9\", \"n2"),
                 MAYBE_N2 },
-        { "the controller knows that nobody does", N1_DOWN SAYS("False", "192.168.1.240 is not announced: x"),
+        { "the controller knows that nobody does", N1_DOWN WITH_CONDITION("False", "192.168.1.240 is not announced: x"),
                 N2_NEXT },
-        { "the controller knows who else answers", SAYS("False", "192.168.1.240 is announced by n2, but x"),
+        { "the controller knows who else answers", WITH_CONDITION("False", "192.168.1.240 is announced by n2, but x"),
                 "192.168.1.240 is announced by n2, but x" },
-        { "... at another address", SAYS("False", "192.168.1.24 is announced by n2, but x"),
+        { "... at another address", WITH_CONDITION("False", "192.168.1.24 is announced by n2, but x"),
                 "192.168.1.240 belongs to n1" },
-        { "the controller waits for somebody", SAYS("False", "192.168.1.240: n1 is elected, but x"),
+        { "the controller waits for somebody", WITH_CONDITION("False", "192.168.1.240: n1 is elected, but x"),
                 "192.168.1.240: n1 is elected, but no speaker says yet that it announces it" },
-        { "the last event tells", N1_DOWN CAME("a", "n2", "layer2", "09") CAME("b", "n1", "layer2", "08"),
+        { "the last event tells", N1_DOWN ASSIGNED_EVENT("a", "n2", "layer2", "09") ASSIGNED_EVENT("b", "n1", "layer2", "08"),
                 BY_N2 },
-        { "the last event, and no report", CAME("a", "n1", "layer2", "08") CAME("b", "n2", "layer2", "09"),
+        { "the last event, and no report", ASSIGNED_EVENT("a", "n1", "layer2", "08") ASSIGNED_EVENT("b", "n2", "layer2", "09"),
                 "192.168.1.240 is announced by n2, ahead of n1, which is first in line" },
-        { "an event of a node that is gone", N1_DOWN CAME("a", "n9", "layer2", "09"), MAYBE_N2 },
-        { "an event of BGP", N1_DOWN CAME("a", "n2", "bgp", "09"), MAYBE_N2 },
+        { "an event of a node that is gone", N1_DOWN ASSIGNED_EVENT("a", "n9", "layer2", "09"), MAYBE_N2 },
+        { "an event of BGP", N1_DOWN ASSIGNED_EVENT("a", "n2", "bgp", "09"), MAYBE_N2 },
 };
 
-START_TEST(why_without_what_speakers_announce)
+START_TEST(why_works_without_l2status)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         CLEANUP(buf_fini) struct buf objects = BUF_INIT;
         struct snapshot s;
 
-        buf_addf(&objects, "%s%s", L2("''"), hearsay[_i].objects);
-        build(&s, buf_str(&objects));
+        buf_addf(&objects, "%s%s", L2STATUS("''"), no_l2status_cases[_i].objects);
+        fixture_build(&s, buf_str(&objects));
         s.lists[SNAP_L2STATUS].state = SNAP_DENIED;
-        ck_assert_int_eq(ask_why(&out, &s), 0);
-        buf_addf(&want, "shop/web: %s\n", hearsay[_i].first);
-        ck_assert_msg(strncmp(buf_str(&out), buf_str(&want), want.len) == 0, "%s:\n%s", hearsay[_i].name,
+        ck_assert_int_eq(run_why(&out, &s), 0);
+        buf_addf(&want, "shop/web: %s\n", no_l2status_cases[_i].summary);
+        ck_assert_msg(strncmp(buf_str(&out), buf_str(&want), want.len) == 0, "%s:\n%s", no_l2status_cases[_i].name,
                 buf_str(&out));
         snapshot_fini(&s);
 }
 END_TEST
 
-static int ask_any(struct buf *out, const struct snapshot *s, int i)
+static int run_why_case(struct buf *out, const struct snapshot *s, int i)
 {
         (void)i;
-        return ask_why(out, s);
+        return run_why(out, s);
 }
 
-START_TEST(why_survives_no_memory)
+START_TEST(why_handles_allocation_failure)
 {
         struct snapshot s;
 
-        build(&s, causes[_i].objects);
-        survive(ask_any, &s, _i, 0);
+        fixture_build(&s, causes[_i].objects);
+        fixture_fail_each_allocation(run_why_case, &s, _i, 0);
         snapshot_fini(&s);
 }
 END_TEST
@@ -420,8 +420,8 @@ static Suite *suite(void)
         TCase *tc = tcase_create("why");
 
         tcase_add_loop_test(tc, why_names_the_cause, 0, (int)ARRAY_LEN(causes));
-        tcase_add_loop_test(tc, why_without_what_speakers_announce, 0, (int)ARRAY_LEN(hearsay));
-        tcase_add_loop_test(tc, why_survives_no_memory, 0, 3);
+        tcase_add_loop_test(tc, why_works_without_l2status, 0, (int)ARRAY_LEN(no_l2status_cases));
+        tcase_add_loop_test(tc, why_handles_allocation_failure, 0, 3);
         suite_add_tcase(s, tc);
         return s;
 }

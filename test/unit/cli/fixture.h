@@ -11,33 +11,33 @@
 #include "test/lib/unit.h"
 
 #define META(name) "metadata: {name: " name "}\n"
-#define OURS(name) \
+#define INSTALL_META(name) \
         "metadata: {name: " name ", namespace: metallb-system, creationTimestamp: '2026-01-01T00:00:00Z'}\n"
-#define SHOP(name) "metadata: {name: " name ", namespace: shop, creationTimestamp: '2026-01-01T00:00:01Z'}\n"
+#define SHOP_META(name) "metadata: {name: " name ", namespace: shop, creationTimestamp: '2026-01-01T00:00:01Z'}\n"
 #define NODE(meta) "---\napiVersion: v1\nkind: Node\n" meta
 #define POOL(name, of) \
-        "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\n" OURS(name) "spec: {" of "}\n"
-#define AD(name, of) \
-        "---\napiVersion: metallb.io/v1beta1\nkind: L2Advertisement\n" OURS(name) "spec: {" of "}\n"
+        "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\n" INSTALL_META(name) "spec: {" of "}\n"
+#define L2ADV(name, of) \
+        "---\napiVersion: metallb.io/v1beta1\nkind: L2Advertisement\n" INSTALL_META(name) "spec: {" of "}\n"
 #define SERVICE(name, ip, spec) \
-        "---\napiVersion: v1\nkind: Service\n" SHOP( \
+        "---\napiVersion: v1\nkind: Service\n" SHOP_META( \
                 name) "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, " \
                       "selector: {app: web}, ports: [{port: 80}]" spec "}\n" ip
 /* The Service shop/web with managedFields that name @by as the writer of its status. */
-#define WRITTEN(by, what) \
+#define SERVICE_WRITTEN_BY(by, what) \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, managedFields: [{manager: kubectl}, " \
         "{manager: " by ", fieldsV1: {'f:status': {'f:loadBalancer': {'f:ingress': {}}}}}]}\n" \
         "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" \
         "status: {loadBalancer: {ingress: [{" what "}]}}\n"
-#define HAS(ip) "status: {loadBalancer: {ingress: [{ip: " ip "}]}}\n"
-#define SLICE(endpoints) \
+#define INGRESS_IP(ip) "status: {loadBalancer: {ingress: [{ip: " ip "}]}}\n"
+#define ENDPOINTSLICE(endpoints) \
         "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\n" \
         "metadata: {name: web-1, namespace: shop, labels: {kubernetes.io/service-name: web}}\n" \
         "endpoints: [" endpoints "]\n"
-#define L2_OF(name, node) \
-        "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" OURS( \
+#define L2STATUS_NAMED(name, node) \
+        "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META( \
                 name) "status: {node: " node ", serviceName: web, serviceNamespace: shop}\n"
-#define L2(node) L2_OF("l2-a", node)
+#define L2STATUS(node) L2STATUS_NAMED("l2-a", node)
 #define SPEAKER(node, report) \
         "---\napiVersion: metallb.io/v1beta1\nkind: ConfigurationState\nmetadata: {name: speaker-" node \
         ", namespace: metallb-system, annotations: {metallb.io/node-report: '" report "'}}\n"
@@ -46,27 +46,27 @@
 #define TWO_LINKS \
         "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}," \
         "{\"n\":\"eth1\",\"mac\":\"02:00:00:00:01:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}]}"
-#define FINE(mac)   "{\"v\":1," LINK("true", mac) "}"
-#define LABEL       "node.kubernetes.io/exclude-from-external-load-balancers"
-#define EXCLUDED(n) NODE("metadata: {name: " n ", labels: {" LABEL ": ''}}\n")
+#define HEALTHY_REPORT(mac)   "{\"v\":1," LINK("true", mac) "}"
+#define EXCLUDE_LABEL       "node.kubernetes.io/exclude-from-external-load-balancers"
+#define EXCLUDED(n) NODE("metadata: {name: " n ", labels: {" EXCLUDE_LABEL ": ''}}\n")
 
-#define PROGRAM(name, component, node, ready, args) \
+#define COMPONENT_POD(name, component, node, ready, args) \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: " name \
         ", namespace: metallb-system, labels: {component: " component "}}\nspec: {nodeName: " node \
         ", containers: [{image: 'metallb/" component ":1', args: [" args "]}]}\n" \
         "status: {conditions: [{type: Ready, status: '" ready "'}]}\n"
-#define CONTROLLER(ready, args) \
-        PROGRAM("c", "controller", "n1", ready, args) \
-        PROGRAM("s1", "speaker", "n1", "True", args) PROGRAM("s2", "speaker", "n2", "True", args)
+#define ALL_PODS(ready, args) \
+        COMPONENT_POD("c", "controller", "n1", ready, args) \
+        COMPONENT_POD("s1", "speaker", "n1", "True", args) COMPONENT_POD("s2", "speaker", "n2", "True", args)
 
-static const char base[] =
-        NODE(META("n1")) NODE(META("n2")) POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") AD("ad", "")
-                SERVICE("web", HAS("192.168.1.240"), "") SLICE("{nodeName: n1}, {nodeName: n2}") L2("n1");
+static const char base_cluster[] =
+        NODE(META("n1")) NODE(META("n2")) POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") L2ADV("ad", "")
+                SERVICE("web", INGRESS_IP("192.168.1.240"), "") ENDPOINTSLICE("{nodeName: n1}, {nodeName: n2}") L2STATUS("n1");
 
-static const char speakers[] =
-        SPEAKER("n1", FINE("02:00:00:00:00:01")) SPEAKER("n2", FINE("02:00:00:00:00:02"));
+static const char base_speakers[] =
+        SPEAKER("n1", HEALTHY_REPORT("02:00:00:00:00:01")) SPEAKER("n2", HEALTHY_REPORT("02:00:00:00:00:02"));
 
-static inline void read_into(struct snapshot *s, const char *yaml)
+static inline void fixture_add_yaml(struct snapshot *s, const char *yaml)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         struct err e = { "" };
@@ -77,20 +77,20 @@ static inline void read_into(struct snapshot *s, const char *yaml)
 }
 
 /* Builds the fixture cluster. Each object in @objects is added, or replaces the object of the same name. */
-static inline void build(struct snapshot *s, const char *objects)
+static inline void fixture_build(struct snapshot *s, const char *objects)
 {
         *s = (struct snapshot)SNAPSHOT_INIT;
         memcpy(s->ns, "metallb-system", sizeof("metallb-system"));
         s->now_s = 1800000000;
-        read_into(s, base);
-        read_into(s, speakers);
-        read_into(s, objects);
+        fixture_add_yaml(s, base_cluster);
+        fixture_add_yaml(s, base_speakers);
+        fixture_add_yaml(s, objects);
         ck_assert_int_eq(snapshot_seal(s), 0);
 }
 
 /* Runs @command repeatedly and fails each memory allocation in turn. The command must return -ENOMEM if an
  * allocation failed, and @want otherwise. */
-static inline void survive(int (*ask)(struct buf *out, const struct snapshot *s, int i),
+static inline void fixture_fail_each_allocation(int (*command)(struct buf *out, const struct snapshot *s, int i),
         const struct snapshot *s, int i, int want)
 {
         for (unsigned n = 0;; n++) {
@@ -98,7 +98,7 @@ static inline void survive(int (*ask)(struct buf *out, const struct snapshot *s,
                 int r;
 
                 alloc_fault_arm(n);
-                r = ask(&out, s, i);
+                r = command(&out, s, i);
                 buf_fini(&out);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, want);
