@@ -36,7 +36,7 @@ static const char service_json[] =
         "\"observedGeneration\":2,\"lastTransitionTime\":\"1970-01-01T00:00:05Z\"},{\"type\":\"B\",\"status\":"
         "\"Unknown\"},{\"status\":\"True\"}]}}";
 
-static const char slice_json[] =
+static const char endpointslice_json[] =
         "{\"metadata\":{\"name\":\"web-x7\",\"namespace\":\"shop\",\"uid\":\"u\",\"resourceVersion\":\"9\",\"labels\":{"
         "\"kubernetes.io/service-name\":\"web\",\"other\":\"x\"}},\"addressType\":\"IPv4\",\"endpoints\":["
         "{\"addresses\":[\"10.0.0.1\"],\"conditions\":{\"ready\":true,\"serving\":true},\"nodeName\":\"n2\"},"
@@ -90,7 +90,7 @@ static const struct {
         { "Service", service_decode, service_json },
         { "Service, brief", service_decode_brief, service_json },
         { "Service, announced", service_decode_announced, service_json },
-        { "EndpointSlice", endpointslice_decode, slice_json },
+        { "EndpointSlice", endpointslice_decode, endpointslice_json },
         { "Node", node_decode, node_json },
         { "Pod", pod_decode, pod_json },
         { "ServiceL2Status", l2status_decode, l2status_json },
@@ -101,7 +101,7 @@ static const struct {
         { "metadata", metadata_decode, service_json },
 };
 
-static cJSON *parsed(const char *text)
+static cJSON *parse_json(const char *text)
 {
         cJSON *tree = NULL;
 
@@ -111,9 +111,9 @@ static cJSON *parsed(const char *text)
 
 /* Decodes @text and frees the JSON tree before returning, so that ASan detects any pointer from the object
  * into the tree. */
-static struct object *decoded(object_decode_fn decode, const char *text)
+static struct object *decode_json(object_decode_fn decode, const char *text)
 {
-        cJSON *tree = parsed(text);
+        cJSON *tree = parse_json(text);
         struct object *o = NULL;
         int r = decode(&o, tree);
 
@@ -122,9 +122,9 @@ static struct object *decoded(object_decode_fn decode, const char *text)
         return o;
 }
 
-START_TEST(metadata)
+START_TEST(decodes_metadata)
 {
-        CLEANUP(object_freep) struct object *o = decoded(metadata_decode, service_json);
+        CLEANUP(object_freep) struct object *o = decode_json(metadata_decode, service_json);
 
         ck_assert_str_eq(o->ns, "shop");
         ck_assert_str_eq(o->name, "web");
@@ -145,8 +145,8 @@ START_TEST(metadata_defaults)
 {
         CLEANUP(object_freep)
         struct object
-                *o = decoded(metadata_decode, "{" META("") "}"),
-                *going = decoded(metadata_decode,
+                *o = decode_json(metadata_decode, "{" META("") "}"),
+                *deleting = decode_json(metadata_decode,
                         "{" META(",\"deletionTimestamp\":\"2026-11-22T01:02:03Z\",\"generation\":4294967296,"
                                  "\"creationTimestamp\":\"yesterday\"") "}");
 
@@ -156,9 +156,9 @@ START_TEST(metadata_defaults)
         ck_assert_int_eq(o->generation, 0);
         ck_assert_int_eq(o->created_s, 0);
         ck_assert_uint_eq(o->labels.n, 0);
-        ck_assert(going->deleting);
-        ck_assert_int_eq(going->created_s, 0);
-        ck_assert_int_eq(going->generation, 0); /* An out-of-range generation is read as 0. */
+        ck_assert(deleting->deleting);
+        ck_assert_int_eq(deleting->created_s, 0);
+        ck_assert_int_eq(deleting->generation, 0); /* An out-of-range generation is read as 0. */
         ck_assert_ptr_null(object_free(NULL));
 }
 END_TEST
@@ -177,9 +177,9 @@ static const char *const nameless[] = {
         "{\"metadata\":{\"name\":5}}",
 };
 
-START_TEST(nameless_is_malformed)
+START_TEST(object_without_name_is_malformed)
 {
-        CLEANUP(json_deletep) cJSON *json = parsed(nameless[_i]);
+        CLEANUP(json_deletep) cJSON *json = parse_json(nameless[_i]);
         struct object *o = NULL;
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
@@ -188,9 +188,9 @@ START_TEST(nameless_is_malformed)
 }
 END_TEST
 
-START_TEST(service)
+START_TEST(decodes_service)
 {
-        CLEANUP(object_freep) struct object *o = decoded(service_decode, service_json);
+        CLEANUP(object_freep) struct object *o = decode_json(service_decode, service_json);
         const struct service *s = service_of(o);
         const struct condition *c = condition_get(&s->conditions, "A");
 
@@ -228,7 +228,7 @@ END_TEST
 
 START_TEST(service_defaults)
 {
-        CLEANUP(object_freep) struct object *o = decoded(service_decode, "{" META("") "}");
+        CLEANUP(object_freep) struct object *o = decode_json(service_decode, "{" META("") "}");
         const struct service *s = service_of(o);
 
         ck_assert(!s->is_load_balancer && !s->local_policy && !s->publish_not_ready && !s->ipv6_first);
@@ -252,21 +252,21 @@ static const struct {
         { "5", SERVICE_SINGLE_STACK },
 };
 
-START_TEST(service_policy)
+START_TEST(decodes_ip_family_policy)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[128];
 
         (void)snprintf(
                 text, sizeof(text), "{" META("") ",\"spec\":{\"ipFamilyPolicy\":%s}}", policies[_i].text);
-        o = decoded(service_decode, text);
+        o = decode_json(service_decode, text);
         ck_assert_int_eq(service_of(o)->ip_policy, policies[_i].want);
 }
 END_TEST
 
 START_TEST(service_brief_has_no_conditions)
 {
-        CLEANUP(object_freep) struct object *o = decoded(service_decode_brief, service_json);
+        CLEANUP(object_freep) struct object *o = decode_json(service_decode_brief, service_json);
         const struct service *s = service_of(o);
 
         ck_assert_uint_eq(s->conditions.n, 0);
@@ -275,10 +275,10 @@ START_TEST(service_brief_has_no_conditions)
 }
 END_TEST
 
-START_TEST(service_announced_is_little)
+START_TEST(service_announced_keeps_only_needed_fields)
 {
-        CLEANUP(object_freep) struct object *o = decoded(service_decode_announced, service_json);
-        CLEANUP(object_freep) struct object *none = decoded(service_decode_announced, "{" META("") "}");
+        CLEANUP(object_freep) struct object *o = decode_json(service_decode_announced, service_json);
+        CLEANUP(object_freep) struct object *none = decode_json(service_decode_announced, "{" META("") "}");
         const struct service *s = service_of(o);
 
         ck_assert(s->is_load_balancer && s->local_policy);
@@ -307,14 +307,14 @@ static const struct {
         { "\"clusterIPs\":[\"a\",5,\"b\",\"c\"]", "a b c" },
 };
 
-START_TEST(service_cluster_ips)
+START_TEST(decodes_cluster_ips)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256], joined[256] = "";
         const struct service *s;
 
         (void)snprintf(text, sizeof(text), "{" META("") ",\"spec\":{%s}}", cluster_ips[_i].spec);
-        o = decoded(service_decode, text);
+        o = decode_json(service_decode, text);
         s = service_of(o);
         for (size_t i = 0; i < s->cluster_ips.n; i++)
                 (void)snprintf(joined + strlen(joined), sizeof(joined) - strlen(joined), "%s%s",
@@ -342,13 +342,13 @@ static const struct {
         { "5", "TCP", 0 },
 };
 
-START_TEST(service_ports)
+START_TEST(decodes_service_ports)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256];
 
         (void)snprintf(text, sizeof(text), "{" META("") ",\"spec\":{\"ports\":[%s]}}", ports[_i].port);
-        o = decoded(service_decode, text);
+        o = decode_json(service_decode, text);
         ck_assert_uint_eq(service_of(o)->n_ports, 1);
         ck_assert_str_eq(service_of(o)->ports[0].protocol, ports[_i].protocol);
         ck_assert_uint_eq(service_of(o)->ports[0].port, ports[_i].number);
@@ -368,7 +368,7 @@ static const struct {
         { "", "", false },
 };
 
-START_TEST(service_class)
+START_TEST(matches_load_balancer_class)
 {
         struct service s = { .lb_class = classes[_i].class };
 
@@ -398,7 +398,7 @@ START_TEST(annotation_precedence)
 
         (void)snprintf(
                 text, sizeof(text), "{" META(",\"annotations\":{%s}") "}", annotations[_i].annotations);
-        o = decoded(service_decode, text);
+        o = decode_json(service_decode, text);
         got = service_annotation(o, "address-pool");
         if (annotations[_i].want)
                 ck_assert_str_eq(got, annotations[_i].want);
@@ -407,9 +407,9 @@ START_TEST(annotation_precedence)
 }
 END_TEST
 
-START_TEST(slice)
+START_TEST(decodes_endpointslice)
 {
-        CLEANUP(object_freep) struct object *o = decoded(endpointslice_decode, slice_json);
+        CLEANUP(object_freep) struct object *o = decode_json(endpointslice_decode, endpointslice_json);
         static const struct endpointslice_node want[] = { { "", 1, 1 }, { "n1", 1, 0 }, { "n2", 2, 1 },
                 { "n3", 0, 1 } };
         const struct endpointslice *s = endpointslice_of(o);
@@ -448,17 +448,17 @@ START_TEST(endpoint_usability)
 
         (void)snprintf(text, sizeof(text), "{" META("") ",\"endpoints\":[5,{\"conditions\":%s}]}",
                 usability[_i].conditions);
-        o = decoded(endpointslice_decode, text);
+        o = decode_json(endpointslice_decode, text);
         ck_assert_uint_eq(endpointslice_of(o)->n_nodes, 1);
         ck_assert_uint_eq(endpointslice_of(o)->nodes[0].usable, usability[_i].usable);
         ck_assert_uint_eq(endpointslice_of(o)->nodes[0].not_usable, !usability[_i].usable);
 }
 END_TEST
 
-START_TEST(node)
+START_TEST(decodes_node)
 {
         CLEANUP(object_freep)
-        struct object *o = decoded(node_decode, node_json), *bare = decoded(node_decode, "{" META("") "}");
+        struct object *o = decode_json(node_decode, node_json), *bare = decode_json(node_decode, "{" META("") "}");
         const struct node *n = node_of(o);
         char text[IP_TEXT_MAX];
 
@@ -473,14 +473,14 @@ START_TEST(node)
 }
 END_TEST
 
-START_TEST(pod)
+START_TEST(decodes_pod)
 {
         CLEANUP(object_freep)
         struct object *
-                o = decoded(pod_decode, pod_json),
-               *old = decoded(pod_decode,
+                o = decode_json(pod_decode, pod_json),
+               *old = decode_json(pod_decode,
                        "{" META("") ",\"status\":{\"podIP\":\"10.0.0.9\",\"podIPs\":[{\"ip\":\"?\"}]}}"),
-               *none = decoded(pod_decode, "{" META("") ",\"status\":{\"podIPs\":[],\"phase\":\"Pending\"}}");
+               *none = decode_json(pod_decode, "{" META("") ",\"status\":{\"podIPs\":[],\"phase\":\"Pending\"}}");
         char text[IP_TEXT_MAX];
 
         ck_assert_str_eq(pod_of(o)->node, "n1");
@@ -498,7 +498,7 @@ END_TEST
 
 static const struct {
         const char *data;
-        bool old;
+        bool is_legacy_config;
 } config_maps[] = {
         { ",\"data\":{\"config\":\"address-pools:\\n- name: a\\n\"}", true },
         { ",\"data\":{\"config\":\"peers: []\\n\"}", false },
@@ -507,20 +507,20 @@ static const struct {
         { "", false },
 };
 
-START_TEST(config_map)
+START_TEST(detects_legacy_config_map)
 {
         char text[256];
 
         (void)snprintf(text, sizeof(text), "{" META("") "%s}", config_maps[_i].data);
-        CLEANUP(object_freep) struct object *o = decoded(config_map_decode, text);
+        CLEANUP(object_freep) struct object *o = decode_json(config_map_decode, text);
 
-        ck_assert_int_eq(config_map_of(o)->is_legacy_config, config_maps[_i].old);
+        ck_assert_int_eq(config_map_of(o)->is_legacy_config, config_maps[_i].is_legacy_config);
 }
 END_TEST
 
-START_TEST(l2status)
+START_TEST(decodes_l2status)
 {
-        CLEANUP(object_freep) struct object *o = decoded(l2status_decode, l2status_json);
+        CLEANUP(object_freep) struct object *o = decode_json(l2status_decode, l2status_json);
         const struct l2status *s = l2status_of(o);
 
         ck_assert_str_eq(s->node, "n1");
@@ -532,10 +532,10 @@ START_TEST(l2status)
 END_TEST
 
 /* With the CRD of MetalLB 0.14, only the labels identify the Service. */
-START_TEST(l2status_named_by_labels)
+START_TEST(l2status_falls_back_to_labels)
 {
         CLEANUP(object_freep)
-        struct object *o = decoded(l2status_decode,
+        struct object *o = decode_json(l2status_decode,
                 "{\"metadata\":{\"name\":\"l2-abc\",\"labels\":{\"metallb.io/service-name\":\"web\","
                 "\"metallb.io/service-namespace\":\"shop\"}},\"status\":{\"node\":\"n1\"}}");
 
@@ -544,9 +544,9 @@ START_TEST(l2status_named_by_labels)
 }
 END_TEST
 
-START_TEST(pool)
+START_TEST(decodes_pool)
 {
-        CLEANUP(object_freep) struct object *o = decoded(pool_decode, pool_json);
+        CLEANUP(object_freep) struct object *o = decode_json(pool_decode, pool_json);
         const struct pool *p = pool_of(o);
         char text[IP_TEXT_MAX];
 
@@ -637,9 +637,9 @@ static const struct {
                 "annotation reserved-addresses: invalid CIDR \"10.0.0.x/3\": the address is not one", 1 },
 };
 
-START_TEST(pool_error)
+START_TEST(reports_invalid_pools)
 {
-        CLEANUP(object_freep) struct object *o = decoded(pool_decode, pools[_i].json);
+        CLEANUP(object_freep) struct object *o = decode_json(pool_decode, pools[_i].json);
         const struct pool *p = pool_of(o);
 
         if (pools[_i].error) {
@@ -669,13 +669,13 @@ static const struct {
         { "null", 0 },
 };
 
-START_TEST(pool_priority)
+START_TEST(clamps_pool_priority)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256];
 
         (void)snprintf(text, sizeof(text), ALLOCATION("{\"priority\":%s}"), priorities[_i].priority);
-        o = decoded(pool_decode, text);
+        o = decode_json(pool_decode, text);
         ck_assert(pool_of(o)->has_service_allocation);
         ck_assert_int_eq(pool_of(o)->priority, priorities[_i].want);
         ck_assert_ptr_null(pool_of(o)->error);
@@ -685,7 +685,7 @@ END_TEST
 START_TEST(pool_status_needs_all_counters)
 {
         CLEANUP(object_freep)
-        struct object *o = decoded(pool_decode,
+        struct object *o = decode_json(pool_decode,
                 "{" META("") ",\"status\":{\"assignedIPv4\":1,\"assignedIPv6\":0,"
                              "\"availableIPv4\":2,\"availableIPv6\":\"0\"}}");
 
@@ -694,9 +694,9 @@ START_TEST(pool_status_needs_all_counters)
 }
 END_TEST
 
-START_TEST(l2adv)
+START_TEST(decodes_l2adv)
 {
-        CLEANUP(object_freep) struct object *o = decoded(l2adv_decode, l2adv_json);
+        CLEANUP(object_freep) struct object *o = decode_json(l2adv_decode, l2adv_json);
         const struct l2adv *l = l2adv_of(o);
 
         ck_assert_ptr_null(l->error);
@@ -719,31 +719,31 @@ END_TEST
 
 /* ---- Properties of all decoders ---- */
 
-static const char *const strangers[] = { "null", "true", "false", "0", "-1", "1e300", "1e999", "\"\"",
+static const char *const replacement_values[] = { "null", "true", "false", "0", "-1", "1e300", "1e999", "\"\"",
         "\"x\"", "[]", "{}", "[null,5,\"x\",[],{}]",
         "{\"type\":5,\"ip\":5,\"key\":[],\"name\":{},\"values\":[5]}" };
 
 /* Replaces each descendant of @parent with each of replacement_values, one at a time, and decodes @root every
  * time. */
-static void swap_all(object_decode_fn decode, const cJSON *root, cJSON *parent)
+static void decode_with_each_field_replaced(object_decode_fn decode, const cJSON *root, cJSON *parent)
 {
         for (int at = 0; at < cJSON_GetArraySize(parent); at++) {
                 cJSON *item = cJSON_GetArrayItem(parent, at);
 
-                for (size_t i = 0; i < ARRAY_LEN(strangers); i++) {
-                        cJSON *stranger = parsed(strangers[i]), saved = *item;
+                for (size_t i = 0; i < ARRAY_LEN(replacement_values); i++) {
+                        cJSON *replacement = parse_json(replacement_values[i]), saved = *item;
                         struct object *o = NULL;
                         int r;
 
                         /* Overwrite the item's value in place, keeping its key and position. */
-                        item->type = stranger->type;
-                        item->valuedouble = stranger->valuedouble;
-                        item->valueint = stranger->valueint;
-                        item->valuestring = stranger->valuestring;
-                        item->child = stranger->child;
+                        item->type = replacement->type;
+                        item->valuedouble = replacement->valuedouble;
+                        item->valueint = replacement->valueint;
+                        item->valuestring = replacement->valuestring;
+                        item->child = replacement->child;
                         r = decode(&o, root);
                         *item = saved;
-                        cJSON_Delete(stranger);
+                        cJSON_Delete(replacement);
                         ck_assert_msg(r == 0 || r == ERR_MALFORMED, "got %d", r);
                         if (r == ERR_MALFORMED)
                                 ck_assert_msg(strcmp(item->string, "metadata") == 0 ||
@@ -751,21 +751,21 @@ static void swap_all(object_decode_fn decode, const cJSON *root, cJSON *parent)
                                         "%s decides whether the object decodes", item->string);
                         (void)object_free(o);
                 }
-                swap_all(decode, root, item);
+                decode_with_each_field_replaced(decode, root, item);
         }
 }
 
-START_TEST(any_type_in_any_field)
+START_TEST(decodes_any_type_in_any_field)
 {
-        CLEANUP(json_deletep) cJSON *json = parsed(kinds[_i].json);
+        CLEANUP(json_deletep) cJSON *json = parse_json(kinds[_i].json);
 
-        swap_all(kinds[_i].decode, json, json);
+        decode_with_each_field_replaced(kinds[_i].decode, json, json);
 }
 END_TEST
 
 START_TEST(arena_fits_exactly)
 {
-        CLEANUP(object_freep) struct object *o = decoded(kinds[_i].decode, kinds[_i].json);
+        CLEANUP(object_freep) struct object *o = decode_json(kinds[_i].decode, kinds[_i].json);
         struct arena *empty = arena_new(0);
 
         ck_assert_uint_eq(arena_size(o->arena), arena_used(o->arena) + arena_size(empty));
@@ -800,14 +800,14 @@ static void build_huge(struct buf *text, int kind, unsigned n)
         ck_assert(buf_ok(text));
 }
 
-START_TEST(huge_lists)
+START_TEST(huge_lists_use_linear_memory)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         const unsigned n = 8999;
 
         build_huge(&text, _i, n);
-        o = decoded(huge[_i].decode, buf_str(&text));
+        o = decode_json(huge[_i].decode, buf_str(&text));
         ck_assert_uint_gt(arena_size(o->arena), n * 4);
         ck_assert_uint_lt(arena_size(o->arena), n * 600);
 }
@@ -820,7 +820,7 @@ static void decode_with_faults(object_decode_fn decode, const char *text, unsign
         unsigned n;
 
         cJSON_InitHooks(&hooks);
-        json = parsed(text);
+        json = parse_json(text);
         for (n = 0;; n++) {
                 struct object *o = NULL;
                 int r;
@@ -860,37 +860,37 @@ int main(void)
         Suite *s = suite_create("api");
         TCase *tc = tcase_create("objects");
 
-        tcase_add_test(tc, metadata);
+        tcase_add_test(tc, decodes_metadata);
         tcase_add_test(tc, metadata_defaults);
-        tcase_add_loop_test(tc, nameless_is_malformed, 0, (int)ARRAY_LEN(nameless));
-        tcase_add_test(tc, service);
+        tcase_add_loop_test(tc, object_without_name_is_malformed, 0, (int)ARRAY_LEN(nameless));
+        tcase_add_test(tc, decodes_service);
         tcase_add_test(tc, service_defaults);
-        tcase_add_loop_test(tc, service_policy, 0, (int)ARRAY_LEN(policies));
+        tcase_add_loop_test(tc, decodes_ip_family_policy, 0, (int)ARRAY_LEN(policies));
         tcase_add_test(tc, service_brief_has_no_conditions);
-        tcase_add_test(tc, service_announced_is_little);
-        tcase_add_loop_test(tc, service_cluster_ips, 0, (int)ARRAY_LEN(cluster_ips));
-        tcase_add_loop_test(tc, service_ports, 0, (int)ARRAY_LEN(ports));
-        tcase_add_loop_test(tc, service_class, 0, (int)ARRAY_LEN(classes));
+        tcase_add_test(tc, service_announced_keeps_only_needed_fields);
+        tcase_add_loop_test(tc, decodes_cluster_ips, 0, (int)ARRAY_LEN(cluster_ips));
+        tcase_add_loop_test(tc, decodes_service_ports, 0, (int)ARRAY_LEN(ports));
+        tcase_add_loop_test(tc, matches_load_balancer_class, 0, (int)ARRAY_LEN(classes));
         tcase_add_loop_test(tc, annotation_precedence, 0, (int)ARRAY_LEN(annotations));
-        tcase_add_test(tc, slice);
+        tcase_add_test(tc, decodes_endpointslice);
         tcase_add_loop_test(tc, endpoint_usability, 0, (int)ARRAY_LEN(usability));
-        tcase_add_test(tc, node);
-        tcase_add_test(tc, pod);
-        tcase_add_loop_test(tc, config_map, 0, (int)ARRAY_LEN(config_maps));
-        tcase_add_test(tc, l2status);
-        tcase_add_test(tc, l2status_named_by_labels);
-        tcase_add_test(tc, pool);
-        tcase_add_loop_test(tc, pool_error, 0, (int)ARRAY_LEN(pools));
-        tcase_add_loop_test(tc, pool_priority, 0, (int)ARRAY_LEN(priorities));
+        tcase_add_test(tc, decodes_node);
+        tcase_add_test(tc, decodes_pod);
+        tcase_add_loop_test(tc, detects_legacy_config_map, 0, (int)ARRAY_LEN(config_maps));
+        tcase_add_test(tc, decodes_l2status);
+        tcase_add_test(tc, l2status_falls_back_to_labels);
+        tcase_add_test(tc, decodes_pool);
+        tcase_add_loop_test(tc, reports_invalid_pools, 0, (int)ARRAY_LEN(pools));
+        tcase_add_loop_test(tc, clamps_pool_priority, 0, (int)ARRAY_LEN(priorities));
         tcase_add_test(tc, pool_status_needs_all_counters);
-        tcase_add_test(tc, l2adv);
+        tcase_add_test(tc, decodes_l2adv);
         suite_add_tcase(s, tc);
         tc = tcase_create("all kinds");
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, any_type_in_any_field, 0, (int)ARRAY_LEN(kinds));
+        tcase_add_loop_test(tc, decodes_any_type_in_any_field, 0, (int)ARRAY_LEN(kinds));
         tcase_add_loop_test(tc, survives_failing_allocations, 0, (int)ARRAY_LEN(kinds));
         tcase_add_loop_test(tc, arena_fits_exactly, 0, (int)ARRAY_LEN(kinds));
-        tcase_add_loop_test(tc, huge_lists, 0, (int)ARRAY_LEN(huge));
+        tcase_add_loop_test(tc, huge_lists_use_linear_memory, 0, (int)ARRAY_LEN(huge));
         tcase_add_loop_test(tc, huge_survives_failing_allocations, 0, (int)ARRAY_LEN(huge));
         suite_add_tcase(s, tc);
         return unit_main(s);

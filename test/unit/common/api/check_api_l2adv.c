@@ -11,7 +11,7 @@ static const struct {
         const char *spec;
         const char *error; /* Expected error; NULL if the L2Advertisement is usable. */
         const char *warning; /* Expected warning; NULL if there is none. */
-        bool is_cut;
+        bool has_invalid_selector;
 } advertisements[] = {
         { "", NULL, NULL, false },
         { "\"ipAddressPools\":[],\"nodeSelectors\":null", NULL, NULL, false },
@@ -41,12 +41,12 @@ static const struct {
                 "duplicate definition of ipAddressPools \"a\"", true },
 };
 
-static bool same(const char *a, const char *b)
+static bool strings_equal(const char *a, const char *b)
 {
         return a && b ? strcmp(a, b) == 0 : a == b;
 }
 
-static struct object *decoded(const char *spec)
+static struct object *decode_spec(const char *spec)
 {
         struct object *o = NULL;
         cJSON *tree = NULL;
@@ -59,25 +59,25 @@ static struct object *decoded(const char *spec)
         return o;
 }
 
-START_TEST(mistakes)
+START_TEST(reports_config_errors)
 {
-        CLEANUP(object_freep) struct object *o = decoded(advertisements[_i].spec);
+        CLEANUP(object_freep) struct object *o = decode_spec(advertisements[_i].spec);
         const struct l2adv *l = l2adv_of(o);
 
-        ck_assert_msg(same(l->error, advertisements[_i].error), "%s", l->error);
-        ck_assert_msg(same(l->warning, advertisements[_i].warning), "%s", l->warning);
+        ck_assert_msg(strings_equal(l->error, advertisements[_i].error), "%s", l->error);
+        ck_assert_msg(strings_equal(l->warning, advertisements[_i].warning), "%s", l->warning);
         ck_assert_ptr_eq(l2adv_config_error(l), l->error ? l->error : l->warning);
-        ck_assert_int_eq(l->has_invalid_selector, advertisements[_i].is_cut);
+        ck_assert_int_eq(l->has_invalid_selector, advertisements[_i].has_invalid_selector);
         for (size_t i = 0; i < l->n_preferences; i++)
                 ck_assert_int_le(l->preferences[i].weight, INT32_MAX);
 }
 END_TEST
 
 /* An invalid selector matches nothing and does not affect the other selectors. */
-START_TEST(what_can_be_read)
+START_TEST(valid_selectors_survive_invalid_ones)
 {
         CLEANUP(object_freep)
-        struct object *o = decoded(
+        struct object *o = decode_spec(
                 "\"ipAddressPools\":[\"b\",\"a\",\"b\"],"
                 "\"nodeSelectors\":[{\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"in\",\"values\":[\"x\"]}]},"
                 "{\"matchLabels\":{\"a\":\"y\"}}],\"serviceSelectors\":[5],"
@@ -101,8 +101,8 @@ int main(void)
         Suite *s = suite_create("api_l2adv");
         TCase *tc = tcase_create("all");
 
-        tcase_add_loop_test(tc, mistakes, 0, (int)ARRAY_LEN(advertisements));
-        tcase_add_test(tc, what_can_be_read);
+        tcase_add_loop_test(tc, reports_config_errors, 0, (int)ARRAY_LEN(advertisements));
+        tcase_add_test(tc, valid_selectors_survive_invalid_ones);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -10,7 +10,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-static const char whole[] =
+static const char full_report[] =
         "{\"v\":1,\"ver\":\"1.2.3\",\"ring\":{\"joined\":true,\"withhold\":1700000000,\"alive\":2,\"dead\":1,"
         "\"members\":[{\"n\":\"n1\",\"s\":\"alive\",\"ip\":\"10.0.0.1\",\"ours\":true},"
         "{\"n\":\"n2\",\"s\":\"alive\",\"ip\":\"fd00::2\"},{\"n\":\"n3\",\"s\":\"dead\"}]},"
@@ -39,7 +39,7 @@ static struct ip_prefix prefix(const char *text)
 }
 
 /* The input lists are unsorted, so this test also checks that the encoder sorts them. */
-START_TEST(what_is_there_is_written)
+START_TEST(encodes_all_fields)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct ip_prefix nets[] = { prefix("2001:db8::/64"), prefix("192.0.2.0/24") };
@@ -48,10 +48,10 @@ START_TEST(what_is_there_is_written)
         struct nodereport_member members[] = { { "n3", NODEREPORT_DEAD, { .family = IP_NONE }, false },
                 { "n2", NODEREPORT_ALIVE, ip("fd00::2"), false },
                 { "n1", NODEREPORT_ALIVE, ip("10.0.0.1"), true } };
-        struct nodereport_address held[] = { { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER, { 2, 0, 0, 0, 0, 8 }, "",
+        struct nodereport_address blocked[] = { { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER, { 2, 0, 0, 0, 0, 8 }, "",
                                                      "n3", 0 },
                 { ip("192.0.2.9"), NODEREPORT_CONFLICT, { 2, 0, 0, 0, 0, 9 }, "eth0", "", 1700000001 } };
-        struct nodereport_address wrong[] = { { ip("192.0.2.11"), NODEREPORT_KERNEL, { 0 }, "kube-ipvs0", "",
+        struct nodereport_address anomalies[] = { { ip("192.0.2.11"), NODEREPORT_KERNEL, { 0 }, "kube-ipvs0", "",
                                                       0 },
                 { ip("192.0.2.10"), NODEREPORT_NO_REPLY, { 0 }, "", "n2", 1700000002 } };
         struct nodereport r = { .version = "1.2.3",
@@ -60,25 +60,25 @@ START_TEST(what_is_there_is_written)
                 .failback_until_s = 1700000000,
                 .members = members,
                 .n_members = 3,
-                .blocked = held,
+                .blocked = blocked,
                 .n_blocked = 2,
-                .anomalies = wrong,
+                .anomalies = anomalies,
                 .n_anomalies = 2,
                 .links = links,
                 .n_links = 2 };
 
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), whole);
+        ck_assert_str_eq(buf_str(&b), full_report);
 }
 END_TEST
 
-START_TEST(what_is_written_is_read)
+START_TEST(decode_and_encode_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct nodereport r;
 
-        ck_assert_int_eq(nodereport_decode(&r, a, whole), 0);
+        ck_assert_int_eq(nodereport_decode(&r, a, full_report), 0);
         ck_assert_str_eq(r.version, "1.2.3");
         ck_assert(r.has_memberlist && r.joined && !r.leaving && !r.truncated);
         ck_assert_uint_eq(r.state_counts[NODEREPORT_ALIVE], 2);
@@ -92,14 +92,14 @@ START_TEST(what_is_written_is_read)
         ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), whole);
+        ck_assert_str_eq(buf_str(&b), full_report);
 }
 END_TEST
 
 static const struct {
-        const char *what, *text;
+        const char *name, *text;
         int want;
-} odd_cases[] = {
+} unusual_cases[] = {
         { "nothing known", "{\"v\":1}", 0 },
         { "a later version",
                 "{\"v\":2,\"more\":[1,2],\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"x\":{}}]}",
@@ -116,20 +116,20 @@ static const struct {
                 0 },
 };
 
-START_TEST(odd_texts)
+START_TEST(handles_unusual_input)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         struct nodereport r;
 
-        ck_assert_int_eq(nodereport_decode(&r, a, odd_cases[_i].text), odd_cases[_i].want);
-        if (odd_cases[_i].want < 0)
+        ck_assert_int_eq(nodereport_decode(&r, a, unusual_cases[_i].text), unusual_cases[_i].want);
+        if (unusual_cases[_i].want < 0)
                 return;
         ck_assert(r.n_blocked == 0 && r.n_anomalies == 0 && r.n_members == 0 && !r.truncated && r.version);
-        ck_assert_uint_eq(r.n_links, strstr(odd_cases[_i].text, "more") ? 1 : 0);
+        ck_assert_uint_eq(r.n_links, strstr(unusual_cases[_i].text, "more") ? 1 : 0);
 }
 END_TEST
 
-static struct nodereport_member *many(size_t n, size_t n_dead)
+static struct nodereport_member *members_new(size_t n, size_t n_dead)
 {
         struct nodereport_member *m = calloc(n, sizeof(*m));
 
@@ -145,7 +145,7 @@ static struct nodereport_member *many(size_t n, size_t n_dead)
         return m;
 }
 
-static void many_free(struct nodereport_member *m, size_t n)
+static void members_free(struct nodereport_member *m, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 free((void *)(uintptr_t)m[i].name);
@@ -154,13 +154,13 @@ static void many_free(struct nodereport_member *m, size_t n)
 
 static const struct {
         size_t n, n_dead, listed;
-        bool cut;
+        bool truncated;
 } size_cases[] = {
         { 64, 3, 64, false }, { 65, 3, 3, false }, { 1000, 2, 2, false },
         { 1000, 1000, 0, true }, /* As many members as fit are listed. */
 };
 
-START_TEST(a_large_ring_is_summed_up)
+START_TEST(large_cluster_is_summarized)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -168,23 +168,23 @@ START_TEST(a_large_ring_is_summed_up)
         struct nodereport r = { .version = "1", .has_memberlist = true, .links = &link, .n_links = 1 }, got;
 
         r.n_members = size_cases[_i].n;
-        r.members = many(size_cases[_i].n, size_cases[_i].n_dead);
+        r.members = members_new(size_cases[_i].n, size_cases[_i].n_dead);
         nodereport_encode(&b, &r);
         ck_assert(buf_ok(&b));
         ck_assert_uint_le(b.len, NODEREPORT_MAX);
         ck_assert_int_eq(nodereport_decode(&got, a, buf_str(&b)), 0);
-        ck_assert(got.truncated == size_cases[_i].cut);
+        ck_assert(got.truncated == size_cases[_i].truncated);
         ck_assert_uint_eq(got.state_counts[NODEREPORT_DEAD], size_cases[_i].n_dead);
         ck_assert_uint_eq(got.state_counts[NODEREPORT_ALIVE], size_cases[_i].n - size_cases[_i].n_dead);
-        if (size_cases[_i].cut)
+        if (size_cases[_i].truncated)
                 ck_assert_uint_gt(got.n_members, 100);
         else
                 ck_assert_uint_eq(got.n_members, size_cases[_i].listed);
-        many_free(r.members, r.n_members);
+        members_free(r.members, r.n_members);
 }
 END_TEST
 
-START_TEST(too_long_is_refused)
+START_TEST(oversized_report_is_rejected)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         char *text = malloc(NODEREPORT_MAX + 2);
@@ -201,7 +201,7 @@ START_TEST(too_long_is_refused)
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(decode_survives_failing_allocations)
 {
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
 
@@ -213,7 +213,7 @@ START_TEST(no_memory)
 
                 ck_assert_ptr_nonnull(a);
                 alloc_fault_arm(n);
-                code = nodereport_decode(&r, a, whole);
+                code = nodereport_decode(&r, a, full_report);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(code, 0);
                         (void)arena_free(a);
@@ -232,12 +232,12 @@ static Suite *suite(void)
         Suite *s = suite_create("nodereport");
         TCase *tc = tcase_create("nodereport");
 
-        tcase_add_test(tc, what_is_there_is_written);
-        tcase_add_test(tc, what_is_written_is_read);
-        tcase_add_loop_test(tc, odd_texts, 0, (int)ARRAY_LEN(odd_cases));
-        tcase_add_loop_test(tc, a_large_ring_is_summed_up, 0, (int)ARRAY_LEN(size_cases));
-        tcase_add_test(tc, too_long_is_refused);
-        tcase_add_test(tc, no_memory);
+        tcase_add_test(tc, encodes_all_fields);
+        tcase_add_test(tc, decode_and_encode_round_trip);
+        tcase_add_loop_test(tc, handles_unusual_input, 0, (int)ARRAY_LEN(unusual_cases));
+        tcase_add_loop_test(tc, large_cluster_is_summarized, 0, (int)ARRAY_LEN(size_cases));
+        tcase_add_test(tc, oversized_report_is_rejected);
+        tcase_add_test(tc, decode_survives_failing_allocations);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -14,7 +14,7 @@
 #define LONG63   STR10("abcdef") "abc"
 #define LONG64   LONG63 "d"
 
-static cJSON *parsed(const char *text)
+static cJSON *parse_json(const char *text)
 {
         cJSON *tree = NULL;
 
@@ -29,7 +29,7 @@ static const struct {
         const char *text; /* Expected canonical text. */
         bool matches; /* The selector matches LABELS. */
         bool matches_none; /* The selector matches an object without labels. */
-} good[] = {
+} valid_cases[] = {
         { "{}", "", true, true },
         { "{\"matchLabels\":null,\"matchExpressions\":null}", "", true, true },
         { "{\"matchLabels\":{},\"matchExpressions\":[]}", "", true, true },
@@ -67,27 +67,27 @@ static const struct {
         { "{\"matchLabels\":{\"A.b_c-9\":\"A.b_c-9\"}}", "A.b_c-9=A.b_c-9", false, false },
 };
 
-START_TEST(good_selector)
+START_TEST(valid_selector_compiles_and_matches)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(json_deletep) cJSON *json = parsed(good[_i].json), *labels_json = parsed(LABELS);
+        CLEANUP(json_deletep) cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
         const struct selector *s = NULL;
         struct kv_list labels = kv_list_from(a, labels_json), none = { 0 };
         struct err e = { "" };
 
-        ck_assert_msg(selector_parse(&s, a, json, &e) == 0, "%s: %s", good[_i].json, e.text);
-        ck_assert_str_eq(selector_text(s), good[_i].text);
-        ck_assert_int_eq(selector_matches(s, &labels), good[_i].matches);
-        ck_assert_int_eq(selector_matches(s, &none), good[_i].matches_none);
+        ck_assert_msg(selector_parse(&s, a, json, &e) == 0, "%s: %s", valid_cases[_i].json, e.text);
+        ck_assert_str_eq(selector_text(s), valid_cases[_i].text);
+        ck_assert_int_eq(selector_matches(s, &labels), valid_cases[_i].matches);
+        ck_assert_int_eq(selector_matches(s, &none), valid_cases[_i].matches_none);
 }
 END_TEST
 
-START_TEST(keys_that_many_have_take_no_room)
+START_TEST(well_known_keys_are_not_copied)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(0);
         CLEANUP(json_deletep)
         cJSON *json =
-                parsed("{\"metallb.io/ip-allocated-from-pool\":\"gold\",\"app.kubernetes.io/name\":\"web\"}");
+                parse_json("{\"metallb.io/ip-allocated-from-pool\":\"gold\",\"app.kubernetes.io/name\":\"web\"}");
         struct kv_list l = kv_list_from(a, json);
 
         ck_assert_uint_eq(l.n, 2);
@@ -100,7 +100,7 @@ END_TEST
 START_TEST(copy_outlives_its_original)
 {
         CLEANUP(arena_freep) struct arena *own = NULL;
-        CLEANUP(json_deletep) cJSON *json = parsed(good[_i].json), *labels_json = parsed(LABELS);
+        CLEANUP(json_deletep) cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
         struct arena *a = NULL;
         struct selector_list copy = { NULL, 77 };
         struct kv_list labels, none = { 0 };
@@ -121,17 +121,17 @@ START_TEST(copy_outlives_its_original)
                 a = arena_free(a);
         }
         labels = kv_list_from(own, labels_json);
-        ck_assert_str_eq(selector_text(copy.v[0]), good[_i].text);
-        ck_assert_int_eq(selector_list_matches(&copy, &labels), good[_i].matches);
-        ck_assert_int_eq(selector_list_matches(&copy, &none), good[_i].matches_none);
+        ck_assert_str_eq(selector_text(copy.v[0]), valid_cases[_i].text);
+        ck_assert_int_eq(selector_list_matches(&copy, &labels), valid_cases[_i].matches);
+        ck_assert_int_eq(selector_list_matches(&copy, &none), valid_cases[_i].matches_none);
 }
 END_TEST
 
 #define EXPR(x) "{\"matchExpressions\":[" x "]}"
 
 static const struct {
-        const char *json, *words;
-} bad[] = {
+        const char *json, *message;
+} invalid_cases[] = {
         { "null", "must be an object" },
         { "[]", "must be an object" },
         { "5", "must be an object" },
@@ -180,22 +180,22 @@ static const struct {
                 "matchExpressions[1]: key \"!\"" },
 };
 
-START_TEST(bad_selector)
+START_TEST(invalid_selector_is_rejected)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(json_deletep) cJSON *json = parsed(bad[_i].json);
+        CLEANUP(json_deletep) cJSON *json = parse_json(invalid_cases[_i].json);
         const struct selector *s = NULL;
         struct err e = { "" };
 
-        ck_assert_msg(selector_parse(&s, a, json, &e) == -EINVAL, "%s was accepted", bad[_i].json);
+        ck_assert_msg(selector_parse(&s, a, json, &e) == -EINVAL, "%s was accepted", invalid_cases[_i].json);
         ck_assert_ptr_null(s);
-        ck_assert_msg(strstr(e.text, bad[_i].words) != NULL, "%s: %s", bad[_i].json, e.text);
+        ck_assert_msg(strstr(e.text, invalid_cases[_i].message) != NULL, "%s: %s", invalid_cases[_i].json, e.text);
         ck_assert_int_eq(selector_parse(&s, a, json, NULL), -EINVAL);
         ck_assert_int_eq(selector_parse(&s, a, NULL, NULL), -EINVAL);
 }
 END_TEST
 
-START_TEST(label_key_prefix_of_253)
+START_TEST(label_key_prefix_is_limited_to_253_bytes)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         const struct selector *s;
@@ -205,7 +205,7 @@ START_TEST(label_key_prefix_of_253)
                 CLEANUP(json_deletep) cJSON *tree = NULL;
 
                 (void)snprintf(json, sizeof(json), "{\"matchLabels\":{\"%0*d/a\":\"x\"}}", n, 1);
-                tree = parsed(json);
+                tree = parse_json(json);
                 ck_assert_int_eq(selector_parse(&s, a, tree, NULL), n == 253 ? 0 : -EINVAL);
         }
 }
@@ -217,7 +217,7 @@ END_TEST
 
 static const struct {
         const char *json;
-        const char *words; /* Expected error message; NULL if the list is valid. */
+        const char *message; /* Expected error message; NULL if the list is valid. */
         size_t n;
         bool matches; /* The list matches LABELS. */
 } lists[] = {
@@ -255,19 +255,19 @@ static const struct {
                 "duplicate definition of nodeSelectors expression value \"\"", 0, false },
 };
 
-START_TEST(selector_lists)
+START_TEST(parses_lists_and_rejects_duplicates)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(json_deletep) cJSON *json = parsed(lists[_i].json), *labels_json = parsed(LABELS);
+        CLEANUP(json_deletep) cJSON *json = parse_json(lists[_i].json), *labels_json = parse_json(LABELS);
         struct kv_list labels = kv_list_from(a, labels_json);
         struct selector_list l = { NULL, 77 };
         struct err e = { "" };
         int r = selector_list_parse(&l, a, json, "nodeSelectors", false, &e);
 
-        if (lists[_i].words) {
+        if (lists[_i].message) {
                 ck_assert_int_eq(r, -EINVAL);
                 ck_assert_uint_eq(l.n, 77);
-                ck_assert_str_eq(e.text, lists[_i].words);
+                ck_assert_str_eq(e.text, lists[_i].message);
                 r = selector_list_parse(&l, a, json, "nodeSelectors", true, NULL);
                 ck_assert_int_eq(r, strstr(e.text, "duplicate") ? 0 : -EINVAL);
                 return;
@@ -290,13 +290,13 @@ START_TEST(absent_list_matches_everything)
 }
 END_TEST
 
-START_TEST(kv_lists)
+START_TEST(kv_list_sorts_and_deduplicates)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(json_deletep)
-        cJSON *json = parsed("{\"b\":\"2\",\"a\":\"1\",\"n\":5,\"nil\":null,\"c\":\"\",\"b\":"
+        cJSON *json = parse_json("{\"b\":\"2\",\"a\":\"1\",\"n\":5,\"nil\":null,\"c\":\"\",\"b\":"
                              "\"again\",\"a\":\"again\",\"aa\":\"3\"}"),
-              *wrong = parsed("[\"a\",\"b\"]"), *flat = parsed("\"a\"");
+              *wrong = parse_json("[\"a\",\"b\"]"), *flat = parse_json("\"a\"");
         struct kv_list l = kv_list_from(a, json);
 
         ck_assert(arena_ok(a));
@@ -326,7 +326,7 @@ START_TEST(parse_survives_failing_allocations)
 {
         static const char text[] =
                 "[{\"matchLabels\":{\"b\":\"2\",\"a\":\"1\"}},{\"matchExpressions\":[" ZONE_AB "," APP "]}]";
-        CLEANUP(json_deletep) cJSON *json = parsed(text);
+        CLEANUP(json_deletep) cJSON *json = parse_json(text);
         unsigned n;
 
         for (n = 0;; n++) {
@@ -377,14 +377,14 @@ int main(void)
         Suite *s = suite_create("selector");
         TCase *tc = tcase_create("selector");
 
-        tcase_add_loop_test(tc, good_selector, 0, (int)ARRAY_LEN(good));
-        tcase_add_test(tc, keys_that_many_have_take_no_room);
-        tcase_add_loop_test(tc, copy_outlives_its_original, 0, (int)ARRAY_LEN(good));
-        tcase_add_loop_test(tc, bad_selector, 0, (int)ARRAY_LEN(bad));
-        tcase_add_test(tc, label_key_prefix_of_253);
-        tcase_add_loop_test(tc, selector_lists, 0, (int)ARRAY_LEN(lists));
+        tcase_add_loop_test(tc, valid_selector_compiles_and_matches, 0, (int)ARRAY_LEN(valid_cases));
+        tcase_add_test(tc, well_known_keys_are_not_copied);
+        tcase_add_loop_test(tc, copy_outlives_its_original, 0, (int)ARRAY_LEN(valid_cases));
+        tcase_add_loop_test(tc, invalid_selector_is_rejected, 0, (int)ARRAY_LEN(invalid_cases));
+        tcase_add_test(tc, label_key_prefix_is_limited_to_253_bytes);
+        tcase_add_loop_test(tc, parses_lists_and_rejects_duplicates, 0, (int)ARRAY_LEN(lists));
         tcase_add_test(tc, absent_list_matches_everything);
-        tcase_add_test(tc, kv_lists);
+        tcase_add_test(tc, kv_list_sorts_and_deduplicates);
         tcase_add_test(tc, parse_survives_failing_allocations);
         tcase_set_timeout(tc, 30);
         tcase_add_test(tc, long_lists_are_fast);
