@@ -5,8 +5,8 @@
 
 static const struct {
         unsigned tries;
-        uint64_t full;
-} steps[] = { { 0, 100 }, { 1, 200 }, { 2, 400 }, { 6, 6400 }, { 7, 10000 }, { 8, 10000 },
+        uint64_t max_delay;
+} delay_cases[] = { { 0, 100 }, { 1, 200 }, { 2, 400 }, { 6, 6400 }, { 7, 10000 }, { 8, 10000 },
         { 1000000, 10000 } };
 
 START_TEST(doubles_up_to_the_cap_with_jitter)
@@ -14,17 +14,17 @@ START_TEST(doubles_up_to_the_cap_with_jitter)
         uint64_t low = UINT64_MAX, high = 0;
 
         for (uint64_t seed = 0; seed < 500; seed++) {
-                struct backoff b = { .base_ms = 100, .cap_ms = 10000, .tries = steps[_i].tries };
+                struct backoff b = { .base_ms = 100, .cap_ms = 10000, .tries = delay_cases[_i].tries };
                 struct rng rng = { seed };
                 uint64_t ms = backoff_next(&b, &rng);
 
-                ck_assert_uint_ge(ms, steps[_i].full / 2);
-                ck_assert_uint_le(ms, steps[_i].full);
+                ck_assert_uint_ge(ms, delay_cases[_i].max_delay / 2);
+                ck_assert_uint_le(ms, delay_cases[_i].max_delay);
                 low = MIN(low, ms);
                 high = MAX(high, ms);
         }
-        ck_assert_uint_lt(low, steps[_i].full * 6 / 10); /* The jitter must cover most of its range. */
-        ck_assert_uint_gt(high, steps[_i].full * 9 / 10);
+        ck_assert_uint_lt(low, delay_cases[_i].max_delay * 6 / 10); /* The jitter must cover most of its range. */
+        ck_assert_uint_gt(high, delay_cases[_i].max_delay * 9 / 10);
 }
 END_TEST
 
@@ -44,8 +44,8 @@ END_TEST
 
 static const struct {
         unsigned tries, after_s;
-        uint64_t least, most;
-} asked[] = {
+        uint64_t min_ms, max_ms;
+} retry_after_cases[] = {
         { 0, 0, 50, 100 },
         { 0, 1, 1000, 1100 },
         { 0, 30, 30000, 33000 },
@@ -58,17 +58,17 @@ static const struct {
 START_TEST(honours_retry_after)
 {
         for (uint64_t seed = 0; seed < 200; seed++) {
-                struct backoff b = { .base_ms = 100, .cap_ms = 10000, .tries = asked[_i].tries };
+                struct backoff b = { .base_ms = 100, .cap_ms = 10000, .tries = retry_after_cases[_i].tries };
                 struct rng rng = { seed };
-                uint64_t ms = backoff_next_after(&b, &rng, asked[_i].after_s);
+                uint64_t ms = backoff_next_after(&b, &rng, retry_after_cases[_i].after_s);
 
-                ck_assert_uint_ge(ms, asked[_i].least);
-                ck_assert_uint_le(ms, asked[_i].most);
+                ck_assert_uint_ge(ms, retry_after_cases[_i].min_ms);
+                ck_assert_uint_le(ms, retry_after_cases[_i].max_ms);
         }
 }
 END_TEST
 
-START_TEST(odd_settings_are_safe)
+START_TEST(extreme_settings_are_safe)
 {
         struct rng rng = { 1 };
         struct backoff none = { .base_ms = 0, .cap_ms = 0 },
@@ -86,10 +86,10 @@ int main(void)
         Suite *s = suite_create("backoff");
         TCase *tc = tcase_create("backoff");
 
-        tcase_add_loop_test(tc, doubles_up_to_the_cap_with_jitter, 0, (int)ARRAY_LEN(steps));
+        tcase_add_loop_test(tc, doubles_up_to_the_cap_with_jitter, 0, (int)ARRAY_LEN(delay_cases));
         tcase_add_test(tc, counts_failures_and_resets);
-        tcase_add_loop_test(tc, honours_retry_after, 0, (int)ARRAY_LEN(asked));
-        tcase_add_test(tc, odd_settings_are_safe);
+        tcase_add_loop_test(tc, honours_retry_after, 0, (int)ARRAY_LEN(retry_after_cases));
+        tcase_add_test(tc, extreme_settings_are_safe);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -46,7 +46,7 @@ END_TEST
 
 /* ---- Errors ---- */
 
-START_TEST(err_words)
+START_TEST(err_set_and_wrap_format_messages)
 {
         struct err e = { "old" };
 
@@ -73,7 +73,7 @@ static const struct {
         const char *character;
         unsigned pad;
         size_t want;
-} cuts[] = {
+} truncation_cases[] = {
         { "x", 255, 255 },
         { "x", 254, 255 },
         { "\xc3\xa4", 254, 254 },
@@ -87,22 +87,22 @@ static const struct {
         { "\xf0\x9f\x98\x80", 251, 255 },
 };
 
-START_TEST(err_cuts_between_characters)
+START_TEST(err_truncates_at_character_boundary)
 {
         char text[300];
         struct err e;
 
-        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)cuts[_i].pad, 0, cuts[_i].character, "tail");
+        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad, 0, truncation_cases[_i].character, "tail");
         (void)err_set(&e, 0, "%s", text);
-        ck_assert_uint_eq(strlen(e.text), cuts[_i].want);
-        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)cuts[_i].pad - 4, 0, cuts[_i].character, "tail");
+        ck_assert_uint_eq(strlen(e.text), truncation_cases[_i].want);
+        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad - 4, 0, truncation_cases[_i].character, "tail");
         (void)err_set(&e, 0, "%s", text);
         (void)err_wrap(&e, 0, "ab");
-        ck_assert_uint_eq(strlen(e.text), cuts[_i].want);
+        ck_assert_uint_eq(strlen(e.text), truncation_cases[_i].want);
 }
 END_TEST
 
-START_TEST(err_names)
+START_TEST(err_name_describes_every_code)
 {
         ck_assert_str_eq(err_name(ERR_GONE), "gone");
         ck_assert_str_eq(err_name(-ENOENT), "No such file or directory");
@@ -117,7 +117,7 @@ END_TEST
 
 /* ---- String buffer ---- */
 
-START_TEST(buf_builds)
+START_TEST(buf_appends_resets_and_takes)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         char *taken;
@@ -223,7 +223,7 @@ static const struct {
         { "\xe2\x82\n", "\"" FFFD FFFD "\\n\"" },
 };
 
-START_TEST(buf_json_text)
+START_TEST(buf_escapes_json_strings)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -242,7 +242,7 @@ START_TEST(buf_json_text)
 }
 END_TEST
 
-START_TEST(buf_json_list)
+START_TEST(buf_converts_csv_to_json_array)
 {
         static const char *const rows[][2] = { { "", "[]" }, { "a", "[\"a\"]" },
                 { "10.0.0.1,fd00::1", "[\"10.0.0.1\",\"fd00::1\"]" } };
@@ -253,7 +253,7 @@ START_TEST(buf_json_list)
 }
 END_TEST
 
-START_TEST(buf_url_text)
+START_TEST(buf_percent_encodes_urls)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -291,7 +291,7 @@ START_TEST(arena_aligns_and_zeroes)
 }
 END_TEST
 
-START_TEST(arena_edges)
+START_TEST(arena_handles_edge_cases)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(0);
         const char *const texts[] = { "b", "", "a", "ab", "a" };
@@ -362,7 +362,7 @@ START_TEST(arena_survives_failing_allocations)
 }
 END_TEST
 
-START_TEST(arena_used_is_what_one_block_needs)
+START_TEST(arena_used_is_size_for_single_block)
 {
         CLEANUP(arena_freep) struct arena *loose = arena_new(0), *exact = NULL;
 
@@ -385,7 +385,7 @@ END_TEST
 
 /* ---- Random numbers ---- */
 
-START_TEST(rng_bounds)
+START_TEST(rng_stays_within_bounds)
 {
         struct rng r = { 1 }, same = { 1 };
         unsigned seen[7] = { 0 };
@@ -433,7 +433,7 @@ static void log_close(void)
 }
 
 /* Returns the log output since the previous call, up to 64 KiB, or "" if there is none. */
-static const char *logged(void)
+static const char *read_log(void)
 {
         static char text[65536];
         ssize_t n = read(log_pipe[0], text, sizeof(text) - 1);
@@ -443,9 +443,9 @@ static const char *logged(void)
 }
 
 /* Asserts that the log output is exactly one line of JSON, and returns the parsed line. */
-static cJSON *logged_line(void)
+static cJSON *read_log_line(void)
 {
-        const char *text = logged();
+        const char *text = read_log();
         size_t len = strlen(text);
         cJSON *tree = NULL;
 
@@ -456,7 +456,7 @@ static cJSON *logged_line(void)
         return tree;
 }
 
-START_TEST(log_line)
+START_TEST(log_writes_sorted_json_fields)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *text;
@@ -465,7 +465,7 @@ START_TEST(log_line)
 
         log_info("pool ignored", F_STR("pool", "go\"ld"), F_INT("free", -5), F_UINT("size", UINT64_MAX),
                 F_BOOL("auto", true), F_STR("none", NULL), F_JSON("raw", "{\"a\":\n1}"), F_ERR(ERR_GONE));
-        text = logged();
+        text = read_log();
         ck_assert_int_eq(json_parse(&tree, text, strlen(text)), 0);
         (void)snprintf(want, sizeof(want),
                 "{\"auto\":true,\"caller\":\"%s\",\"error\":\"gone\",\"free\":-5,\"level\":\"info\",\"msg\":"
@@ -478,16 +478,16 @@ START_TEST(log_line)
         ck_assert_int_eq(json_time(json_str_at(tree, "ts", ""), &ts), 0);
         ck_assert_int_gt(ts, 1700000000);
         log_info("nothing", F_JSON("raw", NULL));
-        ck_assert_ptr_nonnull(strstr(logged(), "\"raw\":null"));
+        ck_assert_ptr_nonnull(strstr(read_log(), "\"raw\":null"));
         log_info("bare");
-        ck_assert_ptr_nonnull(strstr(logged(), "\"msg\":\"bare\""));
+        ck_assert_ptr_nonnull(strstr(read_log(), "\"msg\":\"bare\""));
 }
 END_TEST
 
 static const struct {
         const char *level;
         int r;
-        const char *shown; /* Initials of the levels that are printed: debug, info, warn, error. */
+        const char *printed; /* Initials of the levels that are printed: debug, info, warn, error. */
 } levels[] = {
         { "all", 0, "diwe" },
         { "debug", 0, "diwe" },
@@ -500,32 +500,32 @@ static const struct {
         { "warning", -EINVAL, "iwe" },
 };
 
-START_TEST(log_levels)
+START_TEST(log_filters_by_level)
 {
-        char shown[8] = "";
+        char printed[8] = "";
         unsigned calls = 0, n = 0;
 
         ck_assert_int_eq(log_set_level(levels[_i].level), levels[_i].r);
         log_debug("x", F_UINT("n", ++calls));
-        if (logged()[0])
-                shown[n++] = 'd';
+        if (read_log()[0])
+                printed[n++] = 'd';
         log_info("x", F_UINT("n", ++calls));
-        if (logged()[0])
-                shown[n++] = 'i';
+        if (read_log()[0])
+                printed[n++] = 'i';
         log_warn("x", F_UINT("n", ++calls));
-        if (logged()[0])
-                shown[n++] = 'w';
+        if (read_log()[0])
+                printed[n++] = 'w';
         log_error("x", F_UINT("n", ++calls));
-        if (logged()[0])
-                shown[n++] = 'e';
-        ck_assert_str_eq(shown, levels[_i].shown);
+        if (read_log()[0])
+                printed[n++] = 'e';
+        ck_assert_str_eq(printed, levels[_i].printed);
         /* The fields of a disabled level are not evaluated. */
-        ck_assert_uint_eq(calls, strlen(levels[_i].shown));
+        ck_assert_uint_eq(calls, strlen(levels[_i].printed));
 }
 END_TEST
 
 /* Whatever the fields contain, the output is one valid line with all standard fields. */
-START_TEST(log_cuts_what_is_too_long)
+START_TEST(log_truncates_long_values)
 {
         char plain[5000], control[5000], umlauts[5001], bad[5000];
         const char *const texts[] = { plain, control, umlauts, bad };
@@ -542,7 +542,7 @@ START_TEST(log_cuts_what_is_too_long)
 
                 log_info("m", F_STR("a", texts[i]), F_STR("b", texts[i]), F_STR("k", texts[i]),
                         F_STR("z", texts[i]));
-                tree = logged_line();
+                tree = read_log_line();
                 ck_assert_str_eq(json_str_at(tree, "msg", ""), "m");
                 ck_assert_str_eq(json_str_at(tree, "level", ""), "info");
                 ck_assert_ptr_ne(json_at(tree, "ts"), NULL);
@@ -554,14 +554,14 @@ START_TEST(log_cuts_what_is_too_long)
 
                 /* The first field of the line is JSON and cannot be truncated, so the field is dropped. */
                 log_info("m", F_JSON("a", plain), F_INT("b", 5));
-                tree = logged_line();
+                tree = read_log_line();
                 ck_assert_ptr_null(json_at(tree, "a"));
                 ck_assert_ptr_nonnull(json_at(tree, "b"));
         }
 }
 END_TEST
 
-START_TEST(log_many_fields)
+START_TEST(log_drops_excess_fields)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         struct log_field fields[60];
@@ -572,7 +572,7 @@ START_TEST(log_many_fields)
                 fields[i] = F_INT(keys[i], 1);
         }
         log_write(LOG_ERROR, "x/y.c", 7, "many", fields, ARRAY_LEN(fields));
-        tree = logged_line();
+        tree = read_log_line();
         ck_assert_str_eq(json_str_at(tree, "caller", ""), "y.c:7");
         ck_assert_int_eq(cJSON_GetArraySize(tree), 28);
         ck_assert_ptr_nonnull(json_at(tree, "k23"));
@@ -590,7 +590,7 @@ START_TEST(log_survives_failing_allocations)
                         F_STR("pool", "a text of some length that makes the buffer grow at least once"));
                 if (!alloc_fault_disarm())
                         break;
-                text = logged();
+                text = read_log();
                 if (text[0] != '\0') {
                         cJSON *tree = NULL;
 
@@ -598,11 +598,11 @@ START_TEST(log_survives_failing_allocations)
                         cJSON_Delete(tree);
                 }
         }
-        ck_assert_ptr_nonnull(strstr(logged(), "\"msg\":\"message\""));
+        ck_assert_ptr_nonnull(strstr(read_log(), "\"msg\":\"message\""));
 }
 END_TEST
 
-static void *log_a_lot(void *ctx)
+static void *log_long_lines(void *ctx)
 {
         char text[1500];
 
@@ -616,39 +616,39 @@ static void *log_a_lot(void *ctx)
 START_TEST(log_lines_of_threads_do_not_mix)
 {
         char xs[] = "x", ys[] = "y";
-        const char *rest;
+        const char *cursor;
         pthread_t other;
         unsigned n = 0;
 
-        ck_assert_int_eq(pthread_create(&other, NULL, log_a_lot, ys), 0);
-        (void)log_a_lot(xs);
+        ck_assert_int_eq(pthread_create(&other, NULL, log_long_lines, ys), 0);
+        (void)log_long_lines(xs);
         ck_assert_int_eq(pthread_join(other, NULL), 0);
-        for (rest = logged(); *rest; n++) {
+        for (cursor = read_log(); *cursor; n++) {
                 CLEANUP(json_deletep) cJSON *tree = NULL;
-                size_t len = strcspn(rest, "\n");
+                size_t len = strcspn(cursor, "\n");
                 const char *a;
 
-                ck_assert_int_eq(json_parse(&tree, rest, len), 0);
+                ck_assert_int_eq(json_parse(&tree, cursor, len), 0);
                 a = json_str_at(tree, "a", "");
                 ck_assert_uint_eq(strspn(a, "x") + strspn(a, "y"), strlen(a));
-                rest += len + 1;
+                cursor += len + 1;
         }
         ck_assert_uint_ge(n, 10); /* The pipe holds 64 KiB. Lines that did not fit were dropped entirely. */
 }
 END_TEST
 
-START_TEST(log_limit)
+START_TEST(log_limit_counts_suppressed_lines)
 {
         struct log_limit l = { 0 };
-        uint64_t held = 99;
+        uint64_t suppressed = 99;
 
-        ck_assert(log_limit_ok(&l, 1000, 500, &held));
-        ck_assert_uint_eq(held, 0);
-        ck_assert(!log_limit_ok(&l, 1000, 500, &held));
+        ck_assert(log_limit_ok(&l, 1000, 500, &suppressed));
+        ck_assert_uint_eq(suppressed, 0);
+        ck_assert(!log_limit_ok(&l, 1000, 500, &suppressed));
         ck_assert(!log_limit_ok(&l, 1499, 500, NULL));
-        ck_assert_uint_eq(held, 0);
-        ck_assert(log_limit_ok(&l, 1500, 500, &held));
-        ck_assert_uint_eq(held, 2);
+        ck_assert_uint_eq(suppressed, 0);
+        ck_assert(log_limit_ok(&l, 1500, 500, &suppressed));
+        ck_assert_uint_eq(suppressed, 2);
         ck_assert(log_limit_ok(&l, 5000, 500, NULL));
 }
 END_TEST
@@ -659,31 +659,31 @@ int main(void)
         TCase *tc = tcase_create("values");
 
         tcase_add_test(tc, take_moves_and_cleanup_frees);
-        tcase_add_test(tc, err_words);
-        tcase_add_loop_test(tc, err_cuts_between_characters, 0, (int)ARRAY_LEN(cuts));
-        tcase_add_test(tc, err_names);
-        tcase_add_test(tc, buf_builds);
+        tcase_add_test(tc, err_set_and_wrap_format_messages);
+        tcase_add_loop_test(tc, err_truncates_at_character_boundary, 0, (int)ARRAY_LEN(truncation_cases));
+        tcase_add_test(tc, err_name_describes_every_code);
+        tcase_add_test(tc, buf_appends_resets_and_takes);
         tcase_add_test(tc, buf_limit_is_sticky);
         tcase_add_test(tc, buf_survives_failing_allocations);
-        tcase_add_loop_test(tc, buf_json_text, 0, (int)ARRAY_LEN(json_texts));
-        tcase_add_loop_test(tc, buf_json_list, 0, 3);
-        tcase_add_test(tc, buf_url_text);
+        tcase_add_loop_test(tc, buf_escapes_json_strings, 0, (int)ARRAY_LEN(json_texts));
+        tcase_add_loop_test(tc, buf_converts_csv_to_json_array, 0, 3);
+        tcase_add_test(tc, buf_percent_encodes_urls);
         tcase_add_test(tc, arena_aligns_and_zeroes);
-        tcase_add_test(tc, arena_edges);
+        tcase_add_test(tc, arena_handles_edge_cases);
         tcase_add_test(tc, arena_failure_is_sticky);
         tcase_add_test(tc, arena_survives_failing_allocations);
-        tcase_add_test(tc, arena_used_is_what_one_block_needs);
-        tcase_add_test(tc, rng_bounds);
+        tcase_add_test(tc, arena_used_is_size_for_single_block);
+        tcase_add_test(tc, rng_stays_within_bounds);
         suite_add_tcase(s, tc);
         tc = tcase_create("log");
         tcase_add_checked_fixture(tc, log_open, log_close);
-        tcase_add_test(tc, log_line);
-        tcase_add_loop_test(tc, log_levels, 0, (int)ARRAY_LEN(levels));
-        tcase_add_test(tc, log_cuts_what_is_too_long);
-        tcase_add_test(tc, log_many_fields);
+        tcase_add_test(tc, log_writes_sorted_json_fields);
+        tcase_add_loop_test(tc, log_filters_by_level, 0, (int)ARRAY_LEN(levels));
+        tcase_add_test(tc, log_truncates_long_values);
+        tcase_add_test(tc, log_drops_excess_fields);
         tcase_add_test(tc, log_survives_failing_allocations);
         tcase_add_test(tc, log_lines_of_threads_do_not_mix);
-        tcase_add_test(tc, log_limit);
+        tcase_add_test(tc, log_limit_counts_suppressed_lines);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -45,7 +45,7 @@ static const struct {
         const char *args[8];
         const char *env;
         struct options want;
-        const char *inert;
+        const char *ignored;
 } good_cases[] = {
         { "nothing", { NULL }, NULL, { "metallb-system", false, 9120, 0, true }, "" },
         { "one dash", { "-port=1" }, NULL, { "metallb-system", false, 1, 0, true }, "" },
@@ -86,34 +86,34 @@ static const struct {
                 { "metallb-system", true, 9120, 0, true }, "--host, all from 'true' on" },
 };
 
-static int parse(struct flags_result *found, struct options *o, const char *const args[8], struct err *e)
+static int parse(struct flags_result *result, struct options *o, const char *const args[8], struct err *e)
 {
         char *argv[10] = { (char *)(uintptr_t) "prog" };
         int argc = 1;
 
         for (; argc < 9 && args[argc - 1]; argc++)
                 argv[argc] = (char *)(uintptr_t)args[argc - 1];
-        return flags_parse(found, o, &set, argc, argv, e);
+        return flags_parse(result, o, &set, argc, argv, e);
 }
 
-START_TEST(takes)
+START_TEST(accepts_valid_command_lines)
 {
         const struct options *want = &good_cases[_i].want;
-        struct flags_result found;
+        struct flags_result result;
         struct options o = { 0 };
         struct err e = { "" };
         int r;
 
         env_text = good_cases[_i].env;
-        r = parse(&found, &o, good_cases[_i].args, &e);
+        r = parse(&result, &o, good_cases[_i].args, &e);
         ck_assert_msg(r == 0, "%s: %s", good_cases[_i].name, e.text);
         ck_assert_str_eq(o.ns, want->ns);
         ck_assert_int_eq(o.wan, want->wan);
         ck_assert_int_eq(o.port, want->port);
         ck_assert_int_eq(o.level, want->level);
         ck_assert_int_eq(o.on, want->on);
-        ck_assert_str_eq(found.ignored, good_cases[_i].inert);
-        ck_assert(!found.help);
+        ck_assert_str_eq(result.ignored, good_cases[_i].ignored);
+        ck_assert(!result.help);
 }
 END_TEST
 
@@ -149,41 +149,41 @@ static const struct {
         { { NULL }, "X_ON=on", "invalid boolean value \"on\" for $X_ON" },
 };
 
-START_TEST(refuses)
+START_TEST(rejects_invalid_command_lines)
 {
-        struct flags_result found = { .ignored = "untouched" };
+        struct flags_result result = { .ignored = "untouched" };
         struct options o = { 0 };
         struct err e = { "" };
 
         env_text = bad_cases[_i].env;
-        ck_assert_int_eq(parse(&found, &o, bad_cases[_i].args, &e), -EINVAL);
+        ck_assert_int_eq(parse(&result, &o, bad_cases[_i].args, &e), -EINVAL);
         ck_assert_str_eq(e.text, bad_cases[_i].want);
-        ck_assert_str_eq(found.ignored, "untouched");
+        ck_assert_str_eq(result.ignored, "untouched");
 }
 END_TEST
 
-START_TEST(helps)
+START_TEST(recognizes_help_flags)
 {
-        static const char *const asks[][8] = { { "-h" }, { "--h" }, { "-help" }, { "--help" },
+        static const char *const help_args[][8] = { { "-h" }, { "--h" }, { "-help" }, { "--help" },
                 { "--help=1", "--nope" }, { "--port=1", "-h", "--port" } };
-        struct flags_result found = { 0 };
+        struct flags_result result = { 0 };
         struct options o = { 0 };
         struct err e = { "" };
 
-        ck_assert_int_eq(parse(&found, &o, asks[_i], &e), 0);
-        ck_assert(found.help);
+        ck_assert_int_eq(parse(&result, &o, help_args[_i], &e), 0);
+        ck_assert(result.help);
         env_text = "X_PORT=nonsense";
-        ck_assert_int_eq(parse(&found, &o, asks[_i], &e), 0);
+        ck_assert_int_eq(parse(&result, &o, help_args[_i], &e), 0);
 }
 END_TEST
 
-START_TEST(many_inert_flags_are_cut)
+START_TEST(long_list_of_ignored_flags_is_truncated)
 {
         static char names[40][24];
         static struct flag_def many[ARRAY_LEN(names)];
         static const struct flag_set big = { many, ARRAY_LEN(names), NULL };
         char args[ARRAY_LEN(names)][32], *argv[ARRAY_LEN(names) + 1] = { args[0] };
-        struct flags_result found;
+        struct flags_result result;
         struct err e;
 
         for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
@@ -192,8 +192,8 @@ START_TEST(many_inert_flags_are_cut)
                 many[i] = (struct flag_def)FLAG_IGNORED(names[i], true);
                 argv[i + 1] = args[i];
         }
-        ck_assert_int_eq(flags_parse(&found, NULL, &big, ARRAY_LEN(names) + 1, argv, &e), 0);
-        ck_assert_uint_eq(strlen(found.ignored), sizeof(found.ignored) - 1);
+        ck_assert_int_eq(flags_parse(&result, NULL, &big, ARRAY_LEN(names) + 1, argv, &e), 0);
+        ck_assert_uint_eq(strlen(result.ignored), sizeof(result.ignored) - 1);
 }
 END_TEST
 
@@ -213,7 +213,7 @@ START_TEST(prints_usage)
 }
 END_TEST
 
-START_TEST(usage_without_memory)
+START_TEST(usage_reports_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -232,12 +232,12 @@ int main(void)
         Suite *s = suite_create("flags");
         TCase *tc = tcase_create("flags");
 
-        tcase_add_loop_test(tc, takes, 0, (int)ARRAY_LEN(good_cases));
-        tcase_add_loop_test(tc, refuses, 0, (int)ARRAY_LEN(bad_cases));
-        tcase_add_loop_test(tc, helps, 0, 6);
-        tcase_add_test(tc, many_inert_flags_are_cut);
+        tcase_add_loop_test(tc, accepts_valid_command_lines, 0, (int)ARRAY_LEN(good_cases));
+        tcase_add_loop_test(tc, rejects_invalid_command_lines, 0, (int)ARRAY_LEN(bad_cases));
+        tcase_add_loop_test(tc, recognizes_help_flags, 0, 6);
+        tcase_add_test(tc, long_list_of_ignored_flags_is_truncated);
         tcase_add_test(tc, prints_usage);
-        tcase_add_test(tc, usage_without_memory);
+        tcase_add_test(tc, usage_reports_allocation_failure);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -259,7 +259,7 @@ START_TEST(range_parses)
 }
 END_TEST
 
-START_TEST(error_says_how_to_write_one_address)
+START_TEST(error_suggests_cidr_for_single_address)
 {
         struct err e = { "" };
         struct ip_range r;
@@ -274,8 +274,8 @@ START_TEST(error_says_how_to_write_one_address)
 END_TEST
 
 static const struct {
-        const char *text, *words;
-} slips[] = {
+        const char *text, *message;
+} typo_cases[] = {
         { "1.2.3.0/24 ", "invalid CIDR \"1.2.3.0/24 \": there is a blank in it" },
         { "1.2.3.0/24,1.2.4.0/24",
                 "invalid CIDR \"1.2.3.0/24,1.2.4.0/24\": every range is an entry of its own, without commas" },
@@ -287,17 +287,17 @@ static const struct {
                 "1.2.3.9\": its dash or blank is not a plain one" },
 };
 
-START_TEST(error_names_the_slip)
+START_TEST(error_describes_the_typo)
 {
         struct err e = { "" };
         struct ip_range r;
 
-        ck_assert_int_eq(ip_range_parse(&r, slips[_i].text, &e), ERR_MALFORMED);
-        ck_assert_str_eq(e.text, slips[_i].words);
+        ck_assert_int_eq(ip_range_parse(&r, typo_cases[_i].text, &e), ERR_MALFORMED);
+        ck_assert_str_eq(e.text, typo_cases[_i].message);
 }
 END_TEST
 
-START_TEST(long_garbage_is_cut_in_the_words)
+START_TEST(long_input_is_truncated_in_message)
 {
         char text[4096];
         struct err e = { "" };
@@ -336,7 +336,7 @@ static const struct {
         { "2001:db8::1/128", "2001:db8::2", false },
 };
 
-START_TEST(prefix_has)
+START_TEST(prefix_contains_its_addresses)
 {
         struct ip_prefix p;
         struct ip_range r;
@@ -350,7 +350,7 @@ START_TEST(prefix_has)
 }
 END_TEST
 
-START_TEST(prefix_is_no_range)
+START_TEST(prefix_parse_rejects_ranges)
 {
         struct ip_prefix p;
         struct err e = { "" };
@@ -380,7 +380,7 @@ static const struct {
         { "fc00::/64", "fc00:0:0:1::/64", false },
 };
 
-START_TEST(range_overlaps)
+START_TEST(detects_overlapping_ranges)
 {
         struct ip_range a, b;
 
@@ -396,7 +396,7 @@ static const char *const ordered[] = { "0.0.0.0", "0.0.0.255", "0.0.1.0", "10.25
         "255.255.255.255", "::", "::1", "0:0:0:1::", "2001:db8::ffff", "2001:db8::1:0",
         "2001:db8:0:1::", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff" };
 
-START_TEST(order_and_numbers_agree)
+START_TEST(ordering_and_integer_conversion_agree)
 {
         struct ip ip, other, back;
 
@@ -452,7 +452,7 @@ static const struct {
         { "fe00::1", false, false, false },
 };
 
-START_TEST(kind_of_address)
+START_TEST(classifies_addresses)
 {
         struct ip ip;
 
@@ -463,7 +463,7 @@ START_TEST(kind_of_address)
 }
 END_TEST
 
-START_TEST(counting_buggy_ones_agrees_with_looking)
+START_TEST(buggy_count_matches_enumeration)
 {
         struct ip_range r;
 
@@ -482,7 +482,7 @@ START_TEST(counting_buggy_ones_agrees_with_looking)
 }
 END_TEST
 
-START_TEST(hash_spreads_neighbours)
+START_TEST(hash_spreads_adjacent_addresses)
 {
         unsigned used[64] = { 0 }, filled = 0;
 
@@ -509,19 +509,19 @@ int main(void)
         tcase_add_test(tc, every_byte_is_printed_in_decimal);
         tcase_add_test(tc, longest_texts_fit);
         tcase_add_loop_test(tc, range_parses, 0, (int)ARRAY_LEN(ranges));
-        tcase_add_test(tc, error_says_how_to_write_one_address);
-        tcase_add_loop_test(tc, error_names_the_slip, 0, (int)ARRAY_LEN(slips));
-        tcase_add_test(tc, long_garbage_is_cut_in_the_words);
-        tcase_add_test(tc, prefix_is_no_range);
+        tcase_add_test(tc, error_suggests_cidr_for_single_address);
+        tcase_add_loop_test(tc, error_describes_the_typo, 0, (int)ARRAY_LEN(typo_cases));
+        tcase_add_test(tc, long_input_is_truncated_in_message);
+        tcase_add_test(tc, prefix_parse_rejects_ranges);
         suite_add_tcase(s, tc);
         tc = tcase_create("values");
-        tcase_add_loop_test(tc, prefix_has, 0, (int)ARRAY_LEN(members));
-        tcase_add_loop_test(tc, range_overlaps, 0, (int)ARRAY_LEN(overlaps));
-        tcase_add_loop_test(tc, order_and_numbers_agree, 0, (int)ARRAY_LEN(ordered));
+        tcase_add_loop_test(tc, prefix_contains_its_addresses, 0, (int)ARRAY_LEN(members));
+        tcase_add_loop_test(tc, detects_overlapping_ranges, 0, (int)ARRAY_LEN(overlaps));
+        tcase_add_loop_test(tc, ordering_and_integer_conversion_agree, 0, (int)ARRAY_LEN(ordered));
         tcase_add_test(tc, families_are_ordered);
-        tcase_add_loop_test(tc, kind_of_address, 0, (int)ARRAY_LEN(kinds));
-        tcase_add_test(tc, counting_buggy_ones_agrees_with_looking);
-        tcase_add_test(tc, hash_spreads_neighbours);
+        tcase_add_loop_test(tc, classifies_addresses, 0, (int)ARRAY_LEN(kinds));
+        tcase_add_test(tc, buggy_count_matches_enumeration);
+        tcase_add_test(tc, hash_spreads_adjacent_addresses);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

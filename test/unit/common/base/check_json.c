@@ -39,7 +39,7 @@ static const struct {
         { "[" STR16("[],[],[],[],[],") "[]]", 0 }, /* Many arrays, but shallow nesting. */
 };
 
-START_TEST(document)
+START_TEST(parses_or_rejects_document)
 {
         cJSON untouched, *tree = &untouched;
         size_t len = strlen(documents[_i].text);
@@ -59,7 +59,7 @@ START_TEST(document)
 }
 END_TEST
 
-START_TEST(nul_byte_is_refused)
+START_TEST(nul_byte_is_rejected)
 {
         static const char hidden[] = "{\"a\":1}\0{\"a\":2}", in_text[] = "{\"a\":\"b\0c\"}";
         cJSON *tree = NULL;
@@ -85,7 +85,7 @@ static const struct {
         { "{}\n{", ERR_MALFORMED },
 };
 
-START_TEST(documents_may_follow_each_other)
+START_TEST(parses_concatenated_documents)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         int r = json_parse_all(&tree, sequences[_i].text, strlen(sequences[_i].text));
@@ -112,7 +112,7 @@ static const struct {
         { "{\"k\\u0000\":\"no\",\"k\":\"yes\"}", "yes" },
 };
 
-START_TEST(nul_escape_is_kept_visible)
+START_TEST(nul_escape_becomes_replacement_character)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *text = NULL;
@@ -184,7 +184,7 @@ static const struct {
         { "arr", { -EPROTOTYPE, -EPROTOTYPE, -EPROTOTYPE, -EPROTOTYPE, 0 } },
 };
 
-START_TEST(access_by_type)
+START_TEST(accessors_check_the_type)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *obj, *arr;
@@ -210,7 +210,7 @@ START_TEST(access_by_type)
 }
 END_TEST
 
-START_TEST(values_are_right)
+START_TEST(accessors_return_the_values)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *str;
@@ -254,7 +254,7 @@ static const struct {
         { "arr.0", NULL },
 };
 
-START_TEST(path)
+START_TEST(looks_up_dotted_paths)
 {
         static const char text[] =
                 "{\"a\":\"top\",\"spec\":{\"b\":\"below\",\"num\":5,\"nil\":null,\"deep\":{\"c\":"
@@ -348,16 +348,16 @@ int main(void)
         Suite *s = suite_create("json");
         TCase *tc = tcase_create("parse");
 
-        tcase_add_loop_test(tc, document, 0, (int)ARRAY_LEN(documents));
-        tcase_add_test(tc, nul_byte_is_refused);
-        tcase_add_loop_test(tc, documents_may_follow_each_other, 0, (int)ARRAY_LEN(sequences));
-        tcase_add_loop_test(tc, nul_escape_is_kept_visible, 0, (int)ARRAY_LEN(nul_escapes));
+        tcase_add_loop_test(tc, parses_or_rejects_document, 0, (int)ARRAY_LEN(documents));
+        tcase_add_test(tc, nul_byte_is_rejected);
+        tcase_add_loop_test(tc, parses_concatenated_documents, 0, (int)ARRAY_LEN(sequences));
+        tcase_add_loop_test(tc, nul_escape_becomes_replacement_character, 0, (int)ARRAY_LEN(nul_escapes));
         tcase_add_test(tc, parse_survives_failing_allocations);
         suite_add_tcase(s, tc);
         tc = tcase_create("access");
-        tcase_add_loop_test(tc, access_by_type, 0, (int)ARRAY_LEN(accesses));
-        tcase_add_test(tc, values_are_right);
-        tcase_add_loop_test(tc, path, 0, (int)ARRAY_LEN(paths));
+        tcase_add_loop_test(tc, accessors_check_the_type, 0, (int)ARRAY_LEN(accesses));
+        tcase_add_test(tc, accessors_return_the_values);
+        tcase_add_loop_test(tc, looks_up_dotted_paths, 0, (int)ARRAY_LEN(paths));
         suite_add_tcase(s, tc);
         tc = tcase_create("time");
         tcase_add_loop_test(tc, time_parses, 0, (int)ARRAY_LEN(times));

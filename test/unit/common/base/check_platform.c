@@ -14,7 +14,7 @@
 
 #define YEAR_2100 4102444800 /* Friday, January 1, 2100. */
 
-START_TEST(wide_enough)
+START_TEST(time_and_offsets_have_64_bits)
 {
         ck_assert_uint_eq(sizeof(time_t), 8);
         ck_assert_uint_eq(sizeof(off_t), 8);
@@ -23,7 +23,7 @@ END_TEST
 
 /* uv_fs_t contains an off_t. If libuv was compiled with a different off_t width, libuv would write past the
  * end of this program's structs. */
-START_TEST(libuv_agrees)
+START_TEST(libuv_struct_sizes_match)
 {
 #define SAME(KIND, type) ck_assert_uint_eq(uv_req_size(UV_##KIND), sizeof(uv_##type##_t));
         UV_REQ_TYPE_MAP(SAME)
@@ -66,8 +66,8 @@ static Suite *suite(void)
 
         suite_add_tcase(s, tc);
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, wide_enough);
-        tcase_add_test(tc, libuv_agrees);
+        tcase_add_test(tc, time_and_offsets_have_64_bits);
+        tcase_add_test(tc, libuv_struct_sizes_match);
         tcase_add_test(tc, http_dates_after_2038);
         tcase_add_test(tc, certificates_after_2038);
         return s;

@@ -19,7 +19,7 @@
 struct elem {
         struct tree_node node;
         int key;
-        bool in;
+        bool in_tree;
 };
 
 static int elem_cmp(struct tree_node *a, struct tree_node *b)
@@ -38,15 +38,15 @@ static int key_cmp(const void *key, struct tree_node *b)
 
 /* Returns the height of the subtree. Fails the test if sibling heights differ by more than one, or if a
  * parent pointer or balance factor is wrong. */
-static int height(const struct tree_node *n, const struct tree_node *parent)
+static int checked_height(const struct tree_node *n, const struct tree_node *parent)
 {
         int l, r;
 
         if (!n)
                 return 0;
         MUST((const struct tree_node *)(n->parent_balance & ~(uintptr_t)3) == parent);
-        l = height(n->child[0], n);
-        r = height(n->child[1], n);
+        l = checked_height(n->child[0], n);
+        r = checked_height(n->child[1], n);
         MUST(abs(l - r) <= 1);
         MUST((int)(n->parent_balance & 3) - 1 == r - l);
         return 1 + MAX(l, r);
@@ -54,25 +54,25 @@ static int height(const struct tree_node *n, const struct tree_node *parent)
 
 #define N_KEYS 160
 
-static void compare(const struct tree *t, struct elem *all)
+static void check_against_reference(const struct tree *t, struct elem *all)
 {
         struct tree_node *n = tree_first(t), *last = NULL;
         size_t count = 0;
 
-        height(t->root, NULL);
+        checked_height(t->root, NULL);
         for (int k = 0; k < N_KEYS; k++) {
                 struct tree_node *at_least = NULL, *at_most = NULL;
 
                 for (int i = k; i < N_KEYS && !at_least; i++)
-                        if (all[i].in)
+                        if (all[i].in_tree)
                                 at_least = &all[i].node;
                 for (int i = k; i >= 0 && !at_most; i--)
-                        if (all[i].in)
+                        if (all[i].in_tree)
                                 at_most = &all[i].node;
                 MUST(tree_at_least(t, &k, key_cmp) == at_least);
                 MUST(tree_at_most(t, &k, key_cmp) == at_most);
-                MUST(tree_find(t, &k, key_cmp) == (all[k].in ? &all[k].node : NULL));
-                if (!all[k].in)
+                MUST(tree_find(t, &k, key_cmp) == (all[k].in_tree ? &all[k].node : NULL));
+                if (!all[k].in_tree)
                         continue;
                 MUST(n == &all[k].node);
                 MUST(tree_prev(n) == last);
@@ -88,9 +88,9 @@ static void compare(const struct tree *t, struct elem *all)
 static const struct {
         const char *name;
         unsigned insert_percent;
-} mixes[] = { { "growing", 70 }, { "even", 50 }, { "shrinking", 35 } };
+} workloads[] = { { "growing", 70 }, { "even", 50 }, { "shrinking", 35 } };
 
-START_TEST(random_operations)
+START_TEST(random_operations_match_reference)
 {
         struct rng rng = { 42 + (uint64_t)_i };
         struct tree t = TREE_INIT;
@@ -103,32 +103,32 @@ START_TEST(random_operations)
         for (int op = 0; op < 1500; op++) {
                 struct elem *e = &all[rng_below(&rng, N_KEYS)];
 
-                if (rng_below(&rng, 100) < mixes[_i].insert_percent) {
-                        struct elem twin = { .key = e->key };
+                if (rng_below(&rng, 100) < workloads[_i].insert_percent) {
+                        struct elem duplicate = { .key = e->key };
 
-                        n = tree_insert(&t, e->in ? &twin.node : &e->node, elem_cmp);
-                        ck_assert_ptr_eq(n, e->in ? &e->node : NULL);
-                        e->in = true;
-                } else if (e->in) {
+                        n = tree_insert(&t, e->in_tree ? &duplicate.node : &e->node, elem_cmp);
+                        ck_assert_ptr_eq(n, e->in_tree ? &e->node : NULL);
+                        e->in_tree = true;
+                } else if (e->in_tree) {
                         tree_remove(&t, &e->node);
-                        e->in = false;
+                        e->in_tree = false;
                 }
-                compare(&t, all);
+                check_against_reference(&t, all);
         }
         while ((n = tree_pop_any(&t))) {
                 struct elem *e = container_of(n, struct elem, node);
 
-                ck_assert(e->in);
-                e->in = false;
+                ck_assert(e->in_tree);
+                e->in_tree = false;
         }
         for (int i = 0; i < N_KEYS; i++)
-                ck_assert_msg(!all[i].in, "key %d was lost", i);
+                ck_assert_msg(!all[i].in_tree, "key %d was lost", i);
         ck_assert_uint_eq(t.n, 0);
         free(all);
 }
 END_TEST
 
-START_TEST(ordered_growth_stays_low)
+START_TEST(sorted_insertion_stays_balanced)
 {
         enum { N = 4096 };
         struct tree t = TREE_INIT;
@@ -140,14 +140,14 @@ START_TEST(ordered_growth_stays_low)
                 all[i].key = _i ? N - i : i;
                 ck_assert_ptr_null(tree_insert(&t, &all[i].node, elem_cmp));
         }
-        ck_assert_int_le(height(t.root, NULL), 17); /* The height of an AVL tree is at most 1.44 log2(n). */
+        ck_assert_int_le(checked_height(t.root, NULL), 17); /* The height of an AVL tree is at most 1.44 log2(n). */
         TREE_FOREACH (n, &t)
                 ck_assert_int_eq(container_of(n, struct elem, node)->key, want++ + (_i ? 1 : 0));
         free(all);
 }
 END_TEST
 
-START_TEST(empty_tree)
+START_TEST(empty_tree_returns_null)
 {
         struct tree t = TREE_INIT;
         int k = 1;
@@ -167,8 +167,8 @@ int main(void)
         TCase *tc = tcase_create("tree");
 
         suite_add_tcase(s, tc);
-        tcase_add_loop_test(tc, random_operations, 0, (int)ARRAY_LEN(mixes));
-        tcase_add_loop_test(tc, ordered_growth_stays_low, 0, 2);
-        tcase_add_test(tc, empty_tree);
+        tcase_add_loop_test(tc, random_operations_match_reference, 0, (int)ARRAY_LEN(workloads));
+        tcase_add_loop_test(tc, sorted_insertion_stays_balanced, 0, 2);
+        tcase_add_test(tc, empty_tree_returns_null);
         return unit_main(s);
 }

@@ -14,7 +14,7 @@
 static const struct {
         const char *yaml;
         const char *json; /* Expected result as compact JSON; NULL if an error is expected. */
-        const char *words; /* Substring of the expected error message. */
+        const char *message; /* Substring of the expected error message. */
 } documents[] = {
         { "", "null", NULL },
         { "---\n", "null", NULL },
@@ -73,7 +73,7 @@ static const struct {
         { "a: 1\n---\nb: 2", NULL, "more than one document" },
 };
 
-START_TEST(document)
+START_TEST(parses_or_rejects_document)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         size_t len = strlen(documents[_i].yaml);
@@ -88,7 +88,7 @@ START_TEST(document)
         if (!documents[_i].json) {
                 ck_assert_msg(r == ERR_MALFORMED, "%s: got %d", documents[_i].yaml, r);
                 ck_assert_ptr_null(tree);
-                ck_assert_msg(strstr(e.text, documents[_i].words) != NULL, "%s", e.text);
+                ck_assert_msg(strstr(e.text, documents[_i].message) != NULL, "%s", e.text);
                 ck_assert_int_eq(yaml_parse(&tree, documents[_i].yaml, len, NULL), ERR_MALFORMED);
                 return;
         }
@@ -166,7 +166,7 @@ static const struct {
         { "nan", NULL },
 };
 
-START_TEST(scalar)
+START_TEST(resolves_plain_scalars)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         char yaml[128], want[128], *text;
@@ -182,7 +182,7 @@ START_TEST(scalar)
 }
 END_TEST
 
-START_TEST(several_documents)
+START_TEST(parses_multiple_documents)
 {
         static const char yaml[] = "a: &x 1\n---\n---\n# nothing\n---\n- b\n...\n---\nlast\n";
         CLEANUP(json_deletep) cJSON *docs = NULL;
@@ -202,19 +202,19 @@ START_TEST(several_documents)
 END_TEST
 
 /* Parses @n nested lists between @prefix and @suffix. */
-static int parse_nested(unsigned n, const char *around_open, const char *around_close)
+static int parse_nested(unsigned n, const char *prefix, const char *suffix)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
         struct err e;
         int r;
 
-        buf_adds(&b, around_open);
+        buf_adds(&b, prefix);
         for (unsigned i = 0; i < n; i++)
                 buf_addc(&b, '[');
         for (unsigned i = 0; i < n; i++)
                 buf_addc(&b, ']');
-        buf_adds(&b, around_close);
+        buf_adds(&b, suffix);
         r = yaml_parse(&tree, b.p, b.len, &e);
         if (r < 0)
                 ck_assert_ptr_nonnull(strstr(e.text, "nested deeper than 64"));
@@ -333,9 +333,9 @@ int main(void)
         Suite *s = suite_create("yaml");
         TCase *tc = tcase_create("yaml");
 
-        tcase_add_loop_test(tc, document, 0, (int)ARRAY_LEN(documents));
-        tcase_add_loop_test(tc, scalar, 0, (int)ARRAY_LEN(scalars));
-        tcase_add_test(tc, several_documents);
+        tcase_add_loop_test(tc, parses_or_rejects_document, 0, (int)ARRAY_LEN(documents));
+        tcase_add_loop_test(tc, resolves_plain_scalars, 0, (int)ARRAY_LEN(scalars));
+        tcase_add_test(tc, parses_multiple_documents);
         tcase_add_test(tc, survives_failing_allocations);
         suite_add_tcase(s, tc);
         tc = tcase_create("bounds");
