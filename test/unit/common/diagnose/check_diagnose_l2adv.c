@@ -9,19 +9,19 @@
 #include "test/lib/unit.h"
 
 /* The fixture has the pools "a" (tier: gold), "b" (tier: iron) and "c", and the nodes n1 (rack: 1) and n2. */
-struct stage {
-        struct object *pools[3], *nodes[2], *ads[4];
-        const struct object *pool_v[3], *node_v[2], *ad_v[4];
-        struct diagnose_l2adv_input w;
+struct fixture {
+        struct object *pools[3], *nodes[2], *l2advs[4];
+        const struct object *pool_v[3], *node_v[2], *l2adv_v[4];
+        struct diagnose_l2adv_input input;
 };
 
-static void stage_init(struct stage *s)
+static void fixture_init(struct fixture *s)
 {
         static const char *const pools[][2] = { { "a", "'labels':{'tier':'gold'}" },
                 { "b", "'labels':{'tier':'iron'}" }, { "c", "'labels':{}" } };
         static const char *const nodes[][2] = { { "n1", "'labels':{'rack':'1'}" }, { "n2", "'labels':{}" } };
 
-        *s = (struct stage){ .w = { .nodes_known = true } };
+        *s = (struct fixture){ .input = { .nodes_known = true } };
         for (size_t i = 0; i < 3; i++) {
                 s->pools[i] = object_make(pool_decode,
                         &(struct object_text){
@@ -33,46 +33,46 @@ static void stage_init(struct stage *s)
                         node_decode, &(struct object_text){ NULL, nodes[i][0], 1, nodes[i][1], NULL, NULL });
                 s->node_v[i] = s->nodes[i];
         }
-        s->w.pools = s->pool_v;
-        s->w.n_pools = 3;
-        s->w.nodes = s->node_v;
-        s->w.n_nodes = 2;
-        s->w.l2advs = s->ad_v;
+        s->input.pools = s->pool_v;
+        s->input.n_pools = 3;
+        s->input.nodes = s->node_v;
+        s->input.n_nodes = 2;
+        s->input.l2advs = s->l2adv_v;
 }
 
-static void add_ad(struct stage *s, const char *spec)
+static void add_l2adv(struct fixture *s, const char *spec)
 {
         static const char *const names[] = { "ad1", "ad2", "ad3", "ad4" };
-        size_t i = s->w.n_l2advs++;
+        size_t i = s->input.n_l2advs++;
 
-        s->ads[i] = object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, NULL, spec, NULL });
-        s->ad_v[i] = s->ads[i];
+        s->l2advs[i] = object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, NULL, spec, NULL });
+        s->l2adv_v[i] = s->l2advs[i];
 }
 
-static void stage_fini(struct stage *s)
+static void fixture_fini(struct fixture *s)
 {
         for (size_t i = 0; i < 3; i++)
                 arena_free(s->pools[i]->arena);
         for (size_t i = 0; i < 2; i++)
                 arena_free(s->nodes[i]->arena);
-        for (size_t i = 0; i < s->w.n_l2advs; i++)
-                arena_free(s->ads[i]->arena);
+        for (size_t i = 0; i < s->input.n_l2advs; i++)
+                arena_free(s->l2advs[i]->arena);
 }
 
 #define GOLD    "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'gold'}}]"
 #define NONE    "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'none'}}]"
 #define RACK1   "'nodeSelectors':[{'matchLabels':{'rack':'1'}}]"
-#define NOWHERE "'nodeSelectors':[{'matchLabels':{'rack':'9'}}]"
-#define WRONG   "'nodeSelectors':[{'matchExpressions':[{'key':'a','operator':'Near','values':['b']}]}"
+#define NO_MATCHING_NODE "'nodeSelectors':[{'matchLabels':{'rack':'9'}}]"
+#define BAD_SELECTOR   "'nodeSelectors':[{'matchExpressions':[{'key':'a','operator':'Near','values':['b']}]}"
 #define INVALID "'interfaces':5"
 
 enum { NO_POOLS = 1, NO_NODES = 2, NODES_UNKNOWN = 4 };
 
 static const struct {
         const char *name, *spec;
-        unsigned stage;
+        unsigned flags;
         const char *reason, *message, *covers;
-} ad_cases[] = {
+} l2adv_cases[] = {
         { "empty: everything", NULL, 0, "Effective", "announces the addresses of all pools", "abc" },
         { "by name", "'ipAddressPools':['b']", 0, "Effective", "announces the addresses of pools \"b\"",
                 "b" },
@@ -90,20 +90,20 @@ static const struct {
                 "it selects no pool; there is no pool \"zz\", \"yy\"", "" },
         { "no pool at all", NULL, NO_POOLS, "NoPools", "it selects no pool", "" },
         { "some nodes", RACK1, 0, "Effective", "announces the addresses of all pools", "abc" },
-        { "no node", NOWHERE, 0, "NoNodes", "it selects no node", "" },
+        { "no node", NO_MATCHING_NODE, 0, "NoNodes", "it selects no node", "" },
         { "no node in the cluster", NULL, NO_NODES, "NoNodes", "it selects no node", "" },
-        { "nodes are not known", NOWHERE, NODES_UNKNOWN, "Effective", "announces the addresses of all pools",
+        { "nodes are not known", NO_MATCHING_NODE, NODES_UNKNOWN, "Effective", "announces the addresses of all pools",
                 "abc" },
-        { "all at once", NOWHERE ",'ipAddressPools':['zz']", 0, "NoPools",
+        { "all at once", NO_MATCHING_NODE ",'ipAddressPools':['zz']", 0, "NoPools",
                 "it selects no pool; it selects no node; there is no pool \"zz\"", "" },
         { "invalid", INVALID, 0, "InvalidSpec", "it is not used: interfaces is not a list of texts", "" },
         { "a pool twice", "'ipAddressPools':['b','b']", 0, "InvalidSpec",
                 "not all of it is used: duplicate definition of ipAddressPools \"b\"", "b" },
-        { "a wrong selector selects nothing", WRONG "]", 0, "InvalidSpec",
+        { "a wrong selector selects nothing", BAD_SELECTOR "]", 0, "InvalidSpec",
                 "not all of it is used: nodeSelectors[0]: matchExpressions[0]: unknown operator \"Near\", "
                 "want In, NotIn, Exists or DoesNotExist; it selects no node",
                 "" },
-        { "and leaves the others", WRONG ",{'matchLabels':{'rack':'1'}}]", 0, "InvalidSpec",
+        { "and leaves the others", BAD_SELECTOR ",{'matchLabels':{'rack':'1'}}]", 0, "InvalidSpec",
                 "not all of it is used: nodeSelectors[0]: matchExpressions[0]: unknown operator \"Near\", "
                 "want In, NotIn, Exists or DoesNotExist",
                 "abc" },
@@ -111,36 +111,36 @@ static const struct {
                 "there is no pool \"\?\?\?\"", "b" },
 };
 
-START_TEST(judges_advertisements)
+START_TEST(evaluates_l2advertisements)
 {
         struct diagnose_l2adv_result v;
-        struct stage s;
+        struct fixture s;
         char covers[8] = "";
         size_t n = 0;
 
-        stage_init(&s);
-        add_ad(&s, ad_cases[_i].spec);
-        s.w.n_pools = ad_cases[_i].stage & NO_POOLS ? 0 : 3;
-        s.w.n_nodes = ad_cases[_i].stage & (NO_NODES | NODES_UNKNOWN) ? 0 : 2;
-        s.w.nodes_known = !(ad_cases[_i].stage & NODES_UNKNOWN);
-        diagnose_l2adv(&v, &s.w, l2adv_of(s.ads[0]));
-        ck_assert_msg(strcmp(v.reason, ad_cases[_i].reason) == 0, "%s: %s", ad_cases[_i].name, v.reason);
-        ck_assert_msg(strcmp(v.message, ad_cases[_i].message) == 0, "%s: %s", ad_cases[_i].name, v.message);
+        fixture_init(&s);
+        add_l2adv(&s, l2adv_cases[_i].spec);
+        s.input.n_pools = l2adv_cases[_i].flags & NO_POOLS ? 0 : 3;
+        s.input.n_nodes = l2adv_cases[_i].flags & (NO_NODES | NODES_UNKNOWN) ? 0 : 2;
+        s.input.nodes_known = !(l2adv_cases[_i].flags & NODES_UNKNOWN);
+        diagnose_l2adv(&v, &s.input, l2adv_of(s.l2advs[0]));
+        ck_assert_msg(strcmp(v.reason, l2adv_cases[_i].reason) == 0, "%s: %s", l2adv_cases[_i].name, v.reason);
+        ck_assert_msg(strcmp(v.message, l2adv_cases[_i].message) == 0, "%s: %s", l2adv_cases[_i].name, v.message);
         ck_assert(v.ok == (strcmp(v.reason, "Effective") == 0));
-        for (size_t i = 0; i < s.w.n_pools; i++) {
-                diagnose_l2adv_pool(&v, &s.w, pool_of(s.pools[i]));
+        for (size_t i = 0; i < s.input.n_pools; i++) {
+                diagnose_l2adv_pool(&v, &s.input, pool_of(s.pools[i]));
                 ck_assert(v.ok == (strcmp(v.reason, "Advertised") == 0));
                 if (v.ok)
                         covers[n++] = s.pools[i]->name[0];
         }
-        ck_assert_msg(strcmp(covers, ad_cases[_i].covers) == 0, "%s: %s", ad_cases[_i].name, covers);
-        stage_fini(&s);
+        ck_assert_msg(strcmp(covers, l2adv_cases[_i].covers) == 0, "%s: %s", l2adv_cases[_i].name, covers);
+        fixture_fini(&s);
 }
 END_TEST
 
 #define NO_ETH7  "none of its nodes can announce on interface \"eth7\""
 #define ETH7_8   "'interfaces':['eth7','eth8']"
-#define IS(text) "'interfaces':['" text "']"
+#define IFACE(text) "'interfaces':['" text "']"
 
 /* links gives the interface that n1 and n2 each report: a name, "" for none, "?" for an incomplete report, or
  * NULL if the node is not known yet. */
@@ -148,47 +148,47 @@ static const struct {
         const char *name, *links[2], *spec, *reason, *message;
         bool is_advertised; /* Expected result for pool "a". */
 } link_cases[] = {
-        { "some node has it", { "eth0", "eth7" }, IS("eth7"), "Effective",
+        { "some node has it", { "eth0", "eth7" }, IFACE("eth7"), "Effective",
                 "announces the addresses of all pools", true },
-        { "none has it", { "eth0", "eth1" }, IS("eth7"), "UnknownInterfaces", NO_ETH7, false },
+        { "none has it", { "eth0", "eth1" }, IFACE("eth7"), "UnknownInterfaces", NO_ETH7, false },
         { "none of two", { "eth0", "eth1" }, ETH7_8, "UnknownInterfaces", NO_ETH7 ", \"eth8\"", false },
         { "one of two", { "eth0", "eth8" }, ETH7_8, "UnknownInterfaces", NO_ETH7, true },
-        { "only a node that it does not select has it", { "eth0", "eth7" }, RACK1 "," IS("eth7"),
+        { "only a node that it does not select has it", { "eth0", "eth7" }, RACK1 "," IFACE("eth7"),
                 "UnknownInterfaces", NO_ETH7, false },
-        { "one has not told", { "eth0", "?" }, IS("eth7"), "Effective",
+        { "one has not told", { "eth0", "?" }, IFACE("eth7"), "Effective",
                 "announces the addresses of all pools", true },
-        { "one has just come", { "eth0", NULL }, IS("eth7"), "Effective",
+        { "one has just come", { "eth0", NULL }, IFACE("eth7"), "Effective",
                 "announces the addresses of all pools", true },
-        { "one has no speaker", { "eth0", "" }, IS("eth7"), "UnknownInterfaces", NO_ETH7, false },
-        { "none has a speaker", { "", "" }, IS("eth7"), "Effective", "announces the addresses of all pools",
+        { "one has no speaker", { "eth0", "" }, IFACE("eth7"), "UnknownInterfaces", NO_ETH7, false },
+        { "none has a speaker", { "", "" }, IFACE("eth7"), "Effective", "announces the addresses of all pools",
                 true },
 };
 
-START_TEST(judges_interfaces)
+START_TEST(detects_missing_interfaces)
 {
         static const char *const names[] = { "n1", "n2" };
         struct announced_node nodes[2];
         const char *links[2][1];
-        struct announced_speakers said = { .nodes = nodes };
+        struct announced_speakers speakers = { .nodes = nodes };
         struct diagnose_l2adv_result v;
-        struct stage s;
+        struct fixture s;
 
-        stage_init(&s);
-        add_ad(&s, link_cases[_i].spec);
+        fixture_init(&s);
+        add_l2adv(&s, link_cases[_i].spec);
         for (size_t i = 0; i < 2 && link_cases[_i].links[i]; i++) {
                 links[i][0] = link_cases[_i].links[i];
-                nodes[said.n_nodes++] = (struct announced_node){ .name = names[i],
+                nodes[speakers.n_nodes++] = (struct announced_node){ .name = names[i],
                         .ifaces_incomplete = strcmp(links[i][0], "?") == 0,
                         .ifaces = { links[i], links[i][0][0] != '\0' } };
         }
-        s.w.speakers = &said;
-        diagnose_l2adv(&v, &s.w, l2adv_of(s.ads[0]));
+        s.input.speakers = &speakers;
+        diagnose_l2adv(&v, &s.input, l2adv_of(s.l2advs[0]));
         ck_assert_msg(strcmp(v.reason, link_cases[_i].reason) == 0, "%s: %s", link_cases[_i].name, v.reason);
         ck_assert_str_eq(v.message, link_cases[_i].message);
-        diagnose_l2adv_pool(&v, &s.w, pool_of(s.pools[0]));
+        diagnose_l2adv_pool(&v, &s.input, pool_of(s.pools[0]));
         ck_assert_msg(v.ok == link_cases[_i].is_advertised, "%s: %s", link_cases[_i].name, v.message);
         ck_assert(v.ok || strstr(v.message, "; without an interface: \"ad1\""));
-        stage_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -197,7 +197,7 @@ static const struct {
         const char *namespaces[2];
         bool ns_selectors, service_selectors;
         const char *reason, *message;
-} idle_cases[] = {
+} unmatched_cases[] = {
         { { true, "Valid", "" }, { NULL }, false, false, "Valid", "" },
         { { true, "Valid", "" }, { "a", "b" }, false, false, "Waiting",
                 "there is no namespace yet called \"a\", \"b\"" },
@@ -210,18 +210,18 @@ static const struct {
                 "it selects no pool; no namespace matches its namespaceSelectors yet" },
 };
 
-START_TEST(what_may_come_is_no_fault)
+START_TEST(unmatched_selectors_are_not_errors)
 {
-        const char *names[] = { idle_cases[_i].namespaces[0], idle_cases[_i].namespaces[1] };
-        const struct diagnose_l2adv_unmatched idle = { .namespaces = { names, (size_t) !!names[0] + !!names[1] },
-                .ns_selectors = idle_cases[_i].ns_selectors,
-                .service_selectors = idle_cases[_i].service_selectors };
-        struct diagnose_l2adv_result v = idle_cases[_i].before;
+        const char *names[] = { unmatched_cases[_i].namespaces[0], unmatched_cases[_i].namespaces[1] };
+        const struct diagnose_l2adv_unmatched unmatched = { .namespaces = { names, (size_t) !!names[0] + !!names[1] },
+                .ns_selectors = unmatched_cases[_i].ns_selectors,
+                .service_selectors = unmatched_cases[_i].service_selectors };
+        struct diagnose_l2adv_result v = unmatched_cases[_i].before;
 
-        diagnose_l2adv_add_unmatched(&v, &idle);
-        ck_assert(v.ok == idle_cases[_i].before.ok);
-        ck_assert_str_eq(v.reason, idle_cases[_i].reason);
-        ck_assert_str_eq(v.message, idle_cases[_i].message);
+        diagnose_l2adv_add_unmatched(&v, &unmatched);
+        ck_assert(v.ok == unmatched_cases[_i].before.ok);
+        ck_assert_str_eq(v.reason, unmatched_cases[_i].reason);
+        ck_assert_str_eq(v.message, unmatched_cases[_i].message);
 }
 END_TEST
 
@@ -236,9 +236,9 @@ static const struct {
         { "others only", { "'ipAddressPools':['b']" },
                 "nobody answers for its addresses: no L2Advertisement that works selects it" },
         { "one", { GOLD }, "by L2Advertisements \"ad1\"" },
-        { "two of four", { GOLD, "'ipAddressPools':['b']", RACK1, NOWHERE },
+        { "two of four", { GOLD, "'ipAddressPools':['b']", RACK1, NO_MATCHING_NODE },
                 "by L2Advertisements \"ad1\", \"ad3\"" },
-        { "only broken ones", { NOWHERE, INVALID, "'ipAddressPools':['b']", GOLD "," NOWHERE },
+        { "only broken ones", { NO_MATCHING_NODE, INVALID, "'ipAddressPools':['b']", GOLD "," NO_MATCHING_NODE },
                 "nobody answers for its addresses: no L2Advertisement that works selects it; invalid: \"ad2\"; "
                 "without a node: \"ad1\", \"ad4\"" },
         { "one for no Service that can be read", { "'serviceSelectors':[" UNREADABLE "]" },
@@ -247,39 +247,39 @@ static const struct {
                 "by L2Advertisements \"ad1\"" },
 };
 
-START_TEST(judges_pools)
+START_TEST(reports_whether_pool_is_advertised)
 {
         struct diagnose_l2adv_result v;
-        struct stage s;
+        struct fixture s;
 
-        stage_init(&s);
+        fixture_init(&s);
         for (size_t i = 0; i < 4 && pool_cases[_i].specs[i]; i++)
-                add_ad(&s, pool_cases[_i].specs[i]);
-        diagnose_l2adv_pool(&v, &s.w, pool_of(s.pools[0]));
+                add_l2adv(&s, pool_cases[_i].specs[i]);
+        diagnose_l2adv_pool(&v, &s.input, pool_of(s.pools[0]));
         ck_assert_msg(
                 strcmp(v.message, pool_cases[_i].message) == 0, "%s: %s", pool_cases[_i].name, v.message);
-        stage_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(long_lists_are_cut)
+START_TEST(long_name_lists_are_truncated)
 {
         CLEANUP(buf_fini) struct buf spec = BUF_INIT;
         struct diagnose_l2adv_result v;
-        struct stage s;
+        struct fixture s;
 
-        stage_init(&s);
+        fixture_init(&s);
         buf_adds(&spec, "'ipAddressPools':['b'");
         for (int i = 0; i < 40; i++)
                 buf_addf(&spec, ",'p%03d-%0240d'", i, i);
         buf_adds(&spec, "]");
-        add_ad(&s, buf_str(&spec));
-        diagnose_l2adv(&v, &s.w, l2adv_of(s.ads[0]));
+        add_l2adv(&s, buf_str(&spec));
+        diagnose_l2adv(&v, &s.input, l2adv_of(s.l2advs[0]));
         ck_assert_str_eq(v.reason, "UnknownPools");
         ck_assert_uint_lt(strlen(v.message), DIAGNOSE_L2ADV_TEXT_MAX - 1);
         ck_assert_ptr_nonnull(strstr(v.message, "there is no pool \"p000-"));
         ck_assert_ptr_nonnull(strstr(v.message, " and 32 more"));
-        stage_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -288,11 +288,11 @@ static Suite *suite(void)
         Suite *s = suite_create("advert");
         TCase *tc = tcase_create("advert");
 
-        tcase_add_loop_test(tc, judges_advertisements, 0, (int)ARRAY_LEN(ad_cases));
-        tcase_add_loop_test(tc, judges_interfaces, 0, (int)ARRAY_LEN(link_cases));
-        tcase_add_loop_test(tc, what_may_come_is_no_fault, 0, (int)ARRAY_LEN(idle_cases));
-        tcase_add_loop_test(tc, judges_pools, 0, (int)ARRAY_LEN(pool_cases));
-        tcase_add_test(tc, long_lists_are_cut);
+        tcase_add_loop_test(tc, evaluates_l2advertisements, 0, (int)ARRAY_LEN(l2adv_cases));
+        tcase_add_loop_test(tc, detects_missing_interfaces, 0, (int)ARRAY_LEN(link_cases));
+        tcase_add_loop_test(tc, unmatched_selectors_are_not_errors, 0, (int)ARRAY_LEN(unmatched_cases));
+        tcase_add_loop_test(tc, reports_whether_pool_is_advertised, 0, (int)ARRAY_LEN(pool_cases));
+        tcase_add_test(tc, long_name_lists_are_truncated);
         suite_add_tcase(s, tc);
         return s;
 }
