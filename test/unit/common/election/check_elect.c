@@ -15,7 +15,7 @@
 
 /* ---- Known-answer vectors ---- */
 
-static const char *const five[] = { "n1", "n2", "n3", "worker-a", "worker-b", NULL };
+static const char *const five_nodes[] = { "n1", "n2", "n3", "worker-a", "worker-b", NULL };
 static const char *const abc[] = { "node-a", "node-b", "node-c", NULL };
 static const char *const edges[] = { "edge-a", "edge-b", "worker-a", "worker-b", NULL };
 static const char *const iris[] = { "iris1", "iris2", NULL };
@@ -28,36 +28,36 @@ static const struct {
          * known. */
         const char *digests;
 } vectors[] = {
-        { "192.168.1.200", five, "n1 worker-b worker-a n2 n3",
+        { "192.168.1.200", five_nodes, "n1 worker-b worker-a n2 n3",
                 "061da392 5b42b173 63f98853 9b38ee21 db3cb55f" },
-        { "10.4.11.7", five, "n3 worker-b worker-a n1 n2", "58e48065 87005f72 968385f0 dcf68acb f75ddd53" },
-        { "2001:db8::1", five, "worker-b worker-a n2 n3 n1", "32f8e169 42a842e6 6a296099 b098ac6b dd9a9d9c" },
-        { "192.168.1.200", five + 1, "worker-b worker-a n2 n3", NULL },
+        { "10.4.11.7", five_nodes, "n3 worker-b worker-a n1 n2", "58e48065 87005f72 968385f0 dcf68acb f75ddd53" },
+        { "2001:db8::1", five_nodes, "worker-b worker-a n2 n3 n1", "32f8e169 42a842e6 6a296099 b098ac6b dd9a9d9c" },
+        { "192.168.1.200", five_nodes + 1, "worker-b worker-a n2 n3", NULL },
         { "10.0.0.1", abc, "node-b node-a node-c", NULL },
         { "10.0.0.2", abc, "node-b node-c node-a", NULL },
         { "10.20.30.1", edges, "edge-b worker-a edge-a worker-b", NULL },
         { "10.20.30.1", iris, "iris2 iris1", NULL },
         { "10.20.30.2", iris, "iris1 iris2", NULL },
-        { "192.168.1.200", five, "n1 worker-b worker-a n2 n3",
+        { "192.168.1.200", five_nodes, "n1 worker-b worker-a n2 n3",
                 "061da39227ebd145abe7a5877b5dd9fa1305358ebf86e941f32bdd9549e07ba5" },
-        { "10.4.11.7", five, "n3 worker-b worker-a n1 n2",
+        { "10.4.11.7", five_nodes, "n3 worker-b worker-a n1 n2",
                 "58e48065f4127e8c7d4e124ac69634ac921af1885ea2acf3d72b5299f38e4a11" },
-        { "2001:db8::1", five, "worker-b worker-a n2 n3 n1",
+        { "2001:db8::1", five_nodes, "worker-b worker-a n2 n3 n1",
                 "32f8e1696803838a32e83036add9565eb8129345a00b067966f0876be2b2c4f8" },
 };
 
 static const uint64_t everywhere[ELECT_BITMAP_WORDS(MAX_NODES)] = { ~(uint64_t)0, ~(uint64_t)0 };
-static const struct elect_l2adv plain = { .selected_nodes = everywhere };
-static const struct elect_l2adv *const one_plain[] = { &plain };
-static const struct elect_claim simple = { .any_endpoint = true, .l2advs = one_plain, .n_l2advs = 1 };
+static const struct elect_l2adv all_nodes_l2adv = { .selected_nodes = everywhere };
+static const struct elect_l2adv *const all_nodes_l2adv_list[] = { &all_nodes_l2adv };
+static const struct elect_claim simple_claim = { .any_endpoint = true, .l2advs = all_nodes_l2adv_list, .n_l2advs = 1 };
 
-START_TEST(ranks_as_recorded)
+START_TEST(ranks_match_known_vectors)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_node nodes[MAX_NODES] = { 0 };
-        struct elect_node_result places[MAX_NODES];
+        struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
-        struct elect_input in = { .key = vectors[_i].key, .nodes = nodes, .claims = &simple, .n_claims = 1 };
+        struct elect_input in = { .key = vectors[_i].key, .nodes = nodes, .claims = &simple_claim, .n_claims = 1 };
         char order[256] = "", digests[128] = "";
         size_t want_digest = vectors[_i].digests ? strlen(vectors[_i].digests) : 0;
 
@@ -65,13 +65,13 @@ START_TEST(ranks_as_recorded)
                 nodes[in.n_nodes] =
                         (struct elect_node){ vectors[_i].nodes[in.n_nodes], true, false, false, false };
         ck_assert_int_eq(elect_new(&e), 0);
-        ck_assert_int_eq(elect_run(&res, e, &in, places), 0);
-        ck_assert_int_eq(elect_rank(e, &in, places), 0);
+        ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
+        ck_assert_int_eq(elect_rank(e, &in, node_results), 0);
         for (size_t rank = 1; rank <= in.n_nodes; rank++) {
                 for (size_t i = 0; i < in.n_nodes; i++) {
                         size_t bytes = want_digest == 64 ? 32 : 4, at = strlen(digests);
 
-                        if (places[i].rank != rank)
+                        if (node_results[i].rank != rank)
                                 continue;
                         (void)snprintf(order + strlen(order), sizeof(order) - strlen(order), "%s%s",
                                 rank > 1 ? " " : "", nodes[i].name);
@@ -80,8 +80,8 @@ START_TEST(ranks_as_recorded)
                         at += (size_t)snprintf(digests + at, sizeof(digests) - at, "%s", rank > 1 ? " " : "");
                         for (size_t b = 0; b < bytes; b++)
                                 at += (size_t)snprintf(
-                                        digests + at, sizeof(digests) - at, "%02x", places[i].digest[b]);
-                        ck_assert_int_eq(places[i].status, rank == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE);
+                                        digests + at, sizeof(digests) - at, "%02x", node_results[i].digest[b]);
+                        ck_assert_int_eq(node_results[i].status, rank == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE);
                         ck_assert(rank > 1 || res.chosen == i);
                 }
         }
@@ -101,14 +101,14 @@ END_TEST
  *   aMASK        an L2Advertisement that selects these nodes, optionally followed by:
  *   !            the L2Advertisement has serviceSelectors
  *   +NODE=SCORE  the L2Advertisement prefers this node */
-struct built_ad {
+struct test_l2adv {
         uint64_t covers[1];
         int64_t scores[8];
-        struct elect_l2adv ad;
+        struct elect_l2adv l2adv;
 };
 
-struct built {
-        struct built_ad ads[4][4];
+struct test_claims {
+        struct test_l2adv l2advs[4][4];
         const struct elect_l2adv *list[4][4];
         uint64_t local[4][1];
         struct elect_claim claims[4];
@@ -121,10 +121,10 @@ static const char *read_mask(const char *p, uint64_t *ret)
         return p;
 }
 
-static void build_claim(struct built *b, size_t c, const char *text)
+static void build_claim(struct test_claims *b, size_t c, const char *text)
 {
         struct elect_claim *claim = &b->claims[c];
-        struct built_ad *ad = NULL;
+        struct test_l2adv *l2adv = NULL;
         char *end;
 
         claim->local_endpoints = b->local[c];
@@ -138,15 +138,15 @@ static void build_claim(struct built *b, size_t c, const char *text)
                         p = read_mask(p, b->local[c]);
                         break;
                 case 'a':
-                        ad = &b->ads[c][claim->n_l2advs];
-                        ad->ad.selected_nodes = ad->covers;
-                        b->list[c][claim->n_l2advs++] = &ad->ad;
-                        p = read_mask(p, ad->covers);
+                        l2adv = &b->l2advs[c][claim->n_l2advs];
+                        l2adv->l2adv.selected_nodes = l2adv->covers;
+                        b->list[c][claim->n_l2advs++] = &l2adv->l2adv;
+                        p = read_mask(p, l2adv->covers);
                         break;
-                case '!': ad->ad.selects_services = true; break;
+                case '!': l2adv->l2adv.selects_services = true; break;
                 case '+':
-                        ad->ad.scores = ad->scores;
-                        ad->scores[*p - '0'] = strtoll(p + 2, &end, 10);
+                        l2adv->l2adv.scores = l2adv->scores;
+                        l2adv->scores[*p - '0'] = strtoll(p + 2, &end, 10);
                         p = end;
                         break;
                 default: break;
@@ -157,7 +157,7 @@ static void build_claim(struct built *b, size_t c, const char *text)
 /* One letter per elect_node_status: C chosen, r eligible (runner-up), s no speaker, u network unavailable, x
  * excluded, c not covered, l no local endpoint, f serves fewer claims, n not ready, - the IP is not announced
  * at all. */
-static const char letters[] = "Crsuxclfn-";
+static const char status_letters[] = "Crsuxclfn-";
 
 static const struct {
         const char *name;
@@ -166,7 +166,7 @@ static const struct {
         const char *nodes;
         const char *claims[4];
         enum elect_reason reason;
-        const char *places;
+        const char *statuses;
 } cases[] = {
         { "all able", ".....", { "e a01234" }, ELECT_ANNOUNCED, "Crrrr" },
         { "no speaker", "s....", { "e a01234" }, ELECT_ANNOUNCED, "srrrC" },
@@ -210,7 +210,7 @@ static const struct {
         { "both refused for different reasons", ".....", { "e", "" }, ELECT_NO_ADVERTISEMENT, "-----" },
 };
 
-static void build_case(size_t row, struct built *b, struct elect_node *nodes, struct elect_input *in)
+static void build_case(size_t row, struct test_claims *b, struct elect_node *nodes, struct elect_input *in)
 {
         memset(b, 0, sizeof(*b));
         *in = (struct elect_input){
@@ -219,38 +219,38 @@ static void build_case(size_t row, struct built *b, struct elect_node *nodes, st
         for (size_t i = 0; i < 5; i++) {
                 char c = cases[row].nodes[i];
 
-                nodes[i] = (struct elect_node){ five[i], c != 's' && c != 'S', c == 'u', c == 'x' || c == 'S',
+                nodes[i] = (struct elect_node){ five_nodes[i], c != 's' && c != 'S', c == 'u', c == 'x' || c == 'S',
                         c == 'n' };
         }
         for (; in->n_claims < 4 && cases[row].claims[in->n_claims]; in->n_claims++)
                 build_claim(b, in->n_claims, cases[row].claims[in->n_claims]);
 }
 
-static void describe(char out[static 8], const struct elect_node_result *places, size_t n)
+static void format_statuses(char out[static 8], const struct elect_node_result *node_results, size_t n)
 {
         for (size_t i = 0; i < n; i++)
-                out[i] = letters[places[i].status];
+                out[i] = status_letters[node_results[i].status];
         out[n] = '\0';
 }
 
-START_TEST(judges_every_node)
+START_TEST(assigns_status_to_every_node)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_node nodes[8];
-        struct elect_node_result places[8];
+        struct elect_node_result node_results[8];
         struct elect_result res;
         struct elect_input in;
-        struct built b;
+        struct test_claims b;
         char got[8];
 
         build_case((size_t)_i, &b, nodes, &in);
         ck_assert_int_eq(elect_new(&e), 0);
-        ck_assert_int_eq(elect_run(&res, e, &in, places), 0);
-        describe(got, places, 5);
+        ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
+        format_statuses(got, node_results, 5);
         ck_assert_msg(
                 res.reason == cases[_i].reason, "%s: %s", cases[_i].name, elect_reason_name(res.reason));
         ck_assert_msg(
-                strcmp(got, cases[_i].places) == 0, "%s: %s, not %s", cases[_i].name, got, cases[_i].places);
+                strcmp(got, cases[_i].statuses) == 0, "%s: %s, not %s", cases[_i].name, got, cases[_i].statuses);
         ck_assert((res.chosen == SIZE_MAX) == (strchr(got, 'C') == NULL));
 
         /* Reversing the order of the claims must not change the result. */
@@ -260,28 +260,28 @@ START_TEST(judges_every_node)
                 b.claims[c] = b.claims[in.n_claims - 1 - c];
                 b.claims[in.n_claims - 1 - c] = t;
         }
-        ck_assert_int_eq(elect_run(&res, e, &in, places), 0);
-        describe(got, places, 5);
-        ck_assert_str_eq(got, cases[_i].places);
+        ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
+        format_statuses(got, node_results, 5);
+        ck_assert_str_eq(got, cases[_i].statuses);
         ck_assert_int_eq(res.reason, cases[_i].reason);
 }
 END_TEST
 
 /* ---- Properties of random inputs ---- */
 
-struct world {
+struct random_input {
         char names[MAX_NODES][32];
         char key[24];
         struct elect_node nodes[MAX_NODES];
         uint64_t covers[3][2], local[2][2];
         int64_t scores[3][MAX_NODES];
-        struct elect_l2adv ads[3];
+        struct elect_l2adv l2advs[3];
         const struct elect_l2adv *lists[2][3];
         struct elect_claim claims[2];
         struct elect_input in;
 };
 
-static void random_world(struct world *w, struct rng *rng)
+static void make_random_input(struct random_input *w, struct rng *rng)
 {
         memset(w, 0, sizeof(*w));
         w->in = (struct elect_input){ .key = w->key,
@@ -304,7 +304,7 @@ static void random_world(struct world *w, struct rng *rng)
                                 elect_set_bit(w->local[c], i);
         }
         for (size_t a = 0; a < 3; a++)
-                w->ads[a] = (struct elect_l2adv){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL,
+                w->l2advs[a] = (struct elect_l2adv){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL,
                         rng_below(rng, 6) == 0 };
         for (size_t c = 0; c < 2; c++) {
                 w->claims[c] = (struct elect_claim){ .allows_sharing = rng_below(rng, 4) == 0,
@@ -314,12 +314,12 @@ static void random_world(struct world *w, struct rng *rng)
                         .l2advs = w->lists[c] };
                 for (size_t a = 0; a < 3; a++)
                         if (rng_below(rng, 2) > 0)
-                                w->lists[c][w->claims[c].n_l2advs++] = &w->ads[a];
+                                w->lists[c][w->claims[c].n_l2advs++] = &w->l2advs[a];
         }
 }
 
 /* Swaps two nodes in all arrays and bitmaps, which gives the same input in a different order. */
-static void swap_nodes(struct world *w, size_t a, size_t b)
+static void swap_nodes(struct random_input *w, size_t a, size_t b)
 {
         struct elect_node n = w->nodes[a];
 
@@ -342,25 +342,25 @@ static void swap_nodes(struct world *w, size_t a, size_t b)
         }
 }
 
-START_TEST(order_and_losers_change_nothing)
+START_TEST(winner_is_stable_under_reordering_and_removal)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { (uint64_t)_i * 7919 + 1 };
-        struct elect_node_result places[MAX_NODES];
+        struct elect_node_result node_results[MAX_NODES];
         struct elect_result first, again;
-        struct world w;
+        struct random_input w;
 
         ck_assert_int_eq(elect_new(&e), 0);
         for (unsigned round = 0; round < 200; round++) {
                 const char *winner;
                 size_t out;
 
-                random_world(&w, &rng);
-                ck_assert_int_eq(elect_run(&first, e, &w.in, places), 0);
+                make_random_input(&w, &rng);
+                ck_assert_int_eq(elect_run(&first, e, &w.in, node_results), 0);
                 winner = first.chosen == SIZE_MAX ? NULL : w.nodes[first.chosen].name;
                 for (unsigned i = 0; i < 20; i++)
                         swap_nodes(&w, rng_below(&rng, w.in.n_nodes), rng_below(&rng, w.in.n_nodes));
-                ck_assert_int_eq(elect_run(&again, e, &w.in, places), 0);
+                ck_assert_int_eq(elect_run(&again, e, &w.in, node_results), 0);
                 ck_assert_int_eq(again.reason, first.reason);
                 ck_assert_uint_eq(again.n_candidates, first.n_candidates);
                 ck_assert(winner == (again.chosen == SIZE_MAX ? NULL : w.nodes[again.chosen].name));
@@ -372,7 +372,7 @@ START_TEST(order_and_losers_change_nothing)
                         continue;
                 swap_nodes(&w, out, w.in.n_nodes - 1);
                 w.in.n_nodes--;
-                ck_assert_int_eq(elect_run(&again, e, &w.in, places), 0);
+                ck_assert_int_eq(elect_run(&again, e, &w.in, node_results), 0);
                 ck_assert_msg(again.chosen != SIZE_MAX && w.nodes[again.chosen].name == winner,
                         "seed %d round %u: removing a loser moved the address", _i, round);
         }
@@ -383,28 +383,28 @@ START_TEST(rank_agrees_with_run)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { 42 };
-        struct elect_node_result places[MAX_NODES];
+        struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
-        struct world w;
+        struct random_input w;
 
         ck_assert_int_eq(elect_new(&e), 0);
         for (unsigned round = 0; round < 500; round++) {
                 size_t ranked = 0;
 
-                random_world(&w, &rng);
-                ck_assert_int_eq(elect_run(&res, e, &w.in, places), 0);
-                ck_assert_int_eq(elect_rank(e, &w.in, places), 0);
+                make_random_input(&w, &rng);
+                ck_assert_int_eq(elect_run(&res, e, &w.in, node_results), 0);
+                ck_assert_int_eq(elect_rank(e, &w.in, node_results), 0);
                 for (size_t i = 0; i < w.in.n_nodes; i++) {
-                        ranked += places[i].rank > 0;
-                        ck_assert_int_eq(places[i].rank == 1, places[i].status == ELECT_CHOSEN);
-                        ck_assert_int_eq(places[i].rank > 1, places[i].status == ELECT_ELIGIBLE);
+                        ranked += node_results[i].rank > 0;
+                        ck_assert_int_eq(node_results[i].rank == 1, node_results[i].status == ELECT_CHOSEN);
+                        ck_assert_int_eq(node_results[i].rank > 1, node_results[i].status == ELECT_ELIGIBLE);
                 }
                 ck_assert_uint_eq(ranked, res.n_candidates);
         }
 }
 END_TEST
 
-START_TEST(nothing_to_elect)
+START_TEST(empty_input_elects_no_node)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_input in = { .key = "10.0.0.1" };
@@ -418,7 +418,7 @@ START_TEST(nothing_to_elect)
 }
 END_TEST
 
-START_TEST(every_code_has_words)
+START_TEST(every_code_has_a_message)
 {
         for (int r = 0; r < ELECT_N_REASONS; r++) {
                 ck_assert_uint_gt(strlen(elect_reason_name((enum elect_reason)r)), 0);
@@ -432,13 +432,13 @@ START_TEST(every_code_has_words)
 }
 END_TEST
 
-START_TEST(survives_no_memory)
+START_TEST(handles_allocation_failure)
 {
         struct elect_node nodes[8];
-        struct elect_node_result places[8];
+        struct elect_node_result node_results[8];
         struct elect_result res;
         struct elect_input in;
-        struct built b;
+        struct test_claims b;
         unsigned n;
 
         build_case(0, &b, nodes, &in);
@@ -449,9 +449,9 @@ START_TEST(survives_no_memory)
                 alloc_fault_arm(n);
                 r = elect_new(&e);
                 if (r == 0)
-                        r = elect_run(&res, e, &in, places);
+                        r = elect_run(&res, e, &in, node_results);
                 if (r == 0)
-                        r = elect_rank(e, &in, places);
+                        r = elect_rank(e, &in, node_results);
                 elect_free(e);
                 if (!alloc_fault_disarm())
                         break;
@@ -466,13 +466,13 @@ int main(void)
         Suite *s = suite_create("elect");
         TCase *tc = tcase_create("elect");
 
-        tcase_add_loop_test(tc, ranks_as_recorded, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, judges_every_node, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, order_and_losers_change_nothing, 0, 5);
+        tcase_add_loop_test(tc, ranks_match_known_vectors, 0, (int)ARRAY_LEN(vectors));
+        tcase_add_loop_test(tc, assigns_status_to_every_node, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, winner_is_stable_under_reordering_and_removal, 0, 5);
         tcase_add_test(tc, rank_agrees_with_run);
-        tcase_add_test(tc, nothing_to_elect);
-        tcase_add_test(tc, every_code_has_words);
-        tcase_add_test(tc, survives_no_memory);
+        tcase_add_test(tc, empty_input_elects_no_node);
+        tcase_add_test(tc, every_code_has_a_message);
+        tcase_add_test(tc, handles_allocation_failure);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
