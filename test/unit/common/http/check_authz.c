@@ -18,10 +18,10 @@
 #define USER \
         "{\"username\":\"system:serviceaccount:mon:prom\",\"uid\":\"u1\",\"groups\":[\"a\",\"b\"]," \
         "\"extra\":{\"k\":[\"v\"]},\"other\":1}"
-#define KNOWN   "{\"kind\":\"TokenReview\",\"status\":{\"authenticated\":true,\"user\":" USER "}}"
-#define UNKNOWN "{\"kind\":\"TokenReview\",\"status\":{\"error\":\"invalid bearer token\"}}"
-#define MAY     "{\"status\":{\"allowed\":true}}"
-#define MAY_NOT "{\"status\":{\"allowed\":false}}"
+#define TOKEN_VALID   "{\"kind\":\"TokenReview\",\"status\":{\"authenticated\":true,\"user\":" USER "}}"
+#define TOKEN_INVALID "{\"kind\":\"TokenReview\",\"status\":{\"error\":\"invalid bearer token\"}}"
+#define ACCESS_ALLOWED     "{\"status\":{\"allowed\":true}}"
+#define ACCESS_DENIED "{\"status\":{\"allowed\":false}}"
 
 struct call {
         char path[80], body[512];
@@ -29,20 +29,20 @@ struct call {
         void *ctx;
 };
 
-struct api {
+struct fake_api {
         struct call calls[64];
         unsigned n_calls, n_answered;
         int send_error;
         uint64_t now_ms;
         struct authz *a;
-        enum authz_result verdicts[64];
-        unsigned n_verdicts;
+        enum authz_result results[64];
+        unsigned n_results;
         bool free_in_done;
 };
 
 static int fake_send(void *ctx, struct kube_request **ret, const struct kube_call *call)
 {
-        struct api *api = ctx;
+        struct fake_api *api = ctx;
         struct call *c = &api->calls[api->n_calls % 64];
 
         if (ret || strcmp(call->method, "POST") != 0 || call->content_type || call->stream)
@@ -59,21 +59,21 @@ static int fake_send(void *ctx, struct kube_request **ret, const struct kube_cal
 
 static uint64_t fake_now(void *ctx)
 {
-        return ((struct api *)ctx)->now_ms;
+        return ((struct fake_api *)ctx)->now_ms;
 }
 
-static void on_verdict(void *ctx, enum authz_result v)
+static void on_result(void *ctx, enum authz_result v)
 {
-        struct api *api = ctx;
+        struct fake_api *api = ctx;
 
-        api->verdicts[api->n_verdicts++] = v;
+        api->results[api->n_results++] = v;
         if (api->free_in_done)
                 api->a = authz_free(api->a);
 }
 
 /* Completes the oldest pending API call with @body. A negative @code or an error @status makes the call
  * fail. */
-static void answer(struct api *api, int code, int status, const char *body)
+static void respond(struct fake_api *api, int code, int status, const char *body)
 {
         struct call *c = &api->calls[api->n_answered++ % 64];
         const struct kube_response res = { .code = code,
@@ -85,7 +85,7 @@ static void answer(struct api *api, int code, int status, const char *body)
         c->on_done(c->ctx, &res);
 }
 
-static void start(struct api *api)
+static void start(struct fake_api *api)
 {
         const struct authz_conf conf = { .send = fake_send, .now_ms = fake_now, .ctx = api };
 
@@ -95,39 +95,39 @@ static void start(struct api *api)
         ck_assert_int_eq(authz_new(&api->a, &conf), 0);
 }
 
-static enum authz_result ask_for(
-        struct api *api, const char *token, const char *verb, struct authz_request **ret)
+static enum authz_result check_verb(
+        struct fake_api *api, const char *token, const char *verb, struct authz_request **ret)
 {
-        return authz_check(api->a, ret, token, verb, "/metrics", on_verdict, api);
+        return authz_check(api->a, ret, token, verb, "/metrics", on_result, api);
 }
 
-static enum authz_result ask(struct api *api, const char *token)
+static enum authz_result check_get(struct fake_api *api, const char *token)
 {
-        struct authz_request *q;
+        struct authz_request *req;
 
-        return ask_for(api, token, "get", &q);
+        return check_verb(api, token, "get", &req);
 }
 
-START_TEST(asks_twice_then_remembers)
+START_TEST(sends_two_reviews_then_caches)
 {
-        struct api api;
+        struct fake_api api;
 
         start(&api);
-        ck_assert_int_eq(ask(&api, "to\"ken"), AUTHZ_PENDING);
+        ck_assert_int_eq(check_get(&api, "to\"ken"), AUTHZ_PENDING);
         ck_assert_str_eq(api.calls[0].path, TOKEN_PATH);
         ck_assert_str_eq(api.calls[0].body,
                 "{\"apiVersion\":\"authentication.k8s.io/v1\",\"kind\":\"TokenReview\",\"spec\":{\"token\":\"to\\\"ken\"}}");
-        answer(&api, 0, 201, KNOWN);
-        ck_assert_uint_eq(api.n_verdicts, 0);
+        respond(&api, 0, 201, TOKEN_VALID);
+        ck_assert_uint_eq(api.n_results, 0);
         ck_assert_str_eq(api.calls[1].path, ACCESS_PATH);
         ck_assert_str_eq(api.calls[1].body,
                 "{\"apiVersion\":\"authorization.k8s.io/v1\",\"kind\":\"SubjectAccessReview\",\"spec\":{"
                 "\"user\":\"system:serviceaccount:mon:prom\",\"uid\":\"u1\",\"groups\":[\"a\",\"b\"],"
                 "\"extra\":{\"k\":[\"v\"]},\"nonResourceAttributes\":{\"path\":\"/metrics\",\"verb\":\"get\"}}}");
-        answer(&api, 0, 201, MAY);
-        ck_assert_uint_eq(api.n_verdicts, 1);
-        ck_assert_int_eq(api.verdicts[0], AUTHZ_ALLOWED);
-        ck_assert_int_eq(ask(&api, "to\"ken"), AUTHZ_ALLOWED);
+        respond(&api, 0, 201, ACCESS_ALLOWED);
+        ck_assert_uint_eq(api.n_results, 1);
+        ck_assert_int_eq(api.results[0], AUTHZ_ALLOWED);
+        ck_assert_int_eq(check_get(&api, "to\"ken"), AUTHZ_ALLOWED);
         ck_assert_uint_eq(api.n_calls, 2);
         authz_free(api.a);
 }
@@ -141,16 +141,16 @@ static const struct {
         int access_status;
         enum authz_result want;
 } reviews[] = {
-        { "allowed", 0, 201, KNOWN, MAY, 201, AUTHZ_ALLOWED },
-        { "not allowed", 0, 201, KNOWN, MAY_NOT, 201, AUTHZ_DENIED },
-        { "denied wins", 0, 201, KNOWN, "{\"status\":{\"allowed\":true,\"denied\":true}}", 201,
+        { "allowed", 0, 201, TOKEN_VALID, ACCESS_ALLOWED, 201, AUTHZ_ALLOWED },
+        { "not allowed", 0, 201, TOKEN_VALID, ACCESS_DENIED, 201, AUTHZ_DENIED },
+        { "denied wins", 0, 201, TOKEN_VALID, "{\"status\":{\"allowed\":true,\"denied\":true}}", 201,
                 AUTHZ_DENIED },
-        { "nothing said", 0, 201, KNOWN, "{\"status\":{}}", 201, AUTHZ_DENIED },
-        { "wrong type", 0, 201, KNOWN, "{\"status\":{\"allowed\":\"true\"}}", 201, AUTHZ_DENIED },
-        { "access: no status", 0, 201, KNOWN, "{}", 201, AUTHZ_FAILED },
-        { "access: no json", 0, 201, KNOWN, "<html>", 201, AUTHZ_FAILED },
-        { "access: forbidden to ask", 0, 201, KNOWN, MAY, 403, AUTHZ_FAILED },
-        { "invalid token", 0, 201, UNKNOWN, NULL, 0, AUTHZ_UNAUTHENTICATED },
+        { "nothing said", 0, 201, TOKEN_VALID, "{\"status\":{}}", 201, AUTHZ_DENIED },
+        { "wrong type", 0, 201, TOKEN_VALID, "{\"status\":{\"allowed\":\"true\"}}", 201, AUTHZ_DENIED },
+        { "access: no status", 0, 201, TOKEN_VALID, "{}", 201, AUTHZ_FAILED },
+        { "access: no json", 0, 201, TOKEN_VALID, "<html>", 201, AUTHZ_FAILED },
+        { "access: forbidden to ask", 0, 201, TOKEN_VALID, ACCESS_ALLOWED, 403, AUTHZ_FAILED },
+        { "invalid token", 0, 201, TOKEN_INVALID, NULL, 0, AUTHZ_UNAUTHENTICATED },
         { "authenticated without a user", 0, 201, "{\"status\":{\"authenticated\":true}}", NULL, 0,
                 AUTHZ_UNAUTHENTICATED },
         { "anonymous", 0, 201,
@@ -166,219 +166,219 @@ static const struct {
         { "token: no json", 0, 201, "", NULL, 0, AUTHZ_FAILED },
 };
 
-START_TEST(judges)
+START_TEST(maps_review_responses_to_results)
 {
-        struct api api;
+        struct fake_api api;
 
         start(&api);
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, reviews[_i].token_code, reviews[_i].token_status, reviews[_i].token_body);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, reviews[_i].token_code, reviews[_i].token_status, reviews[_i].token_body);
         if (reviews[_i].access_body)
-                answer(&api, 0, reviews[_i].access_status, reviews[_i].access_body);
+                respond(&api, 0, reviews[_i].access_status, reviews[_i].access_body);
         ck_assert_uint_eq(api.n_calls, api.n_answered);
-        ck_assert_uint_eq(api.n_verdicts, 1);
-        ck_assert_msg(api.verdicts[0] == reviews[_i].want, "%s: %d", reviews[_i].name, api.verdicts[0]);
+        ck_assert_uint_eq(api.n_results, 1);
+        ck_assert_msg(api.results[0] == reviews[_i].want, "%s: %d", reviews[_i].name, api.results[0]);
         /* A failed check is retried, but any other result comes from the cache. */
-        ck_assert_int_eq(ask(&api, "t"), reviews[_i].want == AUTHZ_FAILED ? AUTHZ_PENDING : reviews[_i].want);
+        ck_assert_int_eq(check_get(&api, "t"), reviews[_i].want == AUTHZ_FAILED ? AUTHZ_PENDING : reviews[_i].want);
         if (api.n_calls > api.n_answered)
-                answer(&api, -ECANCELED, 0, "");
+                respond(&api, -ECANCELED, 0, "");
         authz_free(api.a);
 }
 END_TEST
 
-START_TEST(forgets_in_time)
+START_TEST(cache_entries_expire)
 {
-        struct api api;
+        struct fake_api api;
 
         start(&api);
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, 0, 201, KNOWN);
-        answer(&api, 0, 201, MAY);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_VALID);
+        respond(&api, 0, 201, ACCESS_ALLOWED);
         api.now_ms += 59999;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_ALLOWED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_ALLOWED);
         api.now_ms += 1; /* After 1 min the token is reviewed again, while the permission is still cached. */
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, 0, 201, KNOWN);
-        ck_assert_int_eq(api.verdicts[1], AUTHZ_ALLOWED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_VALID);
+        ck_assert_int_eq(api.results[1], AUTHZ_ALLOWED);
         ck_assert_uint_eq(api.n_calls, 3);
         api.now_ms += 240000; /* After 5 min both reviews are repeated. */
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, 0, 201, KNOWN);
-        answer(&api, 0, 201, MAY_NOT);
-        ck_assert_int_eq(api.verdicts[2], AUTHZ_DENIED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_VALID);
+        respond(&api, 0, 201, ACCESS_DENIED);
+        ck_assert_int_eq(api.results[2], AUTHZ_DENIED);
         api.now_ms += 29999;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_DENIED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_DENIED);
         api.now_ms += 1; /* After 30 s the denial has expired, while the token is still cached. */
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
         ck_assert_str_eq(api.calls[5].path, ACCESS_PATH);
-        answer(&api, 0, 201, MAY);
-        ck_assert_int_eq(api.verdicts[3], AUTHZ_ALLOWED);
+        respond(&api, 0, 201, ACCESS_ALLOWED);
+        ck_assert_int_eq(api.results[3], AUTHZ_ALLOWED);
         authz_free(api.a);
 }
 END_TEST
 
-START_TEST(invalid_tokens_are_remembered)
+START_TEST(invalid_tokens_are_cached)
 {
-        struct api api;
+        struct fake_api api;
 
         start(&api);
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, 0, 201, UNKNOWN);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_INVALID);
         api.now_ms += 59999;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_UNAUTHENTICATED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_UNAUTHENTICATED);
         api.now_ms += 1;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, 0, 201, UNKNOWN);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
 END_TEST
 
-START_TEST(verbs_and_tokens_differ)
+START_TEST(cache_distinguishes_verbs_and_tokens)
 {
-        struct authz_request *q;
-        struct api api;
+        struct authz_request *req;
+        struct fake_api api;
 
         start(&api);
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        answer(&api, 0, 201, KNOWN);
-        answer(&api, 0, 201, MAY);
-        ck_assert_int_eq(ask_for(&api, "t", "head", &q), AUTHZ_PENDING);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_VALID);
+        respond(&api, 0, 201, ACCESS_ALLOWED);
+        ck_assert_int_eq(check_verb(&api, "t", "head", &req), AUTHZ_PENDING);
         ck_assert_str_eq(api.calls[2].path, ACCESS_PATH);
-        answer(&api, 0, 201, MAY_NOT);
-        ck_assert_int_eq(ask_for(&api, "t", "head", &q), AUTHZ_DENIED);
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_ALLOWED);
-        ck_assert_int_eq(ask(&api, "T"), AUTHZ_PENDING);
+        respond(&api, 0, 201, ACCESS_DENIED);
+        ck_assert_int_eq(check_verb(&api, "t", "head", &req), AUTHZ_DENIED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_ALLOWED);
+        ck_assert_int_eq(check_get(&api, "T"), AUTHZ_PENDING);
         ck_assert_str_eq(api.calls[3].path, TOKEN_PATH);
-        answer(&api, 0, 201, UNKNOWN);
+        respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
 END_TEST
 
 START_TEST(cache_is_bounded)
 {
-        struct api api;
+        struct fake_api api;
         char token[16];
 
         start(&api);
         for (int i = 0; i < 200; i++) {
                 (void)snprintf(token, sizeof(token), "%d", i);
-                ck_assert_int_eq(ask(&api, token), AUTHZ_PENDING);
-                answer(&api, 0, 201, UNKNOWN);
-                api.n_verdicts = 0;
+                ck_assert_int_eq(check_get(&api, token), AUTHZ_PENDING);
+                respond(&api, 0, 201, TOKEN_INVALID);
+                api.n_results = 0;
                 api.now_ms++;
         }
         for (int i = 199; i >= 199 - 63; i--) { /* The 64 most recent tokens are cached. */
                 (void)snprintf(token, sizeof(token), "%d", i);
-                ck_assert_int_eq(ask(&api, token), AUTHZ_UNAUTHENTICATED);
+                ck_assert_int_eq(check_get(&api, token), AUTHZ_UNAUTHENTICATED);
         }
-        ck_assert_int_eq(ask(&api, "0"), AUTHZ_PENDING);
-        answer(&api, 0, 201, UNKNOWN);
+        ck_assert_int_eq(check_get(&api, "0"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
 END_TEST
 
-START_TEST(questions_are_bounded)
+START_TEST(pending_checks_are_bounded)
 {
-        struct api api;
+        struct fake_api api;
         char token[16];
 
         start(&api);
         for (int i = 0; i < 16; i++) {
                 (void)snprintf(token, sizeof(token), "%d", i);
-                ck_assert_int_eq(ask(&api, token), AUTHZ_PENDING);
+                ck_assert_int_eq(check_get(&api, token), AUTHZ_PENDING);
         }
-        ck_assert_int_eq(ask(&api, "more"), AUTHZ_BUSY);
+        ck_assert_int_eq(check_get(&api, "more"), AUTHZ_BUSY);
         ck_assert_uint_eq(api.n_calls, 16);
-        answer(&api, 0, 201, KNOWN); /* The second review of a pending check is sent despite the limit. */
+        respond(&api, 0, 201, TOKEN_VALID); /* The second review of a pending check is sent despite the limit. */
         ck_assert_uint_eq(api.n_calls, 17);
         for (int i = 1; i < 16; i++)
-                answer(&api, 0, 201, UNKNOWN);
-        answer(&api, 0, 201, MAY);
-        ck_assert_uint_eq(api.n_verdicts, 16);
-        ck_assert_int_eq(ask(&api, "0"), AUTHZ_ALLOWED);
-        ck_assert_int_eq(ask(&api, "more"), AUTHZ_PENDING);
-        answer(&api, 0, 201, UNKNOWN);
+                respond(&api, 0, 201, TOKEN_INVALID);
+        respond(&api, 0, 201, ACCESS_ALLOWED);
+        ck_assert_uint_eq(api.n_results, 16);
+        ck_assert_int_eq(check_get(&api, "0"), AUTHZ_ALLOWED);
+        ck_assert_int_eq(check_get(&api, "more"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
 END_TEST
 
-START_TEST(cannot_send)
+START_TEST(send_error_fails_the_check)
 {
-        struct api api;
+        struct fake_api api;
 
         start(&api);
         api.send_error = -ENOBUFS;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_FAILED);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_FAILED);
         api.send_error = 0;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
         api.send_error = -ENOBUFS;
-        answer(&api, 0, 201, KNOWN);
-        ck_assert_int_eq(api.verdicts[0], AUTHZ_FAILED);
-        ck_assert_uint_eq(api.n_verdicts, 1);
+        respond(&api, 0, 201, TOKEN_VALID);
+        ck_assert_int_eq(api.results[0], AUTHZ_FAILED);
+        ck_assert_uint_eq(api.n_results, 1);
         authz_free(api.a);
 }
 END_TEST
 
 /* The check is cancelled before the first response (_i 0) or the second (_i 1). For _i 2 and 3, the struct
  * authz is freed at the same two points instead. */
-START_TEST(nobody_waits)
+START_TEST(cancelled_check_has_no_callback)
 {
-        struct authz_request *q;
-        struct api api;
+        struct authz_request *req;
+        struct fake_api api;
 
         start(&api);
-        ck_assert_int_eq(ask_for(&api, "t", "get", &q), AUTHZ_PENDING);
+        ck_assert_int_eq(check_verb(&api, "t", "get", &req), AUTHZ_PENDING);
         if (_i % 2 == 1)
-                answer(&api, 0, 201, KNOWN);
+                respond(&api, 0, 201, TOKEN_VALID);
         if (_i < 2)
-                authz_cancel(q);
+                authz_cancel(req);
         else
                 api.a = authz_free(api.a);
-        answer(&api, 0, 201, _i % 2 ? MAY : KNOWN);
+        respond(&api, 0, 201, _i % 2 ? ACCESS_ALLOWED : TOKEN_VALID);
         ck_assert_uint_eq(api.n_calls, api.n_answered);
-        ck_assert_uint_eq(api.n_verdicts, 0);
+        ck_assert_uint_eq(api.n_results, 0);
         if (_i < 2) { /* The responses to a cancelled check are still cached. */
-                ck_assert_int_eq(ask(&api, "t"), _i ? AUTHZ_ALLOWED : AUTHZ_PENDING);
+                ck_assert_int_eq(check_get(&api, "t"), _i ? AUTHZ_ALLOWED : AUTHZ_PENDING);
                 if (_i == 0) {
                         ck_assert_str_eq(api.calls[1].path, ACCESS_PATH);
-                        answer(&api, 0, 201, MAY);
+                        respond(&api, 0, 201, ACCESS_ALLOWED);
                 }
         }
         authz_free(api.a);
 }
 END_TEST
 
-START_TEST(owner_may_end_it_all_in_done)
+START_TEST(callback_may_free_authz)
 {
-        struct api api;
+        struct fake_api api;
 
         start(&api);
         api.free_in_done = true;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
-        ck_assert_int_eq(ask(&api, "u"), AUTHZ_PENDING);
-        answer(&api, 0, 201, UNKNOWN);
+        ck_assert_int_eq(check_get(&api, "t"), AUTHZ_PENDING);
+        ck_assert_int_eq(check_get(&api, "u"), AUTHZ_PENDING);
+        respond(&api, 0, 201, TOKEN_INVALID);
         ck_assert_ptr_null(api.a);
-        answer(&api, 0, 201, KNOWN);
-        ck_assert_uint_eq(api.n_verdicts, 1);
+        respond(&api, 0, 201, TOKEN_VALID);
+        ck_assert_uint_eq(api.n_results, 1);
         ck_assert_uint_eq(api.n_calls, 2);
 }
 END_TEST
 
-START_TEST(without_memory)
+START_TEST(survives_failing_allocations)
 {
         for (unsigned n = 0;; n++) {
                 enum authz_result v;
-                struct api api;
+                struct fake_api api;
                 bool failed;
 
                 start(&api);
                 alloc_fault_arm(n);
-                v = ask(&api, "t");
+                v = check_get(&api, "t");
                 if (v == AUTHZ_PENDING) {
-                        answer(&api, 0, 201, KNOWN);
+                        respond(&api, 0, 201, TOKEN_VALID);
                         if (api.n_calls == 2)
-                                answer(&api, 0, 201, MAY);
-                        v = api.verdicts[0];
+                                respond(&api, 0, 201, ACCESS_ALLOWED);
+                        v = api.results[0];
                 }
                 failed = alloc_fault_disarm();
                 ck_assert_int_eq(v, failed ? AUTHZ_FAILED : AUTHZ_ALLOWED);
@@ -394,17 +394,17 @@ int main(void)
         Suite *s = suite_create("authz");
         TCase *tc = tcase_create("authz");
 
-        tcase_add_test(tc, asks_twice_then_remembers);
-        tcase_add_loop_test(tc, judges, 0, (int)ARRAY_LEN(reviews));
-        tcase_add_test(tc, forgets_in_time);
-        tcase_add_test(tc, invalid_tokens_are_remembered);
-        tcase_add_test(tc, verbs_and_tokens_differ);
+        tcase_add_test(tc, sends_two_reviews_then_caches);
+        tcase_add_loop_test(tc, maps_review_responses_to_results, 0, (int)ARRAY_LEN(reviews));
+        tcase_add_test(tc, cache_entries_expire);
+        tcase_add_test(tc, invalid_tokens_are_cached);
+        tcase_add_test(tc, cache_distinguishes_verbs_and_tokens);
         tcase_add_test(tc, cache_is_bounded);
-        tcase_add_test(tc, questions_are_bounded);
-        tcase_add_test(tc, cannot_send);
-        tcase_add_loop_test(tc, nobody_waits, 0, 4);
-        tcase_add_test(tc, owner_may_end_it_all_in_done);
-        tcase_add_test(tc, without_memory);
+        tcase_add_test(tc, pending_checks_are_bounded);
+        tcase_add_test(tc, send_error_fails_the_check);
+        tcase_add_loop_test(tc, cancelled_check_has_no_callback, 0, 4);
+        tcase_add_test(tc, callback_may_free_authz);
+        tcase_add_test(tc, survives_failing_allocations);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -9,60 +9,60 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-#define H "Host: x\r\n"
+#define HOST "Host: x\r\n"
 
 static const struct {
         const char *name, *bytes;
         struct http_head want;
 } good_cases[] = {
-        { "plain", "GET /healthz HTTP/1.1\r\n" H "\r\n",
+        { "plain", "GET /healthz HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/healthz", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "query", "GET /readyz?verbose&a=%20 HTTP/1.1\r\n" H "\r\n",
+        { "query", "GET /readyz?verbose&a=%20 HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/readyz", "verbose&a=%20", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "empty query, second mark", "GET /?a?b HTTP/1.1\r\n" H "\r\n",
+        { "empty query, second mark", "GET /?a?b HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/", "a?b", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "empty lines first", "\r\n\r\nGET / HTTP/1.1\r\n" H "\r\n",
+        { "empty lines first", "\r\n\r\nGET / HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "absolute", "GET http://a:1/x?y HTTP/1.1\r\n" H "\r\n",
+        { "absolute", "GET http://a:1/x?y HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/x", "y", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "absolute https", "GET HTTPS://a/ HTTP/1.1\r\n" H "\r\n",
+        { "absolute https", "GET HTTPS://a/ HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "url in the path", "GET /a://b/c HTTP/1.1\r\n" H "\r\n",
+        { "url in the path", "GET /a://b/c HTTP/1.1\r\n" HOST "\r\n",
                 { "GET", "/a://b/c", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "asterisk", "OPTIONS * HTTP/1.1\r\n" H "\r\n",
+        { "asterisk", "OPTIONS * HTTP/1.1\r\n" HOST "\r\n",
                 { "OPTIONS", "*", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "close", "GET / HTTP/1.1\r\n" H "Connection: close\r\n\r\n",
+        { "close", "GET / HTTP/1.1\r\n" HOST "Connection: close\r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, false, false } },
-        { "close in a list", "GET / HTTP/1.1\r\n" H "connection:\tfoo, Close ,bar\r\n\r\n",
+        { "close in a list", "GET / HTTP/1.1\r\n" HOST "connection:\tfoo, Close ,bar\r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, false, false } },
-        { "not close", "GET / HTTP/1.1\r\n" H "Connection: closed, xclose\r\n\r\n",
+        { "not close", "GET / HTTP/1.1\r\n" HOST "Connection: closed, xclose\r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
         { "1.0", "GET / HTTP/1.0\r\n\r\n", { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, false, false } },
         { "1.0 keep-alive", "GET / HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "bearer", "GET / HTTP/1.1\r\n" H "Authorization: Bearer abc.def \r\n\r\n",
+        { "bearer", "GET / HTTP/1.1\r\n" HOST "Authorization: Bearer abc.def \r\n\r\n",
                 { "GET", "/", "", "abc.def", HTTP_BODY_NONE, 0, true, false } },
-        { "bearer, lower case", "GET / HTTP/1.1\r\n" H "authorization:bearer   t\r\n\r\n",
+        { "bearer, lower case", "GET / HTTP/1.1\r\n" HOST "authorization:bearer   t\r\n\r\n",
                 { "GET", "/", "", "t", HTTP_BODY_NONE, 0, true, false } },
-        { "basic", "GET / HTTP/1.1\r\n" H "Authorization: Basic eDp5\r\n\r\n",
+        { "basic", "GET / HTTP/1.1\r\n" HOST "Authorization: Basic eDp5\r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "bearer without token", "GET / HTTP/1.1\r\n" H "Authorization: Bearer \r\n\r\n",
+        { "bearer without token", "GET / HTTP/1.1\r\n" HOST "Authorization: Bearer \r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "length", "POST /v HTTP/1.1\r\n" H "Content-Length: 12\r\n\r\n",
+        { "length", "POST /v HTTP/1.1\r\n" HOST "Content-Length: 12\r\n\r\n",
                 { "POST", "/v", "", NULL, HTTP_BODY_LENGTH, 12, true, false } },
-        { "longest length", "POST /v HTTP/1.1\r\n" H "Content-Length: 999999999999999999\r\n\r\n",
+        { "longest length", "POST /v HTTP/1.1\r\n" HOST "Content-Length: 999999999999999999\r\n\r\n",
                 { "POST", "/v", "", NULL, HTTP_BODY_LENGTH, 999999999999999999, true, false } },
         { "chunked, waiting",
-                "POST /v HTTP/1.1\r\n" H "Transfer-Encoding: Chunked\r\nExpect: 100-Continue\r\n\r\n",
+                "POST /v HTTP/1.1\r\n" HOST "Transfer-Encoding: Chunked\r\nExpect: 100-Continue\r\n\r\n",
                 { "POST", "/v", "", NULL, HTTP_BODY_CHUNKED, 0, true, true } },
         { "upgrade ignored",
-                "GET / HTTP/1.1\r\n" H "Upgrade: h2c\r\nConnection: Upgrade, HTTP2-Settings\r\n\r\n",
+                "GET / HTTP/1.1\r\n" HOST "Upgrade: h2c\r\nConnection: Upgrade, HTTP2-Settings\r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
-        { "8-bit and empty values", "GET / HTTP/1.1\r\n" H "X: \xc3\xbc\r\nY:\r\nZ: \t \r\n\r\n",
+        { "8-bit and empty values", "GET / HTTP/1.1\r\n" HOST "X: \xc3\xbc\r\nY:\r\nZ: \t \r\n\r\n",
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
 };
 
-START_TEST(parses)
+START_TEST(parses_valid_heads)
 {
         const struct http_head *want = &good_cases[_i].want;
         CLEANUP(freep) char *bytes = strdup(good_cases[_i].bytes);
@@ -87,52 +87,52 @@ static const struct {
         int want;
 } bad_cases[] = {
         { "GET /\r\n\r\n", ERR_MALFORMED }, /* An HTTP/0.9 request. */
-        { "GET  / HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET / x HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET /  HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { " GET / HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1 \r\n" H "\r\n", ERR_MALFORMED },
-        { "G(T / HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET x HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET /a\tb HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET /\xc3\xbc HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET /#a HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET http://a HTTP/1.1\r\n" H "\r\n", ERR_REJECTED },
-        { "CONNECT a:1 HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET / HTTP/11\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET / http/1.1\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.10\r\n" H "\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.2\r\n" H "\r\n", ERR_REJECTED },
+        { "GET  / HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET / x HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET /  HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { " GET / HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1 \r\n" HOST "\r\n", ERR_MALFORMED },
+        { "G(T / HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET x HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET /a\tb HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET /\xc3\xbc HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET /#a HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET http://a HTTP/1.1\r\n" HOST "\r\n", ERR_REJECTED },
+        { "CONNECT a:1 HTTP/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET / HTTP/11\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET / http/1.1\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.10\r\n" HOST "\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.2\r\n" HOST "\r\n", ERR_REJECTED },
         { "PRI * HTTP/2.0\r\n\r\n", ERR_REJECTED },
         { "GET / HTTP/1.1\r\n\r\n", ERR_MALFORMED }, /* The Host field is missing. */
-        { "GET / HTTP/1.1\r\n" H H "\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\n" H "\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST HOST "\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\n" HOST "\r\n", ERR_MALFORMED },
         { "GET / HTTP/1.1\r\nHost: x\nX: y\r\n\r\n", ERR_MALFORMED },
         { "GET / HTTP/1.1\r\nHost: x\rX: y\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H "X : y\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H "X: y\r\n z\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H "X\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H ": y\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H "X: \x01\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H "X: \x7f\r\n\r\n", ERR_MALFORMED },
-        { "GET / HTTP/1.1\r\n" H "Authorization: Bearer a\r\nAuthorization: Bearer b\r\n\r\n",
+        { "GET / HTTP/1.1\r\n" HOST "X : y\r\n\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST "X: y\r\n z\r\n\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST "X\r\n\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST ": y\r\n\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST "X: \x01\r\n\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST "X: \x7f\r\n\r\n", ERR_MALFORMED },
+        { "GET / HTTP/1.1\r\n" HOST "Authorization: Bearer a\r\nAuthorization: Bearer b\r\n\r\n",
                 ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: -5\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: +5\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: 5 6\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: 5, 5\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length:\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: 1000000000000000000\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: 5\r\nContent-Length: 5\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n",
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: -5\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: +5\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: 5 6\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: 5, 5\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length:\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: 1000000000000000000\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: 5\r\nContent-Length: 5\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n",
                 ERR_MALFORMED },
-        { "POST / HTTP/1.0\r\n" H "Transfer-Encoding: chunked\r\n\r\n", ERR_MALFORMED },
-        { "POST / HTTP/1.1\r\n" H "Transfer-Encoding: gzip, chunked\r\n\r\n", ERR_REJECTED },
-        { "POST / HTTP/1.1\r\n" H "Expect: 200-ok\r\n\r\n", ERR_REJECTED },
+        { "POST / HTTP/1.0\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n", ERR_MALFORMED },
+        { "POST / HTTP/1.1\r\n" HOST "Transfer-Encoding: gzip, chunked\r\n\r\n", ERR_REJECTED },
+        { "POST / HTTP/1.1\r\n" HOST "Expect: 200-ok\r\n\r\n", ERR_REJECTED },
 };
 
-START_TEST(refuses)
+START_TEST(rejects_invalid_heads)
 {
         CLEANUP(freep) char *bytes = strdup(bad_cases[_i].bytes);
         struct http_head h = { .method = "untouched" };
@@ -143,9 +143,9 @@ START_TEST(refuses)
 }
 END_TEST
 
-START_TEST(refuses_zero_bytes)
+START_TEST(rejects_nul_bytes)
 {
-        static const char text[] = "GET / HTTP/1.1\r\n" H "X: y\r\n\r\n";
+        static const char text[] = "GET / HTTP/1.1\r\n" HOST "X: y\r\n\r\n";
 
         for (size_t i = 0; i < sizeof(text) - 5; i++) {
                 char bytes[sizeof(text)];
@@ -158,7 +158,7 @@ START_TEST(refuses_zero_bytes)
 }
 END_TEST
 
-START_TEST(finds_the_end)
+START_TEST(finds_end_of_head)
 {
         static const char text[] = "\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n\r\nGET / HTTP/1.1\r\n\r\n";
         const size_t end = 4 + 16 + 9 + 2;
@@ -178,7 +178,7 @@ static const struct {
         int want;
         const char *body;
         bool done;
-        size_t rest;
+        size_t leftover;
 } chunk_cases[] = {
         { "none", "0\r\n\r\n", 0, "", true, 0 },
         { "one", "5\r\nhello\r\n0\r\n\r\n", 0, "hello", true, 0 },
@@ -222,14 +222,14 @@ START_TEST(reads_chunks)
                 ck_assert_msg(
                         MIN(r, 0) == chunk_cases[_i].want, "%s: %d, step %zu", chunk_cases[_i].name, r, step);
                 if (r >= 0)
-                        ck_assert_uint_eq(at, len - chunk_cases[_i].rest);
+                        ck_assert_uint_eq(at, len - chunk_cases[_i].leftover);
                 ck_assert_str_eq(buf_str(&body), chunk_cases[_i].body);
                 ck_assert_int_eq(http_chunks_done(&c), chunk_cases[_i].done);
         }
 }
 END_TEST
 
-START_TEST(bounds_chunk_lines)
+START_TEST(limits_chunk_line_length)
 {
         CLEANUP(buf_fini) struct buf body = { .max = 32 };
         struct http_chunks c = { 0 };
@@ -245,7 +245,7 @@ START_TEST(bounds_chunk_lines)
 }
 END_TEST
 
-START_TEST(chunks_without_memory)
+START_TEST(chunks_survive_failing_allocations)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf body = { .max = 1000 };
@@ -279,7 +279,7 @@ static const struct {
                 "HTTP/1.1 299 \r\nDate: Thu, 01 Jan 1970 00:00:00 GMT\r\nContent-Length: 0\r\n\r\n" },
 };
 
-START_TEST(writes_heads)
+START_TEST(writes_response_heads)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -294,14 +294,14 @@ int main(void)
         Suite *s = suite_create("http");
         TCase *tc = tcase_create("http");
 
-        tcase_add_loop_test(tc, parses, 0, (int)ARRAY_LEN(good_cases));
-        tcase_add_loop_test(tc, refuses, 0, (int)ARRAY_LEN(bad_cases));
-        tcase_add_test(tc, refuses_zero_bytes);
-        tcase_add_test(tc, finds_the_end);
+        tcase_add_loop_test(tc, parses_valid_heads, 0, (int)ARRAY_LEN(good_cases));
+        tcase_add_loop_test(tc, rejects_invalid_heads, 0, (int)ARRAY_LEN(bad_cases));
+        tcase_add_test(tc, rejects_nul_bytes);
+        tcase_add_test(tc, finds_end_of_head);
         tcase_add_loop_test(tc, reads_chunks, 0, (int)ARRAY_LEN(chunk_cases));
-        tcase_add_test(tc, bounds_chunk_lines);
-        tcase_add_test(tc, chunks_without_memory);
-        tcase_add_loop_test(tc, writes_heads, 0, (int)ARRAY_LEN(head_cases));
+        tcase_add_test(tc, limits_chunk_line_length);
+        tcase_add_test(tc, chunks_survive_failing_allocations);
+        tcase_add_loop_test(tc, writes_response_heads, 0, (int)ARRAY_LEN(head_cases));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

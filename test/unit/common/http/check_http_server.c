@@ -49,30 +49,30 @@ static const struct {
                 "GET /a? [-] ", false },
 };
 
-START_TEST(exchanges_requests)
+START_TEST(responds_to_requests)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .max_body = 8 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ .max_body = 8 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_expect(&c, exchanges[_i].text, exchanges[_i].status, exchanges[_i].body);
         if (exchanges[_i].closes)
                 tcp_client_wait_closed(&c);
         else
                 tcp_client_expect(&c, GET("/again"), 200, "GET /again? [-] ");
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-START_TEST(bytes_may_trickle)
+START_TEST(accepts_one_byte_at_a_time)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .max_body = 8 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ .max_body = 8 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         for (const char *p = exchanges[_i].text; *p && !c.eof; p++) {
                 tcp_client_send(&c, p, 1);
                 tcp_client_poll(&c);
@@ -80,18 +80,18 @@ START_TEST(bytes_may_trickle)
         tcp_client_expect(&c, strncmp(exchanges[_i].text, "HEAD", 4) == 0 ? NULL : "", exchanges[_i].status,
                 exchanges[_i].body);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-START_TEST(pipelines)
+START_TEST(handles_pipelined_requests)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         for (int i = 0; i < 500; i++) /* The requests together exceed one input buffer. */
                 buf_addf(&text, "POST /%d HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n%03d", i, i);
         tcp_client_send(&c, text.p, text.len);
@@ -102,24 +102,24 @@ START_TEST(pipelines)
                 tcp_client_expect(&c, "", 200, want);
         }
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-START_TEST(waits_for_100_continue)
+START_TEST(sends_100_continue)
 {
-        CLEANUP(freep) char *go_on = NULL;
+        CLEANUP(freep) char *interim = NULL;
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n");
-        go_on = tcp_client_read_response(&c, true);
-        ck_assert_pstr_eq(go_on, "HTTP/1.1 100 Continue\r\n\r\n");
+        interim = tcp_client_read_response(&c, true);
+        ck_assert_pstr_eq(interim, "HTTP/1.1 100 Continue\r\n\r\n");
         tcp_client_expect(&c, "hello", 200, "POST /v? [-] hello");
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -128,135 +128,135 @@ static const struct {
         int status;
 } head_sizes[] = { { 8192, 200 }, { 8193, 431 }, { 20000, 431 } };
 
-START_TEST(bounds_heads)
+START_TEST(limits_head_size)
 {
         static const char first[] = "GET /a HTTP/1.1\r\nHost: x\r\nX: ";
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         buf_adds(&text, first);
         while (text.len < head_sizes[_i].len - 4)
                 buf_addc(&text, 'a');
         buf_adds(&text, "\r\n\r\n");
         tcp_client_expect(&c, text.p, head_sizes[_i].status, NULL);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-START_TEST(answers_a_megabyte)
+START_TEST(sends_large_responses)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
-        http_handler_read_big(&o, &c, GET("/big"), 50);
-        http_handler_read_big(&o, &c, GET("/taken"), 50);
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
+        http_handler_read_big(&h, &c, GET("/big"), 50);
+        http_handler_read_big(&h, &c, GET("/taken"), 50);
         tcp_client_expect(&c, "HEAD /taken HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
         tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
-        http_handler_read_big(&o, &c, GET("/big"), 0);
+        http_handler_read_big(&h, &c, GET("/big"), 0);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
 /* ---- Deferred replies ---- */
 
-START_TEST(answers_later)
+START_TEST(supports_deferred_replies)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/later") GET("/next"));
-        tcp_client_run_until(&o.loop, http_handler_one_pending, &o);
+        tcp_client_run_until(&h.loop, http_handler_one_pending, &h);
         for (int i = 0; i < 20; i++)
                 tcp_client_poll(&c);
         /* Responses must stay in order, so the pipelined request waits. */
-        ck_assert_uint_eq(o.n_requests, 1);
-        http_handler_reply_all(&o);
-        ck_assert_uint_eq(o.n_requests, 1); /* Replying does not call the handler recursively. */
+        ck_assert_uint_eq(h.n_requests, 1);
+        http_handler_reply_all(&h);
+        ck_assert_uint_eq(h.n_requests, 1); /* Replying does not call the handler recursively. */
         tcp_client_expect(&c, "", 200, "at last");
         tcp_client_expect(&c, "", 200, "GET /next? [-] ");
         tcp_client_close(&c);
-        ck_assert_uint_eq(o.n_aborted, 0);
-        http_handler_stop(&o);
+        ck_assert_uint_eq(h.n_aborted, 0);
+        http_handler_stop(&h);
 }
 END_TEST
 
-START_TEST(tells_that_the_client_left)
+START_TEST(aborts_request_when_client_disconnects)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/never"));
-        tcp_client_run_until(&o.loop, http_handler_one_pending, &o);
+        tcp_client_run_until(&h.loop, http_handler_one_pending, &h);
         if (_i == 1) { /* Close with a TCP reset instead of a FIN. */
                 struct linger now = { .l_onoff = 1 };
 
                 (void)setsockopt(c.fd, SOL_SOCKET, SO_LINGER, &now, sizeof(now));
         }
         tcp_client_close(&c);
-        tcp_client_run_until(&o.loop, http_handler_one_aborted, &o);
-        http_handler_stop(&o);
-        ck_assert_uint_eq(o.n_aborted, 1);
+        tcp_client_run_until(&h.loop, http_handler_one_aborted, &h);
+        http_handler_stop(&h);
+        ck_assert_uint_eq(h.n_aborted, 1);
 }
 END_TEST
 
-START_TEST(gives_up_on_its_owner)
+START_TEST(times_out_slow_handler)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .request_timeout_ms = 100 });
-        o.close_in_abort = _i == 1;
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ .request_timeout_ms = 100 });
+        h.close_in_abort = _i == 1;
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/never"));
         if (_i == 0) {
                 tcp_client_expect(&c, "", 503, "no answer in time\n");
-                ck_assert(http_handler_dropped(&o, "timeout") == 1);
+                ck_assert(http_handler_dropped(&h, "timeout") == 1);
         }
         tcp_client_wait_closed(&c);
-        ck_assert_uint_eq(o.n_aborted, 1);
+        ck_assert_uint_eq(h.n_aborted, 1);
         tcp_client_close(&c);
         if (_i == 1) {
-                (void)uv_run(&o.loop, UV_RUN_DEFAULT);
-                ck_assert_uint_eq(o.n_closed, 1);
-                ck_assert_int_eq(uv_loop_close(&o.loop), 0);
-                metrics_free(o.reg);
-                free(o.big);
+                (void)uv_run(&h.loop, UV_RUN_DEFAULT);
+                ck_assert_uint_eq(h.n_closed, 1);
+                ck_assert_int_eq(uv_loop_close(&h.loop), 0);
+                metrics_free(h.reg);
+                free(h.big);
                 return;
         }
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
 /* ---- Limits ---- */
 
-START_TEST(a_thousand_idle_clients)
+START_TEST(evicts_oldest_idle_connections)
 {
         static struct tcp_client idle[1000];
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .max_connections = 50 });
+        http_handler_start(&h, (struct http_server_conf){ .max_connections = 50 });
         for (size_t i = 0; i < ARRAY_LEN(idle); i++) {
-                tcp_client_open(&idle[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&idle[i], &h.loop, http_server_port(h.s));
                 if (i % 2)
                         tcp_client_send_text(&idle[i], "GET / HT");
                 tcp_client_poll(&idle[i]);
         }
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
-        ck_assert(http_handler_dropped(&o, "evicted") >= 1001 - 50);
-        ck_assert(http_handler_dropped(&o, "refused") == 0);
+        ck_assert(http_handler_dropped(&h, "evicted") >= 1001 - 50);
+        ck_assert(http_handler_dropped(&h, "refused") == 0);
         /* The oldest connections were evicted, and the newest are still open. */
         tcp_client_wait_closed(&idle[0]);
         tcp_client_expect(&idle[998], GET("/a"), 200, "GET /a? [-] ");
@@ -264,20 +264,20 @@ START_TEST(a_thousand_idle_clients)
         for (size_t i = 0; i < ARRAY_LEN(idle); i++)
                 tcp_client_close(&idle[i]);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-START_TEST(used_connections_stay)
+START_TEST(recently_used_connections_are_not_evicted)
 {
         struct tcp_client used, idle[10];
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .max_connections = 4 });
-        tcp_client_open(&used, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ .max_connections = 4 });
+        tcp_client_open(&used, &h.loop, http_server_port(h.s));
         for (size_t i = 0; i < ARRAY_LEN(idle); i++) {
                 tcp_client_expect(&used, GET("/a"), 200, NULL);
-                tcp_client_open(&idle[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&idle[i], &h.loop, http_server_port(h.s));
                 tcp_client_poll(&idle[i]);
         }
         tcp_client_expect(&used, GET("/a"), 200, NULL);
@@ -285,135 +285,135 @@ START_TEST(used_connections_stay)
         for (size_t i = 0; i < ARRAY_LEN(idle); i++)
                 tcp_client_close(&idle[i]);
         tcp_client_close(&used);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-static bool four_wait(void *ctx)
+static bool four_pending(void *ctx)
 {
         return ((struct http_handler *)ctx)->n_pending == 4;
 }
 
-START_TEST(busy_connections_stay)
+START_TEST(busy_connections_are_not_evicted)
 {
         struct tcp_client busy[4], c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .max_connections = 4 });
+        http_handler_start(&h, (struct http_server_conf){ .max_connections = 4 });
         for (size_t i = 0; i < ARRAY_LEN(busy); i++) {
-                tcp_client_open(&busy[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&busy[i], &h.loop, http_server_port(h.s));
                 tcp_client_send_text(&busy[i], GET("/later"));
         }
-        tcp_client_run_until(&o.loop, four_wait, &o);
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_run_until(&h.loop, four_pending, &h);
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_wait_closed(&c);
-        ck_assert(http_handler_dropped(&o, "refused") == 1);
+        ck_assert(http_handler_dropped(&h, "refused") == 1);
         tcp_client_close(&c);
-        http_handler_reply_all(&o);
+        http_handler_reply_all(&h);
         for (size_t i = 0; i < ARRAY_LEN(busy); i++)
                 tcp_client_expect(&busy[i], "", 200, "at last");
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_expect(&c, GET("/a"), 200, NULL);
         tcp_client_close(&c);
         for (size_t i = 0; i < ARRAY_LEN(busy); i++)
                 tcp_client_close(&busy[i]);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
 /* One client sends its head slowly, one sends nothing and one never reads. All three time out while a fourth
  * client is served. */
-START_TEST(slow_clients_end)
+START_TEST(slow_clients_time_out)
 {
         struct tcp_client slow[3], c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .request_timeout_ms = 1000 });
+        http_handler_start(&h, (struct http_server_conf){ .request_timeout_ms = 1000 });
         for (size_t i = 0; i < ARRAY_LEN(slow); i++)
-                tcp_client_open(&slow[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&slow[i], &h.loop, http_server_port(h.s));
         tcp_client_send_text(&slow[2],
                 GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         while (!slow[0].eof || !slow[1].eof) {
                 tcp_client_send_text(&slow[0], "G");
                 tcp_client_poll(&slow[0]);
                 tcp_client_poll(&slow[1]);
                 tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         }
-        while (http_handler_dropped(&o, "timeout") < 3)
+        while (http_handler_dropped(&h, "timeout") < 3)
                 tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         for (size_t i = 0; i < ARRAY_LEN(slow); i++)
                 tcp_client_close(&slow[i]);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
 /* Clients that never read fill all connection slots. A new connection evicts the oldest of those clients. */
-START_TEST(readers_that_do_not_read_are_evicted)
+START_TEST(stalled_readers_are_evicted)
 {
         struct tcp_client slow[3], c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ .max_connections = 3 });
+        http_handler_start(&h, (struct http_server_conf){ .max_connections = 3 });
         for (size_t i = 0; i < ARRAY_LEN(slow); i++) {
                 int size = 4096;
 
-                tcp_client_open(&slow[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&slow[i], &h.loop, http_server_port(h.s));
                 (void)setsockopt(slow[i].fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
                 tcp_client_send_text(&slow[i], GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
         }
         for (int i = 0; i < 200; i++)
-                (void)uv_run(&o.loop, UV_RUN_NOWAIT);
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+                (void)uv_run(&h.loop, UV_RUN_NOWAIT);
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
-        ck_assert(http_handler_dropped(&o, "evicted") == 1);
+        ck_assert(http_handler_dropped(&h, "evicted") == 1);
         tcp_client_close(&c);
         for (size_t i = 0; i < ARRAY_LEN(slow); i++)
                 tcp_client_close(&slow[i]);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
-static unsigned n_turns;
+static unsigned n_iterations;
 
-static void count_turn(uv_prepare_t *p UNUSED)
+static void count_iteration(uv_prepare_t *p UNUSED)
 {
-        n_turns++;
+        n_iterations++;
 }
 
 START_TEST(survives_without_file_descriptors)
 {
         struct rlimit old, tight;
         struct tcp_client c[8];
-        uv_prepare_t turns;
-        struct http_handler o;
+        uv_prepare_t counter;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        (void)uv_prepare_init(&o.loop, &turns);
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        (void)uv_prepare_init(&h.loop, &counter);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
-                tcp_client_open(&c[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &old), 0);
         tight = old;
         tight.rlim_cur = (rlim_t)c[7].fd + 3; /* Leaves descriptors for two more connections. */
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &tight), 0);
         tcp_client_expect(&c[0], GET("/a"), 200, NULL);
         tcp_client_expect(&c[1], GET("/a"), 200, NULL);
-        (void)uv_prepare_start(&turns, count_turn);
+        (void)uv_prepare_start(&counter, count_iteration);
         for (uint64_t end = uv_hrtime() + 300000000; uv_hrtime() < end;)
                 tcp_client_poll(&c[0]);
         /* The loop must not spin. The test client alone causes one iteration per millisecond. */
-        ck_assert_uint_lt(n_turns, 10000);
-        n_turns = 0;
-        (void)uv_run(&o.loop, UV_RUN_ONCE);
-        ck_assert_uint_le(n_turns, 1);
+        ck_assert_uint_lt(n_iterations, 10000);
+        n_iterations = 0;
+        (void)uv_run(&h.loop, UV_RUN_ONCE);
+        ck_assert_uint_le(n_iterations, 1);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &old), 0);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_expect(&c[i], GET("/a"), 200, NULL);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);
-        uv_close((uv_handle_t *)&turns, NULL);
-        http_handler_stop(&o);
+        uv_close((uv_handle_t *)&counter, NULL);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -422,7 +422,7 @@ END_TEST
 static const struct {
         const char *address;
         int want;
-        const char *words;
+        const char *message;
 } addresses[] = {
         { "", 0, NULL },
         { "127.0.0.1", 0, NULL },
@@ -437,48 +437,48 @@ START_TEST(listens_on_addresses)
         struct http_server_conf conf = { .address = addresses[_i].address, .on_request = http_handler_on_request };
         struct http_server *s = NULL;
         struct err e = { "" };
-        struct http_handler o = { 0 };
+        struct http_handler h = { 0 };
 
-        ck_assert_int_eq(uv_loop_init(&o.loop), 0);
-        ck_assert_int_eq(http_server_new(&s, &o.loop, &conf, &e), addresses[_i].want);
+        ck_assert_int_eq(uv_loop_init(&h.loop), 0);
+        ck_assert_int_eq(http_server_new(&s, &h.loop, &conf, &e), addresses[_i].want);
         if (s)
-                http_server_close(s, http_handler_on_closed, &o);
+                http_server_close(s, http_handler_on_closed, &h);
         else
-                ck_assert_str_eq(e.text, addresses[_i].words);
-        (void)uv_run(&o.loop, UV_RUN_DEFAULT);
-        ck_assert_int_eq(uv_loop_close(&o.loop), 0);
+                ck_assert_str_eq(e.text, addresses[_i].message);
+        (void)uv_run(&h.loop, UV_RUN_DEFAULT);
+        ck_assert_int_eq(uv_loop_close(&h.loop), 0);
 }
 END_TEST
 
-START_TEST(port_in_use)
+START_TEST(reports_port_in_use)
 {
         struct http_server_conf conf = { .address = "127.0.0.1", .on_request = http_handler_on_request };
         struct err e = { "" };
         struct http_server *s = NULL;
-        struct http_handler o;
+        struct http_handler h;
         char want[80];
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        conf.port = http_server_port(o.s);
-        ck_assert_int_eq(http_server_new(&s, &o.loop, &conf, &e), -EADDRINUSE);
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        conf.port = http_server_port(h.s);
+        ck_assert_int_eq(http_server_new(&s, &h.loop, &conf, &e), -EADDRINUSE);
         (void)snprintf(want, sizeof(want), "listen on 127.0.0.1 port %u: Address already in use", conf.port);
         ck_assert_str_eq(e.text, want);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
 /* Several clients have sent incomplete bodies. The request that exceeds the total limit gets a 503, while
  * small requests are still served. */
-START_TEST(bounds_all_bodies)
+START_TEST(limits_total_body_size)
 {
         static char part[200 * 1024];
         struct tcp_client c[3];
-        struct http_handler o;
+        struct http_handler h;
 
         memset(part, 'x', sizeof(part));
-        http_handler_start(&o, (struct http_server_conf){ .max_body = 1 << 20, .max_total_body = 300 * 1024 });
+        http_handler_start(&h, (struct http_server_conf){ .max_body = 1 << 20, .max_total_body = 300 * 1024 });
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
-                tcp_client_open(&c[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
                 tcp_client_send_text(&c[i], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 300000\r\n\r\n");
         }
         tcp_client_send(&c[0], part, sizeof(part));
@@ -488,13 +488,13 @@ START_TEST(bounds_all_bodies)
         /* A small partial body is accepted while the large body is still buffered. */
         tcp_client_send(&c[2], part, 4 * 1024);
         tcp_client_close(&c[1]);
-        tcp_client_open(&c[1], &o.loop, http_server_port(o.s));
+        tcp_client_open(&c[1], &h.loop, http_server_port(h.s));
         tcp_client_expect(&c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, NULL);
         tcp_client_send(&c[0], part, 300000 - sizeof(part)); /* The first body alone stays within the limit. */
         tcp_client_expect(&c[0], "", 200, NULL);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -504,24 +504,24 @@ int main(void)
         TCase *tc = tcase_create("http");
 
         tcase_set_timeout(tc, 120);
-        tcase_add_loop_test(tc, exchanges_requests, 0, (int)ARRAY_LEN(exchanges));
-        tcase_add_loop_test(tc, bytes_may_trickle, 0, (int)ARRAY_LEN(exchanges));
-        tcase_add_test(tc, pipelines);
-        tcase_add_test(tc, waits_for_100_continue);
-        tcase_add_loop_test(tc, bounds_heads, 0, (int)ARRAY_LEN(head_sizes));
-        tcase_add_test(tc, answers_a_megabyte);
-        tcase_add_test(tc, answers_later);
-        tcase_add_loop_test(tc, tells_that_the_client_left, 0, 2);
-        tcase_add_loop_test(tc, gives_up_on_its_owner, 0, 2);
-        tcase_add_test(tc, a_thousand_idle_clients);
-        tcase_add_test(tc, used_connections_stay);
-        tcase_add_test(tc, busy_connections_stay);
-        tcase_add_test(tc, slow_clients_end);
-        tcase_add_test(tc, readers_that_do_not_read_are_evicted);
+        tcase_add_loop_test(tc, responds_to_requests, 0, (int)ARRAY_LEN(exchanges));
+        tcase_add_loop_test(tc, accepts_one_byte_at_a_time, 0, (int)ARRAY_LEN(exchanges));
+        tcase_add_test(tc, handles_pipelined_requests);
+        tcase_add_test(tc, sends_100_continue);
+        tcase_add_loop_test(tc, limits_head_size, 0, (int)ARRAY_LEN(head_sizes));
+        tcase_add_test(tc, sends_large_responses);
+        tcase_add_test(tc, supports_deferred_replies);
+        tcase_add_loop_test(tc, aborts_request_when_client_disconnects, 0, 2);
+        tcase_add_loop_test(tc, times_out_slow_handler, 0, 2);
+        tcase_add_test(tc, evicts_oldest_idle_connections);
+        tcase_add_test(tc, recently_used_connections_are_not_evicted);
+        tcase_add_test(tc, busy_connections_are_not_evicted);
+        tcase_add_test(tc, slow_clients_time_out);
+        tcase_add_test(tc, stalled_readers_are_evicted);
         tcase_add_test(tc, survives_without_file_descriptors);
         tcase_add_loop_test(tc, listens_on_addresses, 0, (int)ARRAY_LEN(addresses));
-        tcase_add_test(tc, port_in_use);
-        tcase_add_test(tc, bounds_all_bodies);
+        tcase_add_test(tc, reports_port_in_use);
+        tcase_add_test(tc, limits_total_body_size);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -22,20 +22,20 @@
 START_TEST(serves_tls)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         ck_assert(tcp_client_handshake(&c, NULL));
         tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         tcp_client_expect(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200,
                 "POST /v? [-] hello");
-        http_handler_read_big(&o, &c, GET("/big"), 50);
+        http_handler_read_big(&h, &c, GET("/big"), 50);
         tcp_client_expect(&c, "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", 200, NULL);
         tcp_client_wait_closed(&c);
         ck_assert_int_eq(SSL_get_shutdown(c.ssl) & SSL_RECEIVED_SHUTDOWN, SSL_RECEIVED_SHUTDOWN);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -57,21 +57,21 @@ static const struct {
         { "alpn h2", { 0 }, { .alpn = "h2" }, false },
 };
 
-START_TEST(shakes_hands)
+START_TEST(negotiates_tls_settings)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start_tls(&o, (struct http_server_conf){ 0 }, handshakes[_i].server);
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start_tls(&h, (struct http_server_conf){ 0 }, handshakes[_i].server);
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         ck_assert_msg(tcp_client_handshake(&c, &handshakes[_i].client) == handshakes[_i].works, "%s",
                 handshakes[_i].name);
         if (handshakes[_i].works)
                 tcp_client_expect(&c, GET("/a"), 200, NULL);
         else
-                ck_assert(http_handler_dropped(&o, "tls") == 1);
+                ck_assert(http_handler_dropped(&h, "tls") == 1);
         tcp_client_close(&c);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -88,7 +88,7 @@ static const struct {
         { { .key_pem = "other" }, ERR_CONFLICT },
 };
 
-START_TEST(refuses_settings)
+START_TEST(rejects_invalid_tls_settings)
 {
         struct http_handler_keypair p = http_handler_keypair_new(), other = http_handler_keypair_new();
         struct http_server_tls tls = bad_settings[_i].tls;
@@ -108,23 +108,23 @@ START_TEST(refuses_settings)
 }
 END_TEST
 
-START_TEST(plain_text_on_a_tls_port)
+START_TEST(drops_plain_http_on_tls_port)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start_tls(&o, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start_tls(&h, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/a"));
         tcp_client_wait_closed(&c);
-        ck_assert_uint_eq(o.n_requests, 0);
+        ck_assert_uint_eq(h.n_requests, 0);
         tcp_client_close(&c);
-        tcp_client_open(&c, &o.loop, http_server_port(o.s)); /* A client that sends nothing is closed too. */
+        tcp_client_open(&c, &h.loop, http_server_port(h.s)); /* A client that sends nothing is closed too. */
         tcp_client_wait_closed(&c);
         tcp_client_close(&c);
-        ck_assert(http_handler_dropped(&o, "tls") == 1);
-        ck_assert(http_handler_dropped(&o, "timeout") == 1);
-        http_handler_stop(&o);
+        ck_assert(http_handler_dropped(&h, "tls") == 1);
+        ck_assert(http_handler_dropped(&h, "timeout") == 1);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -143,12 +143,12 @@ static void write_file(const char *dir, const char *name, const char *text)
 }
 
 /* True if the server presents @cert to a new connection. */
-static bool shows(struct http_handler *o, const char *cert)
+static bool presents_certificate(struct http_handler *h, const char *cert)
 {
         struct tcp_client c;
         bool same = false;
 
-        tcp_client_open(&c, &o->loop, http_server_port(o->s));
+        tcp_client_open(&c, &h->loop, http_server_port(h->s));
         if (tcp_client_handshake(&c, NULL)) {
                 X509 *peer = SSL_get1_peer_certificate(c.ssl);
                 BIO *bio = BIO_new(BIO_s_mem());
@@ -165,13 +165,13 @@ static bool shows(struct http_handler *o, const char *cert)
         return same;
 }
 
-static bool reads_changed(void *ctx)
+static bool reload_was_attempted(void *ctx)
 {
-        struct http_handler *o = ctx;
+        struct http_handler *h = ctx;
 
-        return http_handler_counter(o, "certwatcher_read_certificate_total", NULL, NULL) +
-                http_handler_counter(o, "certwatcher_read_certificate_errors_total", NULL, NULL) >
-                o->n_aborted;
+        return http_handler_counter(h, "certwatcher_read_certificate_total", NULL, NULL) +
+                http_handler_counter(h, "certwatcher_read_certificate_errors_total", NULL, NULL) >
+                h->n_aborted;
 }
 
 START_TEST(reloads_certificates)
@@ -180,38 +180,38 @@ START_TEST(reloads_certificates)
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
         struct http_server_tls tls = { .cert_file = cert, .key_file = key };
         struct tcp_client old;
-        struct http_handler o;
+        struct http_handler h;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        http_handler_start(&o, (struct http_server_conf){ .tls = &tls });
-        ck_assert(!shows(&o, first.cert)); /* The files do not exist yet, so the connection is refused. */
-        ck_assert(http_handler_dropped(&o, "refused") == 1);
+        http_handler_start(&h, (struct http_server_conf){ .tls = &tls });
+        ck_assert(!presents_certificate(&h, first.cert)); /* The files do not exist yet, so the connection is refused. */
+        ck_assert(http_handler_dropped(&h, "refused") == 1);
         write_file(dir, "tls.key", first.key);
         write_file(dir, "tls.crt", first.cert);
-        o.n_aborted = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
-        tcp_client_run_until(&o.loop, reads_changed, &o);
-        ck_assert(shows(&o, first.cert));
-        tcp_client_open(&old, &o.loop, http_server_port(o.s));
+        h.n_aborted = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
+        tcp_client_run_until(&h.loop, reload_was_attempted, &h);
+        ck_assert(presents_certificate(&h, first.cert));
+        tcp_client_open(&old, &h.loop, http_server_port(h.s));
         ck_assert(tcp_client_handshake(&old, NULL));
         tcp_client_expect(&old, GET("/a"), 200, NULL);
 
         /* Only the certificate has changed, so loading fails and the old pair stays in use. */
         write_file(dir, "tls.crt", second.cert);
-        o.n_aborted = 1;
-        tcp_client_run_until(&o.loop, reads_changed, &o);
-        ck_assert(http_handler_counter(&o, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
-        ck_assert(shows(&o, first.cert));
+        h.n_aborted = 1;
+        tcp_client_run_until(&h.loop, reload_was_attempted, &h);
+        ck_assert(http_handler_counter(&h, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
+        ck_assert(presents_certificate(&h, first.cert));
         write_file(dir, "tls.key", second.key);
-        o.n_aborted = 2;
-        tcp_client_run_until(&o.loop, reads_changed, &o);
-        ck_assert(shows(&o, second.cert));
+        h.n_aborted = 2;
+        tcp_client_run_until(&h.loop, reload_was_attempted, &h);
+        ck_assert(presents_certificate(&h, second.cert));
         tcp_client_expect(&old, GET("/a"), 200, NULL); /* The reload did not drop this connection. */
-        o.n_aborted = 0;
+        h.n_aborted = 0;
 
         tcp_client_close(&old);
-        http_handler_stop(&o);
+        http_handler_stop(&h);
         (void)unlink(cert);
         (void)unlink(key);
         ck_assert_int_eq(rmdir(dir), 0);
@@ -220,63 +220,63 @@ START_TEST(reloads_certificates)
 }
 END_TEST
 
-struct cert_words {
+struct expected_cert_error {
         struct http_server *s;
         const char *want;
 };
 
-static bool says_why(void *ctx)
+static bool cert_error_matches(void *ctx)
 {
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        const struct cert_words *w = ctx;
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        const struct expected_cert_error *w = ctx;
 
-        ck_assert_int_eq(http_server_cert_state(w->s, &why), HTTP_SERVER_CERT_NONE);
-        ck_assert_str_ne(buf_str(&why), "TLS certificate: ");
-        return strstr(buf_str(&why), w->want) != NULL;
+        ck_assert_int_eq(http_server_cert_state(w->s, &reason), HTTP_SERVER_CERT_NONE);
+        ck_assert_str_ne(buf_str(&reason), "TLS certificate: ");
+        return strstr(buf_str(&reason), w->want) != NULL;
 }
 
 /* The error message must describe the current state of the files, after any number of checks and any earlier
  * error. */
-START_TEST(says_why_there_is_no_certificate)
+START_TEST(reports_why_certificate_is_missing)
 {
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
         struct http_server_tls tls = { .cert_file = cert, .key_file = key };
-        struct cert_words words = { .want = "No such file" };
-        struct http_handler o;
+        struct expected_cert_error expected = { .want = "No such file" };
+        struct http_handler h;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        http_handler_start(&o, (struct http_server_conf){ .tls = &tls });
-        words.s = o.s;
-        ck_assert(says_why(&words));
+        http_handler_start(&h, (struct http_server_conf){ .tls = &tls });
+        expected.s = h.s;
+        ck_assert(cert_error_matches(&expected));
         write_file(dir, "tls.key", "nonsense");
         write_file(dir, "tls.crt", "nonsense");
-        words.want = "no start line";
-        tcp_client_run_until(&o.loop, says_why, &words);
+        expected.want = "no start line";
+        tcp_client_run_until(&h.loop, cert_error_matches, &expected);
         (void)unlink(cert);
         (void)unlink(key);
-        words.want = "No such file";
-        tcp_client_run_until(&o.loop, says_why, &words);
-        http_handler_stop(&o);
+        expected.want = "No such file";
+        tcp_client_run_until(&h.loop, cert_error_matches, &expected);
+        http_handler_stop(&h);
         ck_assert_int_eq(rmdir(dir), 0);
 }
 END_TEST
 
-START_TEST(takes_other_certificates)
+START_TEST(set_tls_replaces_certificate)
 {
         struct http_handler_keypair second = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
         struct err e = { "" };
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
-        ck_assert_int_eq(http_server_set_tls(o.s, &tls, &e), ERR_MALFORMED);
-        ck_assert(!shows(&o, second.cert));
+        http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        ck_assert_int_eq(http_server_set_tls(h.s, &tls, &e), ERR_MALFORMED);
+        ck_assert(!presents_certificate(&h, second.cert));
         tls.key_pem = second.key;
-        ck_assert_int_eq(http_server_set_tls(o.s, &tls, &e), 0);
-        ck_assert(shows(&o, second.cert));
-        http_handler_stop(&o);
+        ck_assert_int_eq(http_server_set_tls(h.s, &tls, &e), 0);
+        ck_assert(presents_certificate(&h, second.cert));
+        http_handler_stop(&h);
         http_handler_keypair_free(&second);
 }
 END_TEST
@@ -286,25 +286,25 @@ END_TEST
 /* Opens clients in every connection state, then closes the server after @step loop iterations. */
 static void close_at_step(unsigned step, bool tls)
 {
-        static const char *const say[] = { "", "GET / HT", GET("/a"), GET("/big"), GET("/never"),
+        static const char *const requests[] = { "", "GET / HT", GET("/a"), GET("/big"), GET("/never"),
                 "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhe",
                 "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", "\r\rnonsense\r\n\r\n" };
-        struct tcp_client c[ARRAY_LEN(say)];
-        struct http_handler o;
+        struct tcp_client c[ARRAY_LEN(requests)];
+        struct http_handler h;
 
         if (tls)
-                http_handler_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+                http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
         else
-                http_handler_start(&o, (struct http_server_conf){ 0 });
+                http_handler_start(&h, (struct http_server_conf){ 0 });
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
-                tcp_client_open(&c[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
                 if (tls && step > 8)
                         ck_assert(tcp_client_handshake(&c[i], NULL));
-                tcp_client_send_text(&c[i], say[i]);
+                tcp_client_send_text(&c[i], requests[i]);
         }
         for (unsigned i = 0; i < step; i++)
-                (void)uv_run(&o.loop, UV_RUN_NOWAIT);
-        http_handler_stop(&o);
+                (void)uv_run(&h.loop, UV_RUN_NOWAIT);
+        http_handler_stop(&h);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);
 }
@@ -320,102 +320,102 @@ START_TEST(closes_inside_a_request)
 {
         static const char *const paths[] = { GET("/a"), GET("/big"), GET("/never"), GET("/a") GET("/a") };
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        o.close_in_request = true;
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        h.close_in_request = true;
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, paths[_i]);
         tcp_client_wait_closed(&c);
-        (void)uv_run(&o.loop, UV_RUN_DEFAULT);
-        ck_assert_uint_eq(o.n_closed, 1);
-        ck_assert_uint_eq(o.n_requests, 1);
-        ck_assert_uint_eq(o.n_aborted, _i == 2);
-        ck_assert_int_eq(uv_loop_close(&o.loop), 0);
-        metrics_free(o.reg);
-        free(o.big);
+        (void)uv_run(&h.loop, UV_RUN_DEFAULT);
+        ck_assert_uint_eq(h.n_closed, 1);
+        ck_assert_uint_eq(h.n_requests, 1);
+        ck_assert_uint_eq(h.n_aborted, _i == 2);
+        ck_assert_int_eq(uv_loop_close(&h.loop), 0);
+        metrics_free(h.reg);
+        free(h.big);
         tcp_client_close(&c);
 }
 END_TEST
 
-START_TEST(answer_after_close)
+START_TEST(reply_after_close_is_safe)
 {
         struct tcp_client c;
-        struct http_handler o;
+        struct http_handler h;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
-        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        http_handler_start(&h, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/later"));
-        tcp_client_run_until(&o.loop, http_handler_one_pending, &o);
-        http_server_close(o.s, http_handler_on_closed, &o);
-        http_server_close(o.s, http_handler_on_closed, &o); /* A second close does nothing. */
-        http_handler_reply_all(&o); /* Reply before on_abort has been called. */
-        (void)uv_run(&o.loop, UV_RUN_DEFAULT);
-        ck_assert_uint_eq(o.n_aborted, 0);
-        ck_assert_uint_eq(o.n_closed, 1);
-        ck_assert_int_eq(uv_loop_close(&o.loop), 0);
-        metrics_free(o.reg);
-        free(o.big);
+        tcp_client_run_until(&h.loop, http_handler_one_pending, &h);
+        http_server_close(h.s, http_handler_on_closed, &h);
+        http_server_close(h.s, http_handler_on_closed, &h); /* A second close does nothing. */
+        http_handler_reply_all(&h); /* Reply before on_abort has been called. */
+        (void)uv_run(&h.loop, UV_RUN_DEFAULT);
+        ck_assert_uint_eq(h.n_aborted, 0);
+        ck_assert_uint_eq(h.n_closed, 1);
+        ck_assert_int_eq(uv_loop_close(&h.loop), 0);
+        metrics_free(h.reg);
+        free(h.big);
         tcp_client_close(&c);
 }
 END_TEST
 
-START_TEST(starts_without_memory)
+START_TEST(start_survives_failing_allocations)
 {
         struct http_handler_keypair p = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = p.cert, .key_pem = p.key };
         struct http_server_conf conf = {
                 .address = "127.0.0.1", .tls = _i ? &tls : NULL, .on_request = http_handler_on_request
         };
-        struct http_handler o = { 0 };
+        struct http_handler h = { 0 };
         unsigned n;
 
-        ck_assert_int_eq(uv_loop_init(&o.loop), 0);
+        ck_assert_int_eq(uv_loop_init(&h.loop), 0);
         for (n = 0;; n++) {
                 struct http_server *s = NULL;
                 struct err e;
                 int r;
 
                 alloc_fault_arm(n);
-                r = http_server_new(&s, &o.loop, &conf, &e);
+                r = http_server_new(&s, &h.loop, &conf, &e);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
-                        http_server_close(s, http_handler_on_closed, &o);
+                        http_server_close(s, http_handler_on_closed, &h);
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
         }
         ck_assert_uint_ge(n, _i ? 4 : 1);
-        (void)uv_run(&o.loop, UV_RUN_DEFAULT);
-        ck_assert_int_eq(uv_loop_close(&o.loop), 0);
+        (void)uv_run(&h.loop, UV_RUN_DEFAULT);
+        ck_assert_int_eq(uv_loop_close(&h.loop), 0);
         http_handler_keypair_free(&p);
 }
 END_TEST
 
 /* If the n-th allocation fails during a request, the client either gets the response or loses its connection.
  * Nothing else is affected. */
-START_TEST(exchanges_without_memory)
+START_TEST(requests_survive_failing_allocations)
 {
-        struct http_handler o;
+        struct http_handler h;
         bool failed = true;
 
-        http_handler_start(&o, (struct http_server_conf){ 0 });
+        http_handler_start(&h, (struct http_server_conf){ 0 });
         for (unsigned n = 0; failed; n++) {
                 CLEANUP(freep) char *got = NULL;
                 struct tcp_client c;
 
-                tcp_client_open(&c, &o.loop, http_server_port(o.s));
+                tcp_client_open(&c, &h.loop, http_server_port(h.s));
                 tcp_client_send_text(&c,
                         "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n0\r\n\r\n");
                 alloc_fault_arm(n);
                 for (int i = 0; i < 50; i++)
-                        (void)uv_run(&o.loop, UV_RUN_NOWAIT);
+                        (void)uv_run(&h.loop, UV_RUN_NOWAIT);
                 failed = alloc_fault_disarm();
                 got = tcp_client_read_response(&c, false);
                 ck_assert(failed || got);
                 tcp_client_close(&c);
         }
-        http_handler_stop(&o);
+        http_handler_stop(&h);
 }
 END_TEST
 
@@ -429,7 +429,7 @@ struct curl_run {
         char text[3][64];
 };
 
-static size_t keep(char *p, size_t size, size_t n, void *ctx)
+static size_t on_curl_write(char *p, size_t size, size_t n, void *ctx)
 {
         char *text = ctx;
 
@@ -437,7 +437,7 @@ static size_t keep(char *p, size_t size, size_t n, void *ctx)
         return size * n;
 }
 
-static size_t upload(char *p, size_t size UNUSED, size_t n UNUSED, void *ctx)
+static size_t on_curl_read(char *p, size_t size UNUSED, size_t n UNUSED, void *ctx)
 {
         unsigned *sent = ctx;
 
@@ -461,7 +461,7 @@ static void *curl_thread(void *ctx)
         curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
         /* Over plain HTTP, this option makes curl request an h2c upgrade. */
         curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2_0);
-        curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, keep);
+        curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_curl_write);
         for (int i = 0; i < 3; i++) {
                 if (i == 1)
                         curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, "tok");
@@ -470,7 +470,7 @@ static void *curl_thread(void *ctx)
                 if (i == 2) {
                         curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
                         curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-                        curl_easy_setopt(curl, CURLOPT_READFUNCTION, upload);
+                        curl_easy_setopt(curl, CURLOPT_READFUNCTION, on_curl_read);
                         curl_easy_setopt(curl, CURLOPT_READDATA, (void *)&sent);
                 }
                 curl_easy_setopt(curl, CURLOPT_WRITEDATA, (void *)run->text[i]);
@@ -496,29 +496,29 @@ static bool curl_done(void *ctx)
         return ((struct curl_run *)ctx)->done;
 }
 
-START_TEST(curl_agrees)
+START_TEST(interoperates_with_curl)
 {
         struct curl_run run = { .tls = _i == 1 };
         pthread_t thread;
-        struct http_handler o;
+        struct http_handler h;
 
         if (run.tls)
                 http_handler_start_tls(
-                        &o, (struct http_server_conf){ 0 }, (struct http_server_tls){ .min_version = TLS1_3_VERSION });
+                        &h, (struct http_server_conf){ 0 }, (struct http_server_tls){ .min_version = TLS1_3_VERSION });
         else
-                http_handler_start(&o, (struct http_server_conf){ 0 });
-        run.port = http_server_port(o.s);
+                http_handler_start(&h, (struct http_server_conf){ 0 });
+        run.port = http_server_port(h.s);
         ck_assert_int_eq(curl_global_init(CURL_GLOBAL_DEFAULT), 0);
-        ck_assert_int_eq(uv_async_init(&o.loop, &run.wake, on_wake), 0);
+        ck_assert_int_eq(uv_async_init(&h.loop, &run.wake, on_wake), 0);
         ck_assert_int_eq(pthread_create(&thread, NULL, curl_thread, &run), 0);
-        tcp_client_run_until(&o.loop, curl_done, &run);
+        tcp_client_run_until(&h.loop, curl_done, &run);
         ck_assert_int_eq(pthread_join(thread, NULL), 0);
         for (int i = 0; i < 3; i++)
                 ck_assert_int_eq(run.status[i], 200);
         ck_assert_str_eq(run.text[0], "GET /c? [-] ");
         ck_assert_str_eq(run.text[1], "GET /c? [tok] ");
         ck_assert_str_eq(run.text[2], "PUT /c? [tok] abcabcabc");
-        http_handler_stop(&o);
+        http_handler_stop(&h);
         curl_global_cleanup();
 }
 END_TEST
@@ -531,18 +531,18 @@ int main(void)
         tcase_set_timeout(tls, 120);
         tcase_set_timeout(life, 120);
         tcase_add_test(tls, serves_tls);
-        tcase_add_loop_test(tls, shakes_hands, 0, (int)ARRAY_LEN(handshakes));
-        tcase_add_loop_test(tls, refuses_settings, 0, (int)ARRAY_LEN(bad_settings));
-        tcase_add_test(tls, plain_text_on_a_tls_port);
+        tcase_add_loop_test(tls, negotiates_tls_settings, 0, (int)ARRAY_LEN(handshakes));
+        tcase_add_loop_test(tls, rejects_invalid_tls_settings, 0, (int)ARRAY_LEN(bad_settings));
+        tcase_add_test(tls, drops_plain_http_on_tls_port);
         tcase_add_test(tls, reloads_certificates);
-        tcase_add_test(tls, says_why_there_is_no_certificate);
-        tcase_add_test(tls, takes_other_certificates);
+        tcase_add_test(tls, reports_why_certificate_is_missing);
+        tcase_add_test(tls, set_tls_replaces_certificate);
         tcase_add_loop_test(life, closes_at_any_step, 0, 20);
         tcase_add_loop_test(life, closes_inside_a_request, 0, 4);
-        tcase_add_test(life, answer_after_close);
-        tcase_add_loop_test(life, starts_without_memory, 0, 2);
-        tcase_add_test(life, exchanges_without_memory);
-        tcase_add_loop_test(life, curl_agrees, 0, 2);
+        tcase_add_test(life, reply_after_close_is_safe);
+        tcase_add_loop_test(life, start_survives_failing_allocations, 0, 2);
+        tcase_add_test(life, requests_survive_failing_allocations);
+        tcase_add_loop_test(life, interoperates_with_curl, 0, 2);
         suite_add_tcase(s, tls);
         suite_add_tcase(s, life);
         return unit_main_virtual(s);

@@ -22,14 +22,14 @@
 
 #define GET(path)         "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
 #define SCRAPE(token)     "GET /metrics HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " token "\r\n\r\n"
-#define KNOWN             "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"prom\"}}}"
-#define UNKNOWN           "{\"status\":{}}"
-#define MAY               "{\"status\":{\"allowed\":true}}"
-#define MAY_NOT           "{\"status\":{\"allowed\":false}}"
+#define TOKEN_VALID             "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"prom\"}}}"
+#define TOKEN_INVALID           "{\"status\":{}}"
+#define ACCESS_ALLOWED               "{\"status\":{\"allowed\":true}}"
+#define ACCESS_DENIED           "{\"status\":{\"allowed\":false}}"
 #define VERBOSE_OK(name)  "[+]" name " ok\n" name " check passed\n"
 #define VERBOSE_BAD(name) "[-]" name " failed: lists are not there\n" name " check failed\n"
 
-struct owner {
+struct fixture {
         uv_loop_t loop;
         struct metrics *reg;
         struct telemetry *t;
@@ -43,117 +43,117 @@ struct owner {
         unsigned n_open;
 };
 
-static bool is_alive(void *ctx, struct buf *why)
+static bool is_alive(void *ctx, struct buf *reason)
 {
-        struct owner *o = ctx;
+        struct fixture *fx = ctx;
 
-        if (!o->alive)
-                buf_adds(why, "stuck");
-        return o->alive;
+        if (!fx->alive)
+                buf_adds(reason, "stuck");
+        return fx->alive;
 }
 
-static bool is_ready(void *ctx, struct buf *why)
+static bool is_ready(void *ctx, struct buf *reason)
 {
-        struct owner *o = ctx;
+        struct fixture *fx = ctx;
 
-        if (!o->ready && !o->no_reason)
-                buf_adds(why, "lists are not there");
-        return o->ready;
+        if (!fx->ready && !fx->no_reason)
+                buf_adds(reason, "lists are not there");
+        return fx->ready;
 }
 
 static void on_scrape(void *ctx)
 {
-        ((struct owner *)ctx)->n_scrapes++;
+        ((struct fixture *)ctx)->n_scrapes++;
 }
 
 static int fake_send(void *ctx, struct kube_request **ret UNUSED, const struct kube_call *call)
 {
-        struct owner *o = ctx;
+        struct fixture *fx = ctx;
 
-        o->open[o->n_open].on_done = call->on_done;
-        o->open[o->n_open++].ctx = call->ctx;
-        o->n_sent++;
+        fx->open[fx->n_open].on_done = call->on_done;
+        fx->open[fx->n_open++].ctx = call->ctx;
+        fx->n_sent++;
         return 0;
 }
 
 /* Completes the oldest pending review with @code and @body. */
-static void review(struct owner *o, int code, const char *body)
+static void complete_review(struct fixture *fx, int code, const char *body)
 {
         const struct kube_response res = {
                 .code = code, .status = code ? 0 : 201, .body = body, .len = strlen(body), .error = ""
         };
-        void *ctx = o->open[0].ctx;
-        void (*on_done)(void *, const struct kube_response *) = o->open[0].on_done;
+        void *ctx = fx->open[0].ctx;
+        void (*on_done)(void *, const struct kube_response *) = fx->open[0].on_done;
 
-        ck_assert_uint_gt(o->n_open, 0);
-        memmove(o->open, o->open + 1, --o->n_open * sizeof(o->open[0]));
+        ck_assert_uint_gt(fx->n_open, 0);
+        memmove(fx->open, fx->open + 1, --fx->n_open * sizeof(fx->open[0]));
         on_done(ctx, &res);
 }
 
 static void on_closed(void *ctx)
 {
-        struct owner *o = ctx;
+        struct fixture *fx = ctx;
 
-        o->n_closed++;
-        o->t = NULL;
+        fx->n_closed++;
+        fx->t = NULL;
 }
 
-static struct telemetry_conf conf_of(struct owner *o)
+static struct telemetry_conf default_conf(struct fixture *fx)
 {
         return (struct telemetry_conf){ .health_address = "127.0.0.1",
                 .health_port = TELEMETRY_ANY_PORT,
                 .metrics_port = TELEMETRY_ANY_PORT,
-                .tls = &o->tls,
+                .tls = &fx->tls,
                 .is_alive = is_alive,
                 .is_ready = is_ready,
                 .on_scrape = on_scrape,
-                .ctx = o,
+                .ctx = fx,
                 .send = fake_send,
-                .send_ctx = o,
-                .reg = o->reg };
+                .send_ctx = fx,
+                .reg = fx->reg };
 }
 
-static void prepare(struct owner *o)
+static void prepare(struct fixture *fx)
 {
-        memset(o, 0, sizeof(*o));
-        o->alive = o->ready = true;
+        memset(fx, 0, sizeof(*fx));
+        fx->alive = fx->ready = true;
         ck_assert_int_eq(log_set_level("none"), 0);
-        ck_assert_int_eq(uv_loop_init(&o->loop), 0);
-        ck_assert_int_eq(metrics_new(&o->reg), 0);
-        ck_assert_int_eq(tlsopt_parse(&o->tls, "", "", "", NULL), 0);
+        ck_assert_int_eq(uv_loop_init(&fx->loop), 0);
+        ck_assert_int_eq(metrics_new(&fx->reg), 0);
+        ck_assert_int_eq(tlsopt_parse(&fx->tls, "", "", "", NULL), 0);
 }
 
-static void start(struct owner *o, bool plain)
+static void start(struct fixture *fx, bool plain)
 {
         struct telemetry_conf conf;
         struct err e = { "" };
 
-        prepare(o);
-        conf = conf_of(o);
+        prepare(fx);
+        conf = default_conf(fx);
         conf.metrics_plain = plain;
-        ck_assert_msg(telemetry_new(&o->t, &o->loop, &conf, &e) == 0, "%s", e.text);
+        ck_assert_msg(telemetry_new(&fx->t, &fx->loop, &conf, &e) == 0, "%s", e.text);
 }
 
-static void finish(struct owner *o)
+static void finish(struct fixture *fx)
 {
-        (void)uv_run(&o->loop, UV_RUN_DEFAULT);
-        ck_assert_int_eq(uv_loop_close(&o->loop), 0);
-        metrics_free(o->reg);
-        tlsopt_fini(&o->tls);
+        (void)uv_run(&fx->loop, UV_RUN_DEFAULT);
+        ck_assert_int_eq(uv_loop_close(&fx->loop), 0);
+        metrics_free(fx->reg);
+        tlsopt_fini(&fx->tls);
 }
 
-static void stop(struct owner *o)
+static void stop(struct fixture *fx)
 {
-        telemetry_close(o->t, on_closed, o);
-        telemetry_close(o->t, on_closed, o);
-        ck_assert_uint_eq(o->n_closed, 0);
-        (void)uv_run(&o->loop, UV_RUN_DEFAULT);
-        ck_assert_uint_eq(o->n_closed, 1);
+        telemetry_close(fx->t, on_closed, fx);
+        telemetry_close(fx->t, on_closed, fx);
+        ck_assert_uint_eq(fx->n_closed, 0);
+        (void)uv_run(&fx->loop, UV_RUN_DEFAULT);
+        ck_assert_uint_eq(fx->n_closed, 1);
         /* The real API client closes after telemetry and then cancels its outstanding requests. Do the same
          * here. */
-        while (o->n_open > 0)
-                review(o, -ECANCELED, "");
-        finish(o);
+        while (fx->n_open > 0)
+                complete_review(fx, -ECANCELED, "");
+        finish(fx);
 }
 
 /* ---- Health probes ---- */
@@ -184,76 +184,76 @@ static const struct {
 START_TEST(answers_probes)
 {
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, true);
-        o.alive = probes[_i].alive;
-        o.ready = probes[_i].ready;
-        tcp_client_open(&c, &o.loop, telemetry_health_port(o.t));
+        start(&fx, true);
+        fx.alive = probes[_i].alive;
+        fx.ready = probes[_i].ready;
+        tcp_client_open(&c, &fx.loop, telemetry_health_port(fx.t));
         tcp_client_expect(&c, probes[_i].text, probes[_i].status, probes[_i].body);
         tcp_client_close(&c);
-        stop(&o);
+        stop(&fx);
 }
 END_TEST
 
-START_TEST(no_checks_and_no_reasons)
+START_TEST(checks_and_reasons_are_optional)
 {
         struct telemetry_conf conf;
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, true);
-        o.ready = false;
-        o.no_reason = true;
-        tcp_client_open(&c, &o.loop, telemetry_health_port(o.t));
+        start(&fx, true);
+        fx.ready = false;
+        fx.no_reason = true;
+        tcp_client_open(&c, &fx.loop, telemetry_health_port(fx.t));
         tcp_client_expect(&c, GET("/readyz"), 503, "not yet");
         tcp_client_close(&c);
-        stop(&o);
-        prepare(&o);
-        conf = conf_of(&o);
+        stop(&fx);
+        prepare(&fx);
+        conf = default_conf(&fx);
         conf.is_alive = conf.is_ready = NULL;
         conf.metrics_port = 0;
-        ck_assert_int_eq(telemetry_new(&o.t, &o.loop, &conf, NULL), 0);
-        ck_assert_uint_eq(telemetry_metrics_port(o.t), 0);
-        tcp_client_open(&c, &o.loop, telemetry_health_port(o.t));
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        ck_assert_uint_eq(telemetry_metrics_port(fx.t), 0);
+        tcp_client_open(&c, &fx.loop, telemetry_health_port(fx.t));
         tcp_client_expect(&c, GET("/healthz"), 200, "ok");
         tcp_client_expect(&c, GET("/readyz"), 200, "ok");
         tcp_client_close(&c);
-        stop(&o);
+        stop(&fx);
 }
 END_TEST
 
 /* ---- Metrics ---- */
 
-START_TEST(plain_metrics_for_everybody)
+START_TEST(plain_metrics_need_no_token)
 {
         CLEANUP(freep) char *got = NULL;
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, true);
+        start(&fx, true);
         series_set(
-                metrics_series(metrics_family(o.reg, METRIC_GAUGE, "metallb_x", "X.", NULL, NULL, 0), NULL),
+                metrics_series(metrics_family(fx.reg, METRIC_GAUGE, "metallb_x", "X.", NULL, NULL, 0), NULL),
                 7);
-        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
         tcp_client_send_text(&c, GET("/metrics"));
         got = tcp_client_read_response(&c, false);
         ck_assert_ptr_nonnull(strstr(got, "\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n"));
         ck_assert_ptr_nonnull(strstr(got, "\n# HELP metallb_x X.\n# TYPE metallb_x gauge\nmetallb_x 7\n"));
         ck_assert_ptr_nonnull(strstr(got, "\nprocess_resident_memory_bytes "));
-        ck_assert_uint_eq(o.n_scrapes, 1);
-        ck_assert_uint_eq(o.n_sent, 0);
+        ck_assert_uint_eq(fx.n_scrapes, 1);
+        ck_assert_uint_eq(fx.n_sent, 0);
         tcp_client_expect(&c, "HEAD /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
         tcp_client_expect(&c, "POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, NULL);
         tcp_client_expect(&c, GET("/healthz"), 404, NULL);
         tcp_client_close(&c);
-        stop(&o);
+        stop(&fx);
 }
 END_TEST
 
-static bool one_open(void *ctx)
+static bool one_review_pending(void *ctx)
 {
-        return ((struct owner *)ctx)->n_open == 1;
+        return ((struct fixture *)ctx)->n_open == 1;
 }
 
 static const struct {
@@ -264,76 +264,76 @@ static const struct {
         { "basic", "GET /metrics HTTP/1.1\r\nHost: x\r\nAuthorization: Basic eDp5\r\n\r\n", NULL, NULL, 401 },
         { "other path", "GET /x HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t\r\n\r\n", NULL, NULL, 404 },
         { "other method", "PUT /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", NULL, NULL, 405 },
-        { "wrong token", SCRAPE("t"), UNKNOWN, NULL, 401 },
-        { "no right", SCRAPE("t"), KNOWN, MAY_NOT, 403 },
+        { "wrong token", SCRAPE("t"), TOKEN_INVALID, NULL, 401 },
+        { "no right", SCRAPE("t"), TOKEN_VALID, ACCESS_DENIED, 403 },
         { "no answer", SCRAPE("t"), "", NULL, 500 },
-        { "allowed", SCRAPE("t"), KNOWN, MAY, 200 },
+        { "allowed", SCRAPE("t"), TOKEN_VALID, ACCESS_ALLOWED, 200 },
 };
 
-START_TEST(checks_who_scrapes)
+START_TEST(authorizes_scrapes)
 {
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, false);
-        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        start(&fx, false);
+        tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
         ck_assert(tcp_client_handshake(&c, NULL));
         tcp_client_send_text(&c, scrapes[_i].text);
         if (scrapes[_i].token) {
-                tcp_client_run_until(&o.loop, one_open, &o);
-                review(&o, 0, scrapes[_i].token);
+                tcp_client_run_until(&fx.loop, one_review_pending, &fx);
+                complete_review(&fx, 0, scrapes[_i].token);
         }
         if (scrapes[_i].access) {
-                tcp_client_run_until(&o.loop, one_open, &o);
-                review(&o, 0, scrapes[_i].access);
+                tcp_client_run_until(&fx.loop, one_review_pending, &fx);
+                complete_review(&fx, 0, scrapes[_i].access);
         }
         tcp_client_expect(&c, "", scrapes[_i].status, NULL);
         if (scrapes[_i].status == 200) { /* The second scrape uses the cached authorization. */
                 tcp_client_expect(&c, SCRAPE("t"), 200, NULL);
-                ck_assert_uint_eq(o.n_sent, 2);
+                ck_assert_uint_eq(fx.n_sent, 2);
         }
-        ck_assert_uint_eq(o.n_scrapes, scrapes[_i].status == 200 ? 2 : 0);
+        ck_assert_uint_eq(fx.n_scrapes, scrapes[_i].status == 200 ? 2 : 0);
         tcp_client_close(&c);
-        stop(&o);
+        stop(&fx);
 }
 END_TEST
 
-START_TEST(scraper_leaves)
+START_TEST(disconnect_cancels_authorization)
 {
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, false);
-        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        start(&fx, false);
+        tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
         ck_assert(tcp_client_handshake(&c, NULL));
         tcp_client_send_text(&c, SCRAPE("t"));
-        tcp_client_run_until(&o.loop, one_open, &o);
+        tcp_client_run_until(&fx.loop, one_review_pending, &fx);
         tcp_client_close(&c);
         for (int i = 0; i < 100; i++)
                 tcp_client_poll(&c);
-        review(&o, 0, KNOWN);
+        complete_review(&fx, 0, TOKEN_VALID);
         /* No SubjectAccessReview is sent for a scraper that has disconnected. */
-        ck_assert_uint_eq(o.n_open, 0);
-        ck_assert_uint_eq(o.n_scrapes, 0);
-        stop(&o);
+        ck_assert_uint_eq(fx.n_open, 0);
+        ck_assert_uint_eq(fx.n_scrapes, 0);
+        stop(&fx);
 }
 END_TEST
 
-START_TEST(needs_tls_1_3)
+START_TEST(requires_tls_1_3_by_default)
 {
         struct tcp_client_tls old = { .max_version = TLS1_2_VERSION };
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, false);
-        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        start(&fx, false);
+        tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
         ck_assert(!tcp_client_handshake(&c, &old));
         tcp_client_close(&c);
-        stop(&o);
+        stop(&fx);
 }
 END_TEST
 
-static void put(const char *dir, const char *name, const char *text)
+static void write_file(const char *dir, const char *name, const char *text)
 {
         char path[300];
         FILE *f;
@@ -350,19 +350,19 @@ START_TEST(uses_a_certificate_directory)
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key;
         struct telemetry_conf conf;
         struct tcp_client c;
-        struct owner o;
+        struct fixture fx;
         X509 *peer, *want;
         BIO *bio;
 
         ck_assert_int_eq(tlsctx_self_signed(&cert, &key), 0);
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        put(dir, "tls.crt", cert);
-        put(dir, "tls.key", key);
-        prepare(&o);
-        conf = conf_of(&o);
+        write_file(dir, "tls.crt", cert);
+        write_file(dir, "tls.key", key);
+        prepare(&fx);
+        conf = default_conf(&fx);
         conf.cert_dir = dir;
-        ck_assert_int_eq(telemetry_new(&o.t, &o.loop, &conf, NULL), 0);
-        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
         ck_assert(tcp_client_handshake(&c, NULL));
         bio = BIO_new_mem_buf(cert, -1);
         want = PEM_read_bio_X509(bio, NULL, NULL, NULL);
@@ -373,7 +373,7 @@ START_TEST(uses_a_certificate_directory)
         BIO_free(bio);
         tcp_client_expect(&c, GET("/metrics"), 401, NULL);
         tcp_client_close(&c);
-        stop(&o);
+        stop(&fx);
         for (int i = 0; i < 2; i++) {
                 (void)snprintf(path, sizeof(path), "%s/%s", dir, i ? "tls.key" : "tls.crt");
                 (void)unlink(path);
@@ -412,21 +412,21 @@ static void make_expired(char **ret_cert, char **ret_key)
         EVP_PKEY_free(key);
 }
 
-static double gauge(struct owner *o, const char *name)
+static double gauge(struct fixture *fx, const char *name)
 {
         static const char *const listener[] = { "listener", NULL };
 
         return series_value(
-                metrics_with(metrics_family(o->reg, METRIC_GAUGE, name, "", listener, NULL, 0), "metrics"));
+                metrics_with(metrics_family(fx->reg, METRIC_GAUGE, name, "", listener, NULL, 0), "metrics"));
 }
 
 struct probe {
-        struct owner *o;
+        struct fixture *fx;
         int status;
-        const char *words; /* Expected prefix of the response body. "ok" must match the whole body. */
+        const char *body; /* Expected prefix of the response body. "ok" must match the whole body. */
 };
 
-static bool probe_says(void *ctx)
+static bool probe_matches(void *ctx)
 {
         const struct probe *p = ctx;
         CLEANUP(freep) char *got = NULL;
@@ -434,58 +434,58 @@ static bool probe_says(void *ctx)
         struct tcp_client c;
         char start[32];
 
-        tcp_client_open(&c, &p->o->loop, telemetry_health_port(p->o->t));
+        tcp_client_open(&c, &p->fx->loop, telemetry_health_port(p->fx->t));
         tcp_client_send_text(&c, GET("/readyz"));
         got = tcp_client_read_response(&c, false);
         tcp_client_close(&c);
         ck_assert_ptr_nonnull(got);
         (void)snprintf(start, sizeof(start), "HTTP/1.1 %d ", p->status);
         body = strstr(got, "\r\n\r\n") + 4;
-        return strncmp(got, start, strlen(start)) == 0 && strncmp(body, p->words, strlen(p->words)) == 0 &&
-                (body[strlen(p->words)] == '\0' || strcmp(p->words, "ok") != 0);
+        return strncmp(got, start, strlen(start)) == 0 && strncmp(body, p->body, strlen(p->body)) == 0 &&
+                (body[strlen(p->body)] == '\0' || strcmp(p->body, "ok") != 0);
 }
 
-static void expect_probe(struct owner *o, int status, const char *words)
+static void expect_probe(struct fixture *fx, int status, const char *body_prefix)
 {
-        struct probe p = { o, status, words };
+        struct probe p = { fx, status, body_prefix };
 
-        tcp_client_run_until(&o->loop, probe_says, &p);
+        tcp_client_run_until(&fx->loop, probe_matches, &p);
 }
 
-START_TEST(tells_of_certificates)
+START_TEST(reports_certificate_state)
 {
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key, *old_cert, *old_key;
         struct telemetry_conf conf;
-        struct owner o;
+        struct fixture fx;
 
         ck_assert_int_eq(tlsctx_self_signed(&cert, &key), 0);
         make_expired(&old_cert, &old_key);
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        put(dir, "tls.crt", cert);
-        put(dir, "tls.key", old_key);
-        prepare(&o);
-        conf = conf_of(&o);
+        write_file(dir, "tls.crt", cert);
+        write_file(dir, "tls.key", old_key);
+        prepare(&fx);
+        conf = default_conf(&fx);
         conf.cert_dir = dir;
-        ck_assert_int_eq(telemetry_new(&o.t, &o.loop, &conf, NULL), 0);
-        expect_probe(&o, 503, "metrics certificate: private key: ");
-        ck_assert(gauge(&o, "metallb_tls_certificate_expiry_seconds") == 0);
-        put(dir, "tls.key", key);
-        expect_probe(&o, 200, "ok");
-        ck_assert(gauge(&o, "metallb_tls_certificate_expiry_seconds") > (double)time(NULL) + 300000000.0);
-        ck_assert(gauge(&o, "metallb_tls_certificate_ok_bool") == 1);
-        put(dir, "tls.crt", old_cert);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        expect_probe(&fx, 503, "metrics certificate: private key: ");
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") == 0);
+        write_file(dir, "tls.key", key);
+        expect_probe(&fx, 200, "ok");
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(NULL) + 300000000.0);
+        ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 1);
+        write_file(dir, "tls.crt", old_cert);
         expect_probe(
-                &o, 200, "ok, but metrics certificate: the files hold another one, which cannot be used: ");
-        ck_assert(gauge(&o, "metallb_tls_certificate_ok_bool") == 0);
-        put(dir, "tls.key", old_key);
-        expect_probe(&o, 200, "ok, but metrics certificate: it has expired");
-        ck_assert(gauge(&o, "metallb_tls_certificate_expiry_seconds") < (double)time(NULL));
+                &fx, 200, "ok, but metrics certificate: the files hold another one, which cannot be used: ");
+        ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 0);
+        write_file(dir, "tls.key", old_key);
+        expect_probe(&fx, 200, "ok, but metrics certificate: it has expired");
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") < (double)time(NULL));
         (void)snprintf(path, sizeof(path), "%s/tls.crt", dir);
         ck_assert_int_eq(unlink(path), 0);
-        put(dir, "tls.key", key);
-        put(dir, "tls.crt", cert);
-        expect_probe(&o, 200, "ok");
-        stop(&o);
+        write_file(dir, "tls.key", key);
+        write_file(dir, "tls.crt", cert);
+        expect_probe(&fx, 200, "ok");
+        stop(&fx);
         ck_assert_int_eq(unlink(path), 0);
         (void)snprintf(path, sizeof(path), "%s/tls.key", dir);
         ck_assert_int_eq(unlink(path), 0);
@@ -523,18 +523,18 @@ END_TEST
 START_TEST(closes_at_any_step)
 {
         struct tcp_client probe, scraper;
-        struct owner o;
+        struct fixture fx;
 
-        start(&o, _i % 2);
-        tcp_client_open(&probe, &o.loop, telemetry_health_port(o.t));
+        start(&fx, _i % 2);
+        tcp_client_open(&probe, &fx.loop, telemetry_health_port(fx.t));
         tcp_client_send_text(&probe, GET("/readyz") GET("/healthz"));
-        tcp_client_open(&scraper, &o.loop, telemetry_metrics_port(o.t));
+        tcp_client_open(&scraper, &fx.loop, telemetry_metrics_port(fx.t));
         if (_i % 2 == 0 && _i > 6)
                 ck_assert(tcp_client_handshake(&scraper, NULL));
         tcp_client_send_text(&scraper, SCRAPE("t"));
         for (int i = 0; i < _i; i++)
-                (void)uv_run(&o.loop, UV_RUN_NOWAIT);
-        stop(&o);
+                (void)uv_run(&fx.loop, UV_RUN_NOWAIT);
+        stop(&fx);
         tcp_client_close(&probe);
         tcp_client_close(&scraper);
 }
@@ -543,64 +543,64 @@ END_TEST
 START_TEST(closes_without_servers)
 {
         struct telemetry_conf conf;
-        struct owner o;
+        struct fixture fx;
 
-        prepare(&o);
-        conf = conf_of(&o);
+        prepare(&fx);
+        conf = default_conf(&fx);
         conf.health_port = conf.metrics_port = 0;
-        ck_assert_int_eq(telemetry_new(&o.t, &o.loop, &conf, NULL), 0);
-        stop(&o);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        stop(&fx);
 }
 END_TEST
 
-START_TEST(says_what_failed)
+START_TEST(error_names_the_failed_listener)
 {
         struct telemetry_conf conf;
         struct telemetry *second;
         struct err e = { "" };
-        struct owner o;
+        struct fixture fx;
         char want[100];
 
-        start(&o, true);
-        conf = conf_of(&o);
+        start(&fx, true);
+        conf = default_conf(&fx);
         conf.metrics_plain = true;
-        conf.metrics_port = telemetry_metrics_port(o.t);
-        ck_assert_int_eq(telemetry_new(&second, &o.loop, &conf, &e), -EADDRINUSE);
+        conf.metrics_port = telemetry_metrics_port(fx.t);
+        ck_assert_int_eq(telemetry_new(&second, &fx.loop, &conf, &e), -EADDRINUSE);
         (void)snprintf(want, sizeof(want),
                 "metrics: listen on all addresses, port %d: Address already in use", conf.metrics_port);
         ck_assert_str_eq(e.text, want);
         conf.metrics_port = TELEMETRY_ANY_PORT;
-        conf.health_port = telemetry_health_port(o.t);
-        ck_assert_int_eq(telemetry_new(&second, &o.loop, &conf, &e), -EADDRINUSE);
+        conf.health_port = telemetry_health_port(fx.t);
+        ck_assert_int_eq(telemetry_new(&second, &fx.loop, &conf, &e), -EADDRINUSE);
         ck_assert_int_eq(strncmp(e.text, "health probes: listen on 127.0.0.1 port ", 40), 0);
-        stop(&o);
+        stop(&fx);
 }
 END_TEST
 
-START_TEST(starts_without_memory)
+START_TEST(start_survives_failing_allocations)
 {
         unsigned n;
 
         for (n = 0;; n++) {
                 struct telemetry_conf conf;
-                struct owner o;
+                struct fixture fx;
                 bool failed;
                 int r;
 
-                prepare(&o);
-                conf = conf_of(&o);
+                prepare(&fx);
+                conf = default_conf(&fx);
                 alloc_fault_arm(n);
-                r = telemetry_new(&o.t, &o.loop, &conf, NULL);
+                r = telemetry_new(&fx.t, &fx.loop, &conf, NULL);
                 failed = alloc_fault_disarm();
                 ck_assert(r == 0 || (failed && r == -ENOMEM));
                 if (r == 0) {
                         /* Startup can succeed despite a failed allocation, because metrics that cannot be
                          * registered are omitted. */
-                        stop(&o);
+                        stop(&fx);
                         if (!failed)
                                 break;
                 } else {
-                        finish(&o);
+                        finish(&fx);
                 }
         }
         ck_assert_uint_ge(n, 10);
@@ -615,18 +615,18 @@ int main(void)
         tcase_set_timeout(tc, 60);
         tcase_set_timeout(life, 120);
         tcase_add_loop_test(tc, answers_probes, 0, (int)ARRAY_LEN(probes));
-        tcase_add_test(tc, no_checks_and_no_reasons);
-        tcase_add_test(tc, plain_metrics_for_everybody);
-        tcase_add_loop_test(tc, checks_who_scrapes, 0, (int)ARRAY_LEN(scrapes));
-        tcase_add_test(tc, scraper_leaves);
-        tcase_add_test(tc, needs_tls_1_3);
+        tcase_add_test(tc, checks_and_reasons_are_optional);
+        tcase_add_test(tc, plain_metrics_need_no_token);
+        tcase_add_loop_test(tc, authorizes_scrapes, 0, (int)ARRAY_LEN(scrapes));
+        tcase_add_test(tc, disconnect_cancels_authorization);
+        tcase_add_test(tc, requires_tls_1_3_by_default);
         tcase_add_test(tc, uses_a_certificate_directory);
-        tcase_add_test(tc, tells_of_certificates);
+        tcase_add_test(tc, reports_certificate_state);
         tcase_add_test(tc, process_metrics_are_sane);
         tcase_add_loop_test(life, closes_at_any_step, 0, 20);
         tcase_add_test(life, closes_without_servers);
-        tcase_add_test(life, says_what_failed);
-        tcase_add_test(life, starts_without_memory);
+        tcase_add_test(life, error_names_the_failed_listener);
+        tcase_add_test(life, start_survives_failing_allocations);
         suite_add_tcase(s, tc);
         suite_add_tcase(s, life);
         return unit_main_virtual(s);

@@ -8,8 +8,8 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-#define E128 "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
-#define R256 "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
+#define ECDSA_AES128 "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
+#define RSA_AES256 "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
 
 static const struct {
         const char *min, *ciphers, *curves;
@@ -21,23 +21,23 @@ static const struct {
         { "VersionTLS12", "", "", TLS1_2_VERSION, NULL, NULL, NULL },
         { "VersionTLS11", "", "", TLS1_1_VERSION, NULL, NULL, NULL },
         { "VersionTLS10", "", "", TLS1_VERSION, NULL, NULL, NULL },
-        { "VersionTLS12", E128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
-        { "VersionTLS12", R256 ", " E128 " ", "", TLS1_2_VERSION,
+        { "VersionTLS12", ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
+        { "VersionTLS12", RSA_AES256 ", " ECDSA_AES128 " ", "", TLS1_2_VERSION,
                 "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
-        { "VersionTLS12", "TLS_AES_128_GCM_SHA256," E128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256",
+        { "VersionTLS12", "TLS_AES_128_GCM_SHA256," ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256",
                 NULL, NULL },
         { "VersionTLS12", "TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, NULL, NULL, NULL },
-        { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," E128 ",TLS_RSA_WITH_3DES_EDE_CBC_SHA", "",
+        { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128 ",TLS_RSA_WITH_3DES_EDE_CBC_SHA", "",
                 TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL,
                 "TLS_RSA_WITH_RC4_128_SHA,TLS_RSA_WITH_3DES_EDE_CBC_SHA" },
         { "", "", "29,23", TLS1_3_VERSION, NULL, "X25519:P-256", NULL },
         { "", "", "25, 24", TLS1_3_VERSION, NULL, "P-521:P-384", NULL },
         { "", "", "4588,29", TLS1_3_VERSION, NULL, "X25519", "4588" },
-        { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," E128, "4588,29", TLS1_2_VERSION,
+        { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128, "4588,29", TLS1_2_VERSION,
                 "ECDHE-ECDSA-AES128-GCM-SHA256", "X25519", "TLS_RSA_WITH_RC4_128_SHA,4588" },
 };
 
-START_TEST(translates)
+START_TEST(translates_go_names_to_openssl)
 {
         struct err e = { "" };
         struct tlsopt o;
@@ -64,18 +64,18 @@ START_TEST(translates)
 END_TEST
 
 static const struct {
-        const char *min, *ciphers, *curves, *words;
+        const char *min, *ciphers, *curves, *message;
 } bad_cases[] = {
         { "TLS12", "", "", "TLS version \"TLS12\" is unknown, want VersionTLS12 or VersionTLS13" },
         { "versiontls12", "", "",
                 "TLS version \"versiontls12\" is unknown, want VersionTLS12 or VersionTLS13" },
-        { "", E128, "", "cipher suites cannot be chosen when the minimum TLS version is 1.3" },
+        { "", ECDSA_AES128, "", "cipher suites cannot be chosen when the minimum TLS version is 1.3" },
         { "VersionTLS13", "nonsense", "",
                 "cipher suites cannot be chosen when the minimum TLS version is 1.3" },
         { "VersionTLS12", "nonsense", "", "cipher suite \"nonsense\" is unknown" },
         { "VersionTLS12", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA25", "",
                 "cipher suite \"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA25\" is unknown" },
-        { "VersionTLS12", E128 ",", "", "cipher suite \"\" is unknown" },
+        { "VersionTLS12", ECDSA_AES128 ",", "", "cipher suite \"\" is unknown" },
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA", "",
                 "none of these cipher suites is available: TLS_RSA_WITH_RC4_128_SHA" },
         { "", "", "X25519", "curve \"X25519\" is not a number from 1 to 65535" },
@@ -90,19 +90,19 @@ static const struct {
         { "", "", "4588", "none of these curves is available: 4588" },
 };
 
-START_TEST(refuses)
+START_TEST(rejects_invalid_flags)
 {
         struct tlsopt o = { .min_version = 42 };
         struct err e = { "" };
 
         ck_assert_int_eq(tlsopt_parse(&o, bad_cases[_i].min, bad_cases[_i].ciphers, bad_cases[_i].curves, &e),
                 -EINVAL);
-        ck_assert_str_eq(e.text, bad_cases[_i].words);
+        ck_assert_str_eq(e.text, bad_cases[_i].message);
         ck_assert_int_eq(o.min_version, 42);
 }
 END_TEST
 
-START_TEST(without_memory)
+START_TEST(survives_failing_allocations)
 {
         unsigned n;
 
@@ -112,7 +112,7 @@ START_TEST(without_memory)
 
                 alloc_fault_arm(n);
                 r = tlsopt_parse(
-                        &o, "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," R256 "," E128, "4588,29", NULL);
+                        &o, "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," RSA_AES256 "," ECDSA_AES128, "4588,29", NULL);
                 if (!alloc_fault_disarm()) {
                         tlsopt_fini(&o);
                         break;
@@ -129,9 +129,9 @@ int main(void)
         Suite *s = suite_create("tlsopt");
         TCase *tc = tcase_create("tlsopt");
 
-        tcase_add_loop_test(tc, translates, 0, (int)ARRAY_LEN(good_cases));
-        tcase_add_loop_test(tc, refuses, 0, (int)ARRAY_LEN(bad_cases));
-        tcase_add_test(tc, without_memory);
+        tcase_add_loop_test(tc, translates_go_names_to_openssl, 0, (int)ARRAY_LEN(good_cases));
+        tcase_add_loop_test(tc, rejects_invalid_flags, 0, (int)ARRAY_LEN(bad_cases));
+        tcase_add_test(tc, survives_failing_allocations);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
