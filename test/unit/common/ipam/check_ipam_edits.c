@@ -116,7 +116,7 @@ static const struct script orphaned[] = {
           "x 10.0.0.1@a\n" },
 };
 
-static const struct script remembered[] = {
+static const struct script previous_ips[] = {
         { "the pool is there again, much later: each has its own again, and who never had one comes after them",
           "orphans 3000\npool a 10.0.0.0-10.0.0.2\nsvc w age=1\nsvc x age=2\nsvc y age=3\nsvc z age=4\nhold z\nhold y\nhold x\nhold-not w\n"
           "nopool a\ntick 3000\ndrain\npool a 10.0.0.0-10.0.0.2\ndrain",
@@ -139,7 +139,7 @@ static const struct script remembered[] = {
           "u 10.1.0.0@b | x 10.0.0.1@a,fd00::1@a | y 10.0.0.1@a,fd00::1@a\n" },
 };
 
-static const struct script withheld[] = {
+static const struct script reserved[] = {
         { "an address that still stands in a status: nobody else gets it, and only what lasts is said",
           "pool a 10.0.0.0/30\nsvc x\nhold x\nsvc y ip=10.0.0.0\nalloc y\nfree x\nshown x 10.0.0.0\npools\nwoken\nsvc z\nalloc z\n"
           "stuck x\ndrain\nwoken\nshown x 10.0.0.0\nwoken\nshown x\ndrain\npools",
@@ -202,8 +202,8 @@ static const struct script withheld[] = {
 
 SCRIPTS(editing)
 SCRIPTS(orphaned)
-SCRIPTS(remembered)
-SCRIPTS(withheld)
+SCRIPTS(previous_ips)
+SCRIPTS(reserved)
 
 int main(void)
 {
@@ -213,7 +213,7 @@ int main(void)
         suite_add_tcase(s, tc);
         ADD_SCRIPTS(tc, editing);
         ADD_SCRIPTS(tc, orphaned);
-        ADD_SCRIPTS(tc, remembered);
-        ADD_SCRIPTS(tc, withheld);
+        ADD_SCRIPTS(tc, previous_ips);
+        ADD_SCRIPTS(tc, reserved);
         return unit_main(s);
 }

@@ -76,11 +76,11 @@ static int try_once(struct ipam_fixture *w, const char *line, unsigned n, bool *
         const struct pool *pools[IPAM_FIXTURE_POOLS_MAX];
         struct ip ips[4];
         struct request q;
-        char verb[16], key[32], rest[64] = "";
+        char verb[16], key[32], args[64] = "";
         size_t n_ips = 0;
         int r;
 
-        ck_assert_int_ge(sscanf(line, "%15s %31s %63[^\n]", verb, key, rest), 2);
+        ck_assert_int_ge(sscanf(line, "%15s %31s %63[^\n]", verb, key, args), 2);
         if (strcmp(verb, "pool") == 0) {
                 for (size_t i = 0; i < w->n_pools; i++)
                         pools[i] = pool_of(w->pools[i].o);
@@ -98,13 +98,13 @@ static int try_once(struct ipam_fixture *w, const char *line, unsigned n, bool *
                 alloc_fault_arm(n);
                 r = ipam_set_nodes(w->m, ips, n_ips);
         } else if (strcmp(verb, "shown") == 0) {
-                ck_assert_int_eq(ip_parse(&ips[0], rest), 0);
+                ck_assert_int_eq(ip_parse(&ips[0], args), 0);
                 alloc_fault_arm(n);
                 r = ipam_set_pending_release(w->m, key, ips, 1);
         } else {
                 ck_assert_int_eq(request_init(&q, a, ipam_fixture_service(ipam_fixture_find_svc(w, key)), NULL), 0);
-                if (*rest)
-                        ck_assert_int_eq(ip_parse(&ips[n_ips++], rest), 0);
+                if (*args)
+                        ck_assert_int_eq(ip_parse(&ips[n_ips++], args), 0);
                 alloc_fault_arm(n);
                 r = strcmp(verb, "claim") == 0 ? ipam_claim(w->m, &q, ips, n_ips, 0, NULL)
                                                : ipam_allocate(w->m, &q, 0, NULL);
@@ -113,27 +113,27 @@ static int try_once(struct ipam_fixture *w, const char *line, unsigned n, bool *
         return r;
 }
 
-START_TEST(memory_fails)
+START_TEST(out_of_memory_changes_nothing)
 {
-        struct ipam_fixture *w = calloc(1, sizeof(*w)), *calm = calloc(1, sizeof(*calm));
+        struct ipam_fixture *w = calloc(1, sizeof(*w)), *reference = calloc(1, sizeof(*reference));
         CLEANUP(buf_fini) struct buf before = BUF_INIT, after = BUF_INIT;
         unsigned n_failed = 0;
         bool failed;
 
         ipam_fixture_init(w, 0);
-        ipam_fixture_init(calm, 0);
+        ipam_fixture_init(reference, 0);
         for (size_t i = 0; i < ARRAY_LEN(failing); i++) {
                 bool is_svc = strncmp(failing[i], "svc", 3) == 0;
 
                 if (is_svc) {
                         ck_assert(ipam_fixture_exec(w, failing[i]));
-                        ck_assert(ipam_fixture_exec(calm, failing[i]));
+                        ck_assert(ipam_fixture_exec(reference, failing[i]));
                         continue;
                 }
                 snapshot(w, &before);
                 if (strncmp(failing[i], "pool", 4) == 0) {
                         ipam_fixture_describe_pool(w, failing[i]);
-                        ipam_fixture_describe_pool(calm, failing[i]);
+                        ipam_fixture_describe_pool(reference, failing[i]);
                 }
                 for (unsigned n = 0;; n++) {
                         int r = try_once(w, failing[i], n, &failed);
@@ -148,19 +148,19 @@ START_TEST(memory_fails)
                                 "%s: changed by a failure\n%s\n%s", failing[i], buf_str(&before),
                                 buf_str(&after));
                 }
-                (void)try_once(calm, failing[i], UINT32_MAX, &failed); /* The result is compared below. */
+                (void)try_once(reference, failing[i], UINT32_MAX, &failed); /* The result is compared below. */
                 snapshot(w, &after);
-                snapshot(calm, &before);
+                snapshot(reference, &before);
                 ck_assert_msg(strcmp(buf_str(&before), buf_str(&after)) == 0, "%s: other outcome\n%s\n%s",
                         failing[i], buf_str(&before), buf_str(&after));
-                while (ipam_next_runnable(w->m) && ipam_next_runnable(calm->m))
+                while (ipam_next_runnable(w->m) && ipam_next_runnable(reference->m))
                         ;
         }
         ck_assert_uint_gt(n_failed, 60);
         ipam_fixture_fini(w);
-        ipam_fixture_fini(calm);
+        ipam_fixture_fini(reference);
         free(w);
-        free(calm);
+        free(reference);
 }
 END_TEST
 
@@ -184,7 +184,7 @@ static void fill_request(struct request *q, char key[static 32], size_t i)
                 .error_message = "" };
 }
 
-static int take_one(struct ipam *m, size_t i)
+static int allocate_plain(struct ipam *m, size_t i)
 {
         struct request q;
         char key[32];
@@ -193,7 +193,7 @@ static int take_one(struct ipam *m, size_t i)
         return ipam_allocate(m, &q, 0, NULL);
 }
 
-START_TEST(fills_a_16)
+START_TEST(fills_a_slash_16_pool)
 {
         enum { N = 65536 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -216,7 +216,7 @@ START_TEST(fills_a_16)
         }
         start = unit_cpu_s() - start;
         ck_assert_int_eq(r, 0);
-        MUST(take_one(w->m, 65536) == (ERR_FULL));
+        MUST(allocate_plain(w->m, 65536) == (ERR_FULL));
         ck_assert(ipam_pool_get(w->m, "a", &info));
         ck_assert_int_eq(info.counts.assigned[0], 65536);
         ck_assert_msg(start < 10, "took %.2f s", start);
@@ -229,7 +229,7 @@ START_TEST(fills_a_16)
 END_TEST
 
 #ifdef __GLIBC__
-START_TEST(a_claim_is_small)
+START_TEST(memory_per_service_is_bounded)
 {
         enum { N = 10000 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -239,7 +239,7 @@ START_TEST(a_claim_is_small)
         ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/16"));
         before = mallinfo2().uordblks;
         for (size_t i = 0; i < N; i++)
-                MUST(take_one(w->m, i) == (0));
+                MUST(allocate_plain(w->m, i) == (0));
         before = (mallinfo2().uordblks - before) / N;
         if (getenv("SHOW_TIMES"))
                 printf("%zu bytes a Service\n", before);
@@ -252,9 +252,9 @@ END_TEST
 
 /* 10,000 Services wait for a full pool. Each released address must reach the next Service without a scan of
  * all waiters. */
-START_TEST(ten_thousand_wait)
+START_TEST(release_wakes_one_of_many_waiters)
 {
-        enum { N = 10000, HELD = 256 };
+        enum { N = 10000, N_ALLOCATED = 256 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         double start = unit_cpu_s();
         char key[32];
@@ -262,16 +262,16 @@ START_TEST(ten_thousand_wait)
         ipam_fixture_init(w, 0);
         ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/24"));
         for (size_t i = 0; i < N; i++)
-                MUST(take_one(w->m, i) == (i < HELD ? 0 : ERR_FULL));
-        for (size_t i = 0; i < N - HELD; i++) {
-                const char *woken;
+                MUST(allocate_plain(w->m, i) == (i < N_ALLOCATED ? 0 : ERR_FULL));
+        for (size_t i = 0; i < N - N_ALLOCATED; i++) {
+                const char *runnable;
 
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 MUST(ipam_release(w->m, key, 0));
-                woken = ipam_next_runnable(w->m);
-                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + HELD);
-                MUST(woken && strcmp(woken, key) == 0);
-                MUST(take_one(w->m, i + HELD) == (0));
+                runnable = ipam_next_runnable(w->m);
+                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + N_ALLOCATED);
+                MUST(runnable && strcmp(runnable, key) == 0);
+                MUST(allocate_plain(w->m, i + N_ALLOCATED) == (0));
                 MUST(ipam_next_runnable(w->m) == NULL);
         }
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
@@ -283,7 +283,7 @@ START_TEST(ten_thousand_wait)
 END_TEST
 
 /* All Services have the same sharing key, and half of them also have the same port. */
-START_TEST(thousands_share)
+START_TEST(thousands_of_services_share_one_key)
 {
         enum { N = 3000 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -313,7 +313,7 @@ START_TEST(thousands_share)
 }
 END_TEST
 
-static int share_one(struct ipam *m, size_t i)
+static int allocate_shared(struct ipam *m, size_t i)
 {
         static const uint32_t port = 1 << 16 | 80;
         struct request q;
@@ -328,31 +328,31 @@ static int share_one(struct ipam *m, size_t i)
 
 /* 10,000 Services have the same sharing key and port, so no waiter can share with any owner. The rejection
  * messages of all waiters name the lowest address. */
-START_TEST(ten_thousand_wait_to_share)
+START_TEST(release_wakes_few_waiters_with_same_key)
 {
-        enum { N = 10000, HELD = 256, FREED = 100 };
+        enum { N = 10000, N_ALLOCATED = 256, FREED = 100 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
-        struct ipam_assignment held;
-        size_t n_woken = 0;
-        const char *woken;
+        struct ipam_assignment assigned;
+        size_t n_runnable = 0;
+        const char *runnable;
         double took;
         char key[32];
 
         ipam_fixture_init(w, 0);
         ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/24"));
         for (size_t i = 0; i < N; i++)
-                MUST(share_one(w->m, i) == (i < HELD ? 0 : ERR_FULL));
+                MUST(allocate_shared(w->m, i) == (i < N_ALLOCATED ? 0 : ERR_FULL));
         took = unit_cpu_s();
         for (size_t i = 0; i < FREED; i++) {
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 MUST(ipam_release(w->m, key, 0));
-                for (; (woken = ipam_next_runnable(w->m)); n_woken++)
-                        MUST(share_one(w->m, strtoul(strchr(woken, '-') + 1, NULL, 10)) != -ENOMEM);
-                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + HELD);
-                MUST(ipam_get_assignment(w->m, key, &held) && held.n == 1);
+                for (; (runnable = ipam_next_runnable(w->m)); n_runnable++)
+                        MUST(allocate_shared(w->m, strtoul(strchr(runnable, '-') + 1, NULL, 10)) != -ENOMEM);
+                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + N_ALLOCATED);
+                MUST(ipam_get_assignment(w->m, key, &assigned) && assigned.n == 1);
         }
         took = (unit_cpu_s() - took) / FREED;
-        ck_assert_uint_lt(n_woken, 20 * FREED); /* A few Services are planned only to name the new owner. */
+        ck_assert_uint_lt(n_runnable, 20 * FREED); /* A few Services are planned only to name the new owner. */
         ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 with one key freed in %.3f ms\n", took * 1e3);
@@ -363,18 +363,18 @@ END_TEST
 
 /* Size of the pool and of each group of Services: owners, Services that request a specific address, and
  * Services with a unique sharing key that accept any address. */
-enum { OWN = 5120 };
+enum { GROUP_SIZE = 5120 };
 
-static int own_one(struct ipam *m, size_t i)
+static int allocate_by_group(struct ipam *m, size_t i)
 {
         struct request q;
         char key[32], text[32];
 
         fill_request(&q, key, i);
-        if (i / OWN == 1) {
-                (void)snprintf(text, sizeof(text), "10.0.%zu.%zu", i % OWN / 256, i % 256);
+        if (i / GROUP_SIZE == 1) {
+                (void)snprintf(text, sizeof(text), "10.0.%zu.%zu", i % GROUP_SIZE / 256, i % 256);
                 MUST(ip_parse(&q.ips[q.n_ips++], text) == 0);
-        } else if (i / OWN == 2) {
+        } else if (i / GROUP_SIZE == 2) {
                 q.share_key = strchr(key, '-');
         }
         return ipam_allocate(m, &q, 0, NULL);
@@ -382,36 +382,36 @@ static int own_one(struct ipam *m, size_t i)
 
 /* For every second released address, the Service that requested it has been deleted, so the oldest Service
  * that accepts any address gets it. */
-START_TEST(ten_thousand_wait_each_for_its_own)
+START_TEST(release_checks_few_of_many_distinct_queues)
 {
         enum { FREED = 200 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
-        size_t n_woken = 0, n_asked = 0;
-        struct ipam_assignment held;
-        const char *woken;
+        size_t n_runnable = 0, n_checked = 0;
+        struct ipam_assignment assigned;
+        const char *runnable;
         double took = 0;
         char key[32];
 
         ipam_fixture_init(w, 0);
         ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0-10.0.19.255"));
-        for (size_t i = 0; i < 3 * OWN; i++)
-                MUST(own_one(w->m, i) == (i < OWN ? 0 : i < 2 * OWN ? ERR_CONFLICT : ERR_FULL));
+        for (size_t i = 0; i < 3 * GROUP_SIZE; i++)
+                MUST(allocate_by_group(w->m, i) == (i < GROUP_SIZE ? 0 : i < 2 * GROUP_SIZE ? ERR_CONFLICT : ERR_FULL));
         for (size_t i = 0; i < FREED; i++) {
-                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", OWN + i);
+                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", GROUP_SIZE + i);
                 if (i % 2)
                         MUST(ipam_release(w->m, key, 0));
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 took -= unit_cpu_s();
                 MUST(ipam_release(w->m, key, 0));
-                for (; (woken = ipam_next_runnable(w->m)); n_woken++)
-                        MUST(own_one(w->m, strtoul(strchr(woken, '-') + 1, NULL, 10)) != -ENOMEM);
+                for (; (runnable = ipam_next_runnable(w->m)); n_runnable++)
+                        MUST(allocate_by_group(w->m, strtoul(strchr(runnable, '-') + 1, NULL, 10)) != -ENOMEM);
                 took += unit_cpu_s();
-                n_asked += ipam_audit_n_checked_queues(w->m);
-                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * OWN + i / 2 : OWN + i);
-                MUST(ipam_get_assignment(w->m, key, &held) && held.n == 1);
+                n_checked += ipam_audit_n_checked_queues(w->m);
+                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * GROUP_SIZE + i / 2 : GROUP_SIZE + i);
+                MUST(ipam_get_assignment(w->m, key, &assigned) && assigned.n == 1);
         }
-        ck_assert_uint_lt(n_woken, 20 * FREED);
-        ck_assert_uint_lt(n_asked, 20 * FREED);
+        ck_assert_uint_lt(n_runnable, 20 * FREED);
+        ck_assert_uint_lt(n_checked, 20 * FREED);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 who wait each for its own freed in %.3f ms\n", took * 1e3 / FREED);
         ipam_fixture_fini(w);
@@ -419,7 +419,7 @@ START_TEST(ten_thousand_wait_each_for_its_own)
 }
 END_TEST
 
-START_TEST(a_pool_of_many_ranges)
+START_TEST(pool_with_many_ranges_updates_quickly)
 {
         enum { N = 20000 };
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -436,7 +436,7 @@ START_TEST(a_pool_of_many_ranges)
         start = unit_cpu_s();
         ck_assert_int_eq(ipam_fixture_set_pools(w), 1);
         for (size_t i = 0; i < 1000; i++)
-                MUST(take_one(w->m, i) == (0));
+                MUST(allocate_plain(w->m, i) == (0));
         for (int i = 0; i < 20; i++)
                 ck_assert_int_eq(ipam_fixture_set_pools(w), 0);
         ck_assert(ipam_fixture_exec(w, "pool b 10.0.0.1/32"));
@@ -448,7 +448,7 @@ START_TEST(a_pool_of_many_ranges)
 }
 END_TEST
 
-START_TEST(more_pools_than_bits)
+START_TEST(pool_bitmap_supports_more_than_64_pools)
 {
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         char line[64];
@@ -474,22 +474,22 @@ START_TEST(more_pools_than_bits)
 END_TEST
 
 /* The message has a length limit, is truncated between items, and states how many items were omitted. */
-START_TEST(long_explanations)
+START_TEST(long_rejection_message_is_truncated)
 {
-        struct ipam_rejection_list why = { .n_omitted = 5 };
+        struct ipam_rejection_list rejections = { .n_omitted = 5 };
         char text[IPAM_MESSAGE_MAX], name[400];
 
         memset(name, 'n', sizeof(name));
         name[sizeof(name) - 1] = '\0';
-        while (why.n < IPAM_REJECTIONS_MAX)
-                why.v[why.n++] = (struct ipam_rejection){ .reason = IPAM_FULL, .pool = name, .other = "" };
-        ipam_format_rejections(&why, text);
+        while (rejections.n < IPAM_REJECTIONS_MAX)
+                rejections.v[rejections.n++] = (struct ipam_rejection){ .reason = IPAM_FULL, .pool = name, .other = "" };
+        ipam_format_rejections(&rejections, text);
         ck_assert_uint_lt(strlen(text), IPAM_MESSAGE_MAX);
         ck_assert_uint_gt(strlen(text), IPAM_MESSAGE_MAX / 2);
         ck_assert_ptr_nonnull(strstr(text, "address; and 26 more"));
-        why = (struct ipam_rejection_list){ .n = 0 };
-        ck_assert_str_eq(ipam_format_rejections(&why, text), "");
-        ck_assert_str_eq(ipam_rejection_label(&why), "other");
+        rejections = (struct ipam_rejection_list){ .n = 0 };
+        ck_assert_str_eq(ipam_format_rejections(&rejections, text), "");
+        ck_assert_str_eq(ipam_rejection_label(&rejections), "other");
 }
 END_TEST
 
@@ -500,17 +500,17 @@ int main(void)
 
         suite_add_tcase(s, tc);
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, memory_fails);
-        tcase_add_test(tc, fills_a_16);
+        tcase_add_test(tc, out_of_memory_changes_nothing);
+        tcase_add_test(tc, fills_a_slash_16_pool);
 #ifdef __GLIBC__
-        tcase_add_test(tc, a_claim_is_small);
+        tcase_add_test(tc, memory_per_service_is_bounded);
 #endif
-        tcase_add_test(tc, ten_thousand_wait);
-        tcase_add_test(tc, thousands_share);
-        tcase_add_test(tc, ten_thousand_wait_to_share);
-        tcase_add_test(tc, ten_thousand_wait_each_for_its_own);
-        tcase_add_test(tc, a_pool_of_many_ranges);
-        tcase_add_test(tc, more_pools_than_bits);
-        tcase_add_test(tc, long_explanations);
+        tcase_add_test(tc, release_wakes_one_of_many_waiters);
+        tcase_add_test(tc, thousands_of_services_share_one_key);
+        tcase_add_test(tc, release_wakes_few_waiters_with_same_key);
+        tcase_add_test(tc, release_checks_few_of_many_distinct_queues);
+        tcase_add_test(tc, pool_with_many_ranges_updates_quickly);
+        tcase_add_test(tc, pool_bitmap_supports_more_than_64_pools);
+        tcase_add_test(tc, long_rejection_message_is_truncated);
         return unit_main(s);
 }

@@ -38,14 +38,14 @@ struct run {
         /* The operation was a restart or a leader change, so Services are planned in random order. */
         bool is_start;
         bool may_collide[MODEL_SVCS]; /* A lost write left the same address in two statuses. */
-        int slipped[MODEL_SVCS]; /* An address that another client wrote into the Service's status. */
+        int injected_ip[MODEL_SVCS]; /* An address that another client wrote into the Service's status. */
         unsigned written[MODEL_SVCS];
         /* A new Service without special requests, and the address that it must get. */
         int expect_svc, expect_ip;
         size_t n_assigned, n_moved; /* Counters that show that the run exercised the allocator. */
 };
 
-static void NORETURN PRINTF_LIKE(2, 3) breach(struct run *r, const char *fmt, ...)
+static void NORETURN PRINTF_LIKE(2, 3) fail_run(struct run *r, const char *fmt, ...)
 {
         va_list ap;
 
@@ -69,7 +69,7 @@ static bool chance(struct run *r, int percent)
         return below(r, 100) < percent;
 }
 
-static void PRINTF_LIKE(2, 3) line(struct run *r, const char *fmt, ...)
+static void PRINTF_LIKE(2, 3) run_command(struct run *r, const char *fmt, ...)
 {
         char *text = r->log[r->n_log++ % LOG_LINES];
         va_list ap;
@@ -91,7 +91,7 @@ static void add_range(struct buf *b, const struct model_range *r)
         buf_addf(b, "-%s", model_ip_text(r->last, text));
 }
 
-static void tell_pool(struct run *r, int i)
+static void send_pool(struct run *r, int i)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const struct model_pool *p = &r->m.pools[i];
@@ -116,10 +116,10 @@ static void tell_pool(struct run *r, int i)
                 buf_adds(&b, " reserve=");
                 add_range(&b, &p->reserved);
         }
-        line(r, "pool p%d%s", i, buf_str(&b));
+        run_command(r, "pool p%d%s", i, buf_str(&b));
 }
 
-static void tell_svc(struct run *r, int i)
+static void send_svc(struct run *r, int i)
 {
         static const char *const families[] = { "4", "6", "46", "64", "none", "0" };
         static const char *const policies[] = { "", " prefer", " require" };
@@ -152,14 +152,14 @@ static void tell_svc(struct run *r, int i)
                 buf_adds(&b, " type=ClusterIP");
         if (s->is_other_class)
                 buf_adds(&b, " class=z");
-        line(r, "%s", buf_str(&b));
+        run_command(r, "%s", buf_str(&b));
 }
 
-static void tell_nodes(struct run *r)
+static void send_nodes(struct run *r)
 {
         char a[32], b[32];
 
-        line(r, "nodes %s %s", model_ip_text(r->m.nodes[0], a), model_ip_text(r->m.nodes[1], b));
+        run_command(r, "nodes %s %s", model_ip_text(r->m.nodes[0], a), model_ip_text(r->m.nodes[1], b));
 }
 
 /* ---- reading the fixture's state, and planning ---- */
@@ -170,15 +170,15 @@ static void read_status(struct run *r)
 
         for (int i = 0; i < MODEL_SVCS; i++) {
                 struct model_svc *s = &r->m.svcs[i];
-                const struct ipam_fixture_svc *there = s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
-                const char *p = there && there->ingress ? there->ingress : "";
+                const struct ipam_fixture_svc *stored = s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
+                const char *p = stored && stored->ingress ? stored->ingress : "";
 
                 s->n_now = 0;
-                s->pool_annotation = there && there->pool ? there->pool[1] - '0' : MODEL_NONE;
+                s->pool_annotation = stored && stored->pool ? stored->pool[1] - '0' : MODEL_NONE;
                 while ((p = strstr(p, "'ip':'"))) {
                         p += strlen("'ip':'");
                         if (s->n_now == 2)
-                                breach(r, "%s has three addresses", key);
+                                fail_run(r, "%s has three addresses", key);
                         s->now[s->n_now++] = model_ip_number(p);
                 }
         }
@@ -197,7 +197,7 @@ static void snapshot(struct run *r)
                 s->ever_had_ip |= s->n_now > 0;
                 for (int j = 0; j < s->n_now; j++)
                         s->was_pool[j] = model_pool_of(&r->m, s->now[j]);
-                r->slipped[i] = MODEL_NONE;
+                r->injected_ip[i] = MODEL_NONE;
                 r->written[i] = 0;
                 r->may_collide[i] = false;
         }
@@ -225,9 +225,9 @@ static void plan(struct run *r, int i)
         }
         r->w.stale = was_stale;
         if (r->w.n_writes > before)
-                line(r, "-- written: %.200s", buf_str(&r->w.out));
+                run_command(r, "-- written: %.200s", buf_str(&r->w.out));
         if (r->written[i] > 4 && !r->lossy)
-                breach(r, "%s is written again and again", key);
+                fail_run(r, "%s is written again and again", key);
 }
 
 static void drain(struct run *r)
@@ -236,14 +236,14 @@ static void drain(struct run *r)
 
         for (int n = 0; (key = ipam_next_runnable(r->w.m)); n++) {
                 if (n > 20 * MODEL_SVCS)
-                        breach(r, "woken without end");
+                        fail_run(r, "woken without end");
                 plan(r, index_of(key));
         }
 }
 
 /* Plans all runnable Services, lets the orphan grace period expire, and plans again. No orphaned address may
  * remain afterwards. */
-static void settle(struct run *r)
+static void run_until_stable(struct run *r)
 {
         drain(r);
         if (r->w.ipam_conf.orphan_grace_ms > 0)
@@ -324,7 +324,7 @@ static void op_create(struct run *r)
         pick_families(r, s);
         pick_request(r, s);
         pick_sharing(r, s);
-        tell_svc(r, i);
+        send_svc(r, i);
         if (model_is_plain(s) && s->families <= MODEL_6 && s->pool == MODEL_NONE) {
                 r->expect_svc = i;
                 r->expect_ip = model_first_fit(&r->m, s, s->families == MODEL_6);
@@ -340,7 +340,7 @@ static void op_delete(struct run *r)
         if (i == MODEL_NONE)
                 return;
         r->m.svcs[i] = (struct model_svc){ .was_edited = true, .pool_annotation = MODEL_NONE, .was_pool_annotation = MODEL_NONE };
-        line(r, "nosvc %s", model_key_text(i, key));
+        run_command(r, "nosvc %s", model_key_text(i, key));
         plan(r, i);
 }
 
@@ -367,7 +367,7 @@ static void op_edit(struct run *r)
                 break;
         case 5: s->is_lb = !s->is_lb || chance(r, 60); break;
         }
-        tell_svc(r, i);
+        send_svc(r, i);
         plan(r, i);
 }
 
@@ -386,7 +386,7 @@ static bool gave_up(struct run *r, int i)
 }
 
 /* Makes two Services request each other's addresses. */
-static void op_cross(struct run *r)
+static void op_swap(struct run *r)
 {
         int v[2] = { some_svc(r), some_svc(r) };
 
@@ -397,7 +397,7 @@ static void op_cross(struct run *r)
                 s->was_edited = true;
                 memcpy(s->ips, t->now, sizeof(s->ips));
                 s->n_ips = t->n_now;
-                tell_svc(r, v[i]);
+                send_svc(r, v[i]);
                 plan(r, v[i]);
                 /* The other Service lost an address in a swap, because of a request that it is about to
                  * withdraw. */
@@ -444,10 +444,10 @@ static void op_pool(struct run *r)
         }
         model_validate_pools(&r->m);
         r->pools_changed = true;
-        tell_pool(r, i);
+        send_pool(r, i);
 }
 
-static void op_break(struct run *r)
+static void op_toggle_broken(struct run *r)
 {
         int i = below(r, MODEL_POOLS);
         struct model_pool *p = &r->m.pools[i];
@@ -459,10 +459,10 @@ static void op_break(struct run *r)
                 pick_ranges(r, p);
         model_validate_pools(&r->m);
         r->pools_changed = true;
-        tell_pool(r, i);
+        send_pool(r, i);
 }
 
-static void op_nopool(struct run *r)
+static void op_delete_pool(struct run *r)
 {
         int i = below(r, MODEL_POOLS);
 
@@ -471,7 +471,7 @@ static void op_nopool(struct run *r)
         r->m.pools[i] = (struct model_pool){ .age = 0 };
         model_validate_pools(&r->m);
         r->pools_changed = true;
-        line(r, "nopool p%d", i);
+        run_command(r, "nopool p%d", i);
 }
 
 static void op_ns(struct run *r)
@@ -479,7 +479,7 @@ static void op_ns(struct run *r)
         int ns = below(r, MODEL_NS);
 
         r->m.ns_label[ns] = below(r, 3);
-        line(r, "ns n%d e:%d", ns, r->m.ns_label[ns]);
+        run_command(r, "ns n%d e:%d", ns, r->m.ns_label[ns]);
         for (int i = 0; i < MODEL_SVCS; i++) {
                 if (!r->m.svcs[i].exists || r->m.svcs[i].ns != ns)
                         continue;
@@ -491,7 +491,7 @@ static void op_ns(struct run *r)
 static void op_nodes(struct run *r)
 {
         r->m.nodes[below(r, MODEL_NODES)] = some_ip(r, chance(r, 20));
-        tell_nodes(r);
+        send_nodes(r);
 }
 
 static void start(struct run *r)
@@ -499,7 +499,7 @@ static void start(struct run *r)
         int first = below(r, MODEL_SVCS);
 
         r->is_start = true;
-        tell_nodes(r);
+        send_nodes(r);
         ipam_fixture_claim_all(&r->w, rng_next(&r->rng));
         for (int i = 0; i < MODEL_SVCS; i++)
                 if (r->m.svcs[(first + i * 7) % MODEL_SVCS].exists)
@@ -508,18 +508,18 @@ static void start(struct run *r)
 
 static void op_restart(struct run *r)
 {
-        line(r, "-- restart");
+        run_command(r, "-- restart");
         ipam_fixture_restart(&r->w);
         start(r);
 }
 
 static void op_takeover(struct run *r)
 {
-        struct ipam *mine = r->w.m;
+        struct ipam *previous = r->w.m;
 
-        line(r, "-- takeover");
+        run_command(r, "-- takeover");
         r->w.m = r->standby;
-        r->standby = mine;
+        r->standby = previous;
         ipam_reset(r->w.m);
         ipam_fixture_set_pools(&r->w);
         start(r);
@@ -542,13 +542,13 @@ static void op_crash(struct run *r)
 {
         bool lost[MODEL_SVCS];
 
-        line(r, "-- some writes get lost");
+        run_command(r, "-- some writes get lost");
         r->lossy = true;
         if (chance(r, 50))
                 op_edit(r);
         else
                 op_pool(r);
-        settle(r);
+        run_until_stable(r);
         r->lossy = false;
         for (int i = 0; i < MODEL_SVCS; i++)
                 lost[i] = r->m.svcs[i].was_edited;
@@ -568,14 +568,14 @@ static void op_status(struct run *r)
         if (i == MODEL_NONE)
                 return;
         r->m.svcs[i].was_edited = true;
-        r->slipped[i] = some_ip(r, chance(r, 30));
-        if (chance(r, 50) || model_looks_foreign(&r->m, &r->m.svcs[i], r->slipped[i])) {
-                r->slipped[i] = MODEL_NONE;
-                line(r, "-- %s: status is wiped", model_key_text(i, key));
+        r->injected_ip[i] = some_ip(r, chance(r, 30));
+        if (chance(r, 50) || model_looks_foreign(&r->m, &r->m.svcs[i], r->injected_ip[i])) {
+                r->injected_ip[i] = MODEL_NONE;
+                run_command(r, "-- %s: status is wiped", model_key_text(i, key));
                 ipam_fixture_set_status(&r->w, key, NULL);
         } else {
-                (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(r->slipped[i], ip));
-                line(r, "-- %s: somebody writes %s", model_key_text(i, key), text);
+                (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(r->injected_ip[i], ip));
+                run_command(r, "-- %s: somebody writes %s", model_key_text(i, key), text);
                 ipam_fixture_set_status(&r->w, key, text);
         }
         plan(r, i);
@@ -593,7 +593,7 @@ static void op_stale(struct run *r)
         s = ipam_fixture_find_svc(&r->w, model_key_text(i, key));
         now = TAKE(s->ingress);
         (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(some_ip(r, false), ip));
-        line(r, "-- %s: stale %s", key, text);
+        run_command(r, "-- %s: stale %s", key, text);
         ipam_fixture_set_status(&r->w, key, chance(r, 50) ? text : NULL);
         r->w.stale = true;
         plan(r, i);
@@ -610,9 +610,9 @@ static void operate(struct run *r)
         static const struct {
                 void (*run)(struct run *r);
                 int weight;
-        } ops[] = { { op_create, 26 }, { op_delete, 14 }, { op_edit, 20 }, { op_pool, 10 }, { op_nopool, 2 },
-                { op_break, 5 }, { op_ns, 2 }, { op_nodes, 3 }, { op_restart, 3 }, { op_takeover, 2 },
-                { op_crash, 3 }, { op_status, 4 }, { op_stale, 4 }, { op_cross, 2 } };
+        } ops[] = { { op_create, 26 }, { op_delete, 14 }, { op_edit, 20 }, { op_pool, 10 }, { op_delete_pool, 2 },
+                { op_toggle_broken, 5 }, { op_ns, 2 }, { op_nodes, 3 }, { op_restart, 3 }, { op_takeover, 2 },
+                { op_crash, 3 }, { op_status, 4 }, { op_stale, 4 }, { op_swap, 2 } };
         int roll = below(r, 100);
 
         for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
@@ -622,13 +622,13 @@ static void operate(struct run *r)
                         break;
                 }
         }
-        settle(r);
+        run_until_stable(r);
         read_status(r);
 }
 
 /* ---- invariants ---- */
 
-static void check_once(struct run *r, int i)
+static void check_unique(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
         char ip[32];
@@ -636,7 +636,7 @@ static void check_once(struct run *r, int i)
         for (int j = 0; j < i; j++)
                 for (int a = 0; a < s->n_now && !r->m.svcs[j].is_other_class; a++)
                         if (model_has(&r->m.svcs[j], s->now[a]) && !model_may_share(s, &r->m.svcs[j]))
-                                breach(r, "%s is held by s%02d and s%02d", model_ip_text(s->now[a], ip), i, j);
+                                fail_run(r, "%s is held by s%02d and s%02d", model_ip_text(s->now[a], ip), i, j);
 }
 
 static void check_valid(struct run *r, int i)
@@ -645,56 +645,56 @@ static void check_valid(struct run *r, int i)
         char ip[32];
 
         if ((!model_is_managed(s) || model_keeps_nothing(s)) && (s->n_now > 0 || s->pool_annotation != MODEL_NONE))
-                breach(r, "s%02d still has something", i);
+                fail_run(r, "s%02d still has something", i);
         if (s->n_now == 2 && (s->now[0] >= MODEL_V6) == (s->now[1] >= MODEL_V6))
-                breach(r, "s%02d has two addresses of one family", i);
+                fail_run(r, "s%02d has two addresses of one family", i);
         for (int a = 0; a < s->n_now; a++) {
-                int owner = model_pool_of(&r->m, s->now[a]);
-                bool own = s->n_now == 2 && model_pool_of(&r->m, s->now[!a]) == owner;
+                int pool_index = model_pool_of(&r->m, s->now[a]);
+                bool own = s->n_now == 2 && model_pool_of(&r->m, s->now[!a]) == pool_index;
 
                 model_ip_text(s->now[a], ip);
                 if (!model_wants(s, s->now[a]))
-                        breach(r, "s%02d has %s of another family", i, ip);
-                if (model_had(s, s->now[a]) || r->slipped[i] == s->now[a]) {
+                        fail_run(r, "s%02d has %s of another family", i, ip);
+                if (model_had(s, s->now[a]) || r->injected_ip[i] == s->now[a]) {
                         if (!model_may_keep(&r->m, s, s->now[a], false))
-                                breach(r, "s%02d may not keep %s", i, ip);
+                                fail_run(r, "s%02d may not keep %s", i, ip);
                 } else if (!model_can_have(
                                    &r->m, s, s->now[a], s->n_ips > 0 || s->pool != MODEL_NONE || own)) {
-                        breach(r, "s%02d may not get %s", i, ip);
+                        fail_run(r, "s%02d may not get %s", i, ip);
                 }
-                if (a == 0 && s->pool_annotation != owner && (owner != MODEL_NONE || !r->m.pools[s->pool_annotation].is_invalid))
-                        breach(r, "s%02d: annotation says p%d, %s is of p%d", i, s->pool_annotation, ip, owner);
+                if (a == 0 && s->pool_annotation != pool_index && (pool_index != MODEL_NONE || !r->m.pools[s->pool_annotation].is_invalid))
+                        fail_run(r, "s%02d: annotation says p%d, %s is of p%d", i, s->pool_annotation, ip, pool_index);
         }
         if (s->n_now == 0 && model_is_managed(s) && s->pool_annotation != MODEL_NONE)
-                breach(r, "s%02d has an annotation without an address", i);
+                fail_run(r, "s%02d has an annotation without an address", i);
 }
 
 /* True if the Service had @ip as an orphan and has lost it. Its other requested address may have become
  * available during the grace period. */
-static bool waited_with(const struct run *r, const struct model_svc *s, int ip)
+static bool lost_as_orphan(const struct run *r, const struct model_svc *s, int ip)
 {
         return r->w.ipam_conf.orphan_grace_ms > 0 && model_had(s, ip) && !model_has(s, ip) &&
                 model_pool_of(&r->m, ip) == MODEL_NONE;
 }
 
 /* True if the Service lost @ip because of its own request. */
-static bool moved_by_wish(const struct run *r, const struct model_svc *s, int ip)
+static bool moved_by_request(const struct run *r, const struct model_svc *s, int ip)
 {
         bool all_there = true;
-        int n_gone = 0;
+        int n_lost = 0;
 
         for (int j = 0; j < s->n_ips; j++) {
                 if (s->ips[j] == ip)
                         return false;
-                n_gone += waited_with(r, s, s->ips[j]);
-                all_there &= model_has(s, s->ips[j]) || waited_with(r, s, s->ips[j]);
+                n_lost += lost_as_orphan(r, s, s->ips[j]);
+                all_there &= model_has(s, s->ips[j]) || lost_as_orphan(r, s, s->ips[j]);
         }
         if (s->n_ips > 0)
-                return all_there && s->n_now > 0 && s->n_now == s->n_ips - n_gone;
+                return all_there && s->n_now > 0 && s->n_now == s->n_ips - n_lost;
         for (int j = 0; s->pool != MODEL_NONE && j < s->n_now; j++)
                 all_there &= model_pool_of(&r->m, s->now[j]) == s->pool ||
                         (model_pool_of(&r->m, s->now[j]) == MODEL_NONE &&
-                                (model_had(s, s->now[j]) || r->slipped[s - r->m.svcs] == s->now[j]));
+                                (model_had(s, s->now[j]) || r->injected_ip[s - r->m.svcs] == s->now[j]));
         return s->pool != MODEL_NONE && s->n_now > 0 && all_there && model_pool_of(&r->m, ip) != s->pool;
 }
 
@@ -722,12 +722,12 @@ static void check_kept(struct run *r, int i)
                 /* The address belongs to an invalid pool. */
                 sure = r->is_start && !s->was_edited && s->was_pool[a] == MODEL_NONE;
                 if (model_wants(s, s->was[a]) && (sure || model_may_keep(&r->m, s, s->was[a], true)) &&
-                        !moved_by_wish(r, s, s->was[a]) && !lost_by_edit(r, i, s->was[a]))
-                        breach(r, "s%02d lost %s", i, model_ip_text(s->was[a], ip));
+                        !moved_by_request(r, s, s->was[a]) && !lost_by_edit(r, i, s->was[a]))
+                        fail_run(r, "s%02d lost %s", i, model_ip_text(s->was[a], ip));
         }
 }
 
-static void check_explained(struct run *r, int i)
+static void check_write_justified(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
         bool reason = s->was_edited || !s->was_satisfied || !model_satisfied(&r->m, s) || r->may_collide[i];
@@ -738,23 +738,23 @@ static void check_explained(struct run *r, int i)
                         !model_may_keep(&r->m, s, s->was[a], true) ||
                         (s->was_pool[a] == MODEL_NONE && (r->pools_changed || r->is_start));
         if (r->written[i] && !reason)
-                breach(r, "s%02d was written without a reason", i);
+                fail_run(r, "s%02d was written without a reason", i);
         if (r->written[i] > 3) /* At most one write for a rejection, and two for a swap. */
-                breach(r, "s%02d was written %u times", i, r->written[i]);
+                fail_run(r, "s%02d was written %u times", i, r->written[i]);
         if (s->is_other_class && s->is_lb && r->written[i])
-                breach(r, "s%02d of another class was written", i);
+                fail_run(r, "s%02d of another class was written", i);
 }
 
-static void check_offered(struct run *r, int i)
+static void check_not_starved(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i], *t;
         const char *missed = model_is_managed(s) ? model_missed_allocation(&r->m, s) : NULL;
 
         if (missed)
-                breach(r, "s%02d was not offered: %s", i, missed);
+                fail_run(r, "s%02d was not offered: %s", i, missed);
         for (int j = 0; model_is_managed(s) && j < i; j++)
                 if (model_is_managed(&r->m.svcs[j]) && model_could_swap(&r->m, &r->m.svcs[i], &r->m.svcs[j]))
-                        breach(r, "s%02d and s%02d could exchange their addresses", j, i);
+                        fail_run(r, "s%02d and s%02d could exchange their addresses", j, i);
         if (r->is_start || !model_is_plain(s) || s->n_now > 0 || s->was_edited)
                 return;
         for (int j = 0; j < MODEL_SVCS; j++) {
@@ -763,11 +763,11 @@ static void check_offered(struct run *r, int i)
                         t->n_was == 0 && t->n_now > 0 && t->families == s->families &&
                         t->policy == s->policy && t->pool == s->pool && t->ns == s->ns &&
                         t->label == s->label && (t->age > s->age || (t->age == s->age && j > i)))
-                        breach(r, "s%02d was served before the older s%02d", j, i);
+                        fail_run(r, "s%02d was served before the older s%02d", j, i);
         }
 }
 
-static bool is_held(const struct run *r, int ip)
+static bool is_allocated(const struct run *r, int ip)
 {
         for (int i = 0; i < MODEL_SVCS; i++)
                 if (model_is_managed(&r->m.svcs[i]) && model_has(&r->m.svcs[i], ip))
@@ -775,47 +775,47 @@ static bool is_held(const struct run *r, int ip)
         return false;
 }
 
-static void check_counted(struct run *r)
+static void check_counters(struct run *r)
 {
         struct ipam_pool_info info;
         char name[16];
 
         for (int i = 0; i < MODEL_POOLS; i++) {
                 const struct model_pool *p = &r->m.pools[i];
-                int all[2] = { 0, 0 }, held[2] = { 0, 0 }, withheld[2] = { 0, 0 };
+                int all[2] = { 0, 0 }, assigned[2] = { 0, 0 }, reserved[2] = { 0, 0 };
 
                 (void)snprintf(name, sizeof(name), "p%d", i);
                 if (ipam_pool_get(r->w.m, name, &info) != p->exists)
-                        breach(r, "%s is there or is not", name);
+                        fail_run(r, "%s is there or is not", name);
                 if (!p->exists)
                         continue;
                 if ((info.error != NULL) != p->is_invalid)
-                        breach(r, "%s: bad is %d: %s", name, p->is_invalid, info.error ? info.error : "-");
+                        fail_run(r, "%s: bad is %d: %s", name, p->is_invalid, info.error ? info.error : "-");
                 if (p->is_invalid)
                         continue;
                 for (int k = 0; k < p->n; k++)
                         for (int ip = p->r[k].first; ip <= p->r[k].last; ip++) {
-                                bool kept_back =
+                                bool is_reserved =
                                         p->has_reserved && p->reserved.first <= ip && ip <= p->reserved.last;
 
                                 if (p->buggy && model_is_buggy(ip))
                                         continue;
-                                kept_back |= model_is_external(&r->m, ip);
+                                is_reserved |= model_is_external(&r->m, ip);
                                 for (int n = 0; n < MODEL_NODES; n++)
-                                        kept_back |= r->m.nodes[n] == ip;
+                                        is_reserved |= r->m.nodes[n] == ip;
                                 all[ip >= MODEL_V6]++;
-                                held[ip >= MODEL_V6] += is_held(r, ip);
-                                withheld[ip >= MODEL_V6] += kept_back && !is_held(r, ip);
+                                assigned[ip >= MODEL_V6] += is_allocated(r, ip);
+                                reserved[ip >= MODEL_V6] += is_reserved && !is_allocated(r, ip);
                         }
                 for (int f = 0; f < 2; f++)
-                        if (info.counts.capacity[f] != all[f] || info.counts.assigned[f] != held[f] ||
-                                info.counts.reserved[f] != withheld[f] ||
-                                info.counts.available[f] != all[f] - held[f] - withheld[f])
-                                breach(r, "%s family %d: %lld/%lld/%lld/%lld instead of %d/%d/%d", name, f,
+                        if (info.counts.capacity[f] != all[f] || info.counts.assigned[f] != assigned[f] ||
+                                info.counts.reserved[f] != reserved[f] ||
+                                info.counts.available[f] != all[f] - assigned[f] - reserved[f])
+                                fail_run(r, "%s family %d: %lld/%lld/%lld/%lld instead of %d/%d/%d", name, f,
                                         (long long)info.counts.capacity[f],
                                         (long long)info.counts.assigned[f],
                                         (long long)info.counts.available[f],
-                                        (long long)info.counts.reserved[f], all[f], held[f], withheld[f]);
+                                        (long long)info.counts.reserved[f], all[f], assigned[f], reserved[f]);
         }
 }
 
@@ -826,22 +826,22 @@ static void check_all(struct run *r)
         for (int i = 0; i < MODEL_SVCS; i++) {
                 const struct model_svc *s = &r->m.svcs[i];
 
-                check_explained(r, i);
+                check_write_justified(r, i);
                 if (s->exists && s->is_lb && s->is_other_class)
                         continue;
-                check_once(r, i);
+                check_unique(r, i);
                 check_valid(r, i);
                 check_kept(r, i);
-                check_offered(r, i);
+                check_not_starved(r, i);
                 r->n_assigned += s->n_was == 0 && s->n_now > 0;
         }
-        check_counted(r);
+        check_counters(r);
         if (r->expect_svc != MODEL_NONE) {
                 const struct model_svc *s = &r->m.svcs[r->expect_svc];
                 int got = s->n_now ? s->now[0] : MODEL_NONE;
 
                 if (got != r->expect_ip)
-                        breach(r, "s%02d got %s instead of %s", r->expect_svc,
+                        fail_run(r, "s%02d got %s instead of %s", r->expect_svc,
                                 got < 0 ? "nothing" : model_ip_text(got, a),
                                 r->expect_ip < 0 ? "nothing" : model_ip_text(r->expect_ip, b));
         }
@@ -861,9 +861,9 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
         for (int i = 0; i < MODEL_SVCS; i++)
                 r->m.svcs[i].pool_annotation = r->m.svcs[i].was_pool_annotation = MODEL_NONE;
         for (int i = 0; i < MODEL_NS; i++)
-                line(r, "ns n%d e:0", i);
+                run_command(r, "ns n%d e:0", i);
         model_validate_pools(&r->m);
-        tell_nodes(r);
+        send_nodes(r);
         for (r->op = 0; r->op < n_ops; r->op++) {
                 snapshot(r);
                 operate(r);
@@ -872,7 +872,7 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
                         ipam_audit(r->w.m);
         }
         if (n_ops >= 10000 && (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100))
-                breach(r, "an idle run: %zu assigned, %zu moved", r->n_assigned, r->n_moved);
+                fail_run(r, "an idle run: %zu assigned, %zu moved", r->n_assigned, r->n_moved);
         ipam_free(r->standby);
         ipam_fixture_fini(&r->w);
         free(r);
@@ -885,7 +885,7 @@ static unsigned long long env_number(const char *name, unsigned long long fallba
         return text && *text ? strtoull(text, NULL, 10) : fallback;
 }
 
-START_TEST(random_operations)
+START_TEST(random_operations_satisfy_model)
 {
         run_model(
                 env_number("MODEL_SEED", 20261122), (unsigned)env_number("MODEL_OPS", 10000), _i ? 3000 : 0);
@@ -901,6 +901,6 @@ int main(void)
                 env_number("MODEL_OPS", 10000));
         suite_add_tcase(s, tc);
         tcase_set_timeout(tc, 3600);
-        tcase_add_loop_test(tc, random_operations, 0, 2);
+        tcase_add_loop_test(tc, random_operations_satisfy_model, 0, 2);
         return unit_main(s);
 }

@@ -3,7 +3,7 @@
 #include "common/ipam/ipam.h"
 #include "test/lib/unit.h"
 
-#define ONE .ip = { IP_V4, { 10, 0, 0, 1 } }
+#define WITH_IP .ip = { IP_V4, { 10, 0, 0, 1 } }
 
 static const struct {
         struct ipam_rejection r; /* The test sets the pool to "a" and the conflicting Service to d/x. */
@@ -25,27 +25,27 @@ static const struct {
         { { .reason = IPAM_REMAINDER_RESERVED, .family = IP_V4 },
                 "pool \"a\" has no free IPv4 address, the rest is withheld" },
         { { .reason = IPAM_NO_POOLS }, "there is no address pool" },
-        { { .reason = IPAM_NAMESPACE_NOT_ALLOWED, ONE },
+        { { .reason = IPAM_NAMESPACE_NOT_ALLOWED, WITH_IP },
                 "10.0.0.1 is in pool \"a\", which does not allow the namespace" },
-        { { .reason = IPAM_SERVICE_NOT_SELECTED, ONE },
+        { { .reason = IPAM_SERVICE_NOT_SELECTED, WITH_IP },
                 "10.0.0.1 is in pool \"a\", which has serviceSelectors that do not match" },
-        { { .reason = IPAM_INVALID_POOL, ONE }, "10.0.0.1 is in pool \"a\", which has an invalid configuration" },
-        { { .reason = IPAM_NOT_COVERED, ONE }, "10.0.0.1 is in no pool, the nearest is pool \"a\"" },
-        { { .reason = IPAM_BUGGY_IP, ONE }, "10.0.0.1 is left out by avoidBuggyIPs of pool \"a\"" },
-        { { .reason = IPAM_NODE_IP, ONE }, "10.0.0.1 belongs to a node" },
-        { { .reason = IPAM_IN_USE, ONE }, "10.0.0.1 is used by Service d/x without a common sharing key" },
-        { { .reason = IPAM_PORT_TAKEN, ONE, .port = 1u << 16 | 80 },
+        { { .reason = IPAM_INVALID_POOL, WITH_IP }, "10.0.0.1 is in pool \"a\", which has an invalid configuration" },
+        { { .reason = IPAM_NOT_COVERED, WITH_IP }, "10.0.0.1 is in no pool, the nearest is pool \"a\"" },
+        { { .reason = IPAM_BUGGY_IP, WITH_IP }, "10.0.0.1 is left out by avoidBuggyIPs of pool \"a\"" },
+        { { .reason = IPAM_NODE_IP, WITH_IP }, "10.0.0.1 belongs to a node" },
+        { { .reason = IPAM_IN_USE, WITH_IP }, "10.0.0.1 is used by Service d/x without a common sharing key" },
+        { { .reason = IPAM_PORT_TAKEN, WITH_IP, .port = 1u << 16 | 80 },
                 "10.0.0.1 has port TCP 80 in use by Service d/x" },
 };
 
-START_TEST(is_a_sentence)
+START_TEST(formats_each_reason)
 {
-        struct ipam_rejection_list why = { .v = { cases[_i].r }, .n = 1 };
+        struct ipam_rejection_list rejections = { .v = { cases[_i].r }, .n = 1 };
         char text[IPAM_MESSAGE_MAX];
 
-        why.v[0].pool = "a";
-        why.v[0].other = "d/x";
-        ck_assert_str_eq(ipam_format_rejections(&why, text), cases[_i].want);
+        rejections.v[0].pool = "a";
+        rejections.v[0].other = "d/x";
+        ck_assert_str_eq(ipam_format_rejections(&rejections, text), cases[_i].want);
 }
 END_TEST
 
@@ -60,15 +60,15 @@ static const struct {
         { 1, 1, "pool \"a\" does not exist; and 1 more" },
 };
 
-START_TEST(lists)
+START_TEST(joins_multiple_rejections)
 {
-        struct ipam_rejection_list why = { .n = list_cases[_i].n, .n_omitted = list_cases[_i].n_more };
+        struct ipam_rejection_list rejections = { .n = list_cases[_i].n, .n_omitted = list_cases[_i].n_more };
         char text[IPAM_MESSAGE_MAX];
 
-        for (size_t i = 0; i < why.n; i++)
-                why.v[i] = (struct ipam_rejection){ IPAM_NO_SUCH_POOL,
+        for (size_t i = 0; i < rejections.n; i++)
+                rejections.v[i] = (struct ipam_rejection){ IPAM_NO_SUCH_POOL,
                         .pool = ((const char *const[]){ "a", "b", "c" })[i], .other = "" };
-        ck_assert_str_eq(ipam_format_rejections(&why, text), list_cases[_i].want);
+        ck_assert_str_eq(ipam_format_rejections(&rejections, text), list_cases[_i].want);
 }
 END_TEST
 
@@ -77,8 +77,8 @@ int main(void)
         Suite *s = suite_create("ipam why");
         TCase *tc = tcase_create("words");
 
-        tcase_add_loop_test(tc, is_a_sentence, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, lists, 0, (int)ARRAY_LEN(list_cases));
+        tcase_add_loop_test(tc, formats_each_reason, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, joins_multiple_rejections, 0, (int)ARRAY_LEN(list_cases));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -31,12 +31,12 @@ static const char *full_key(char out[static 128], const char *name)
         return out;
 }
 
-static void do_plans(struct ipam_fixture *w, char *rest)
+static void do_plans(struct ipam_fixture *w, char *args)
 {
         const char *word, *sep = "";
         char key[128];
 
-        while ((word = strsep(&rest, " "))) {
+        while ((word = strsep(&args, " "))) {
                 buf_adds(&w->out, sep);
                 ipam_fixture_plan(w, full_key(key, word));
                 sep = "\n";
@@ -80,12 +80,12 @@ static void do_restart(struct ipam_fixture *w, uint64_t seed)
                 buf_adds(&w->out, " quiet");
 }
 
-static void do_status(struct ipam_fixture *w, char *rest)
+static void do_status(struct ipam_fixture *w, char *args)
 {
-        const char *name = strsep(&rest, " ");
+        const char *name = strsep(&args, " ");
         char key[128];
 
-        ipam_fixture_set_status(w, full_key(key, name), rest);
+        ipam_fixture_set_status(w, full_key(key, name), args);
 }
 
 static void do_wipe(struct ipam_fixture *w, const char *key)
@@ -107,25 +107,25 @@ static void do_replace(struct ipam_fixture *w, const char *key)
         s->o = object_free(s->o);
 }
 
-static void do_line(struct ipam_fixture *w, const char *line)
+static void run_command(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
-        char *rest = copy, *verb = strsep(&rest, " ");
+        char *args = copy, *verb = strsep(&args, " ");
         size_t before = w->out.len;
         char key[128];
 
         if (strcmp(verb, "plan") == 0)
-                do_plans(w, rest);
+                do_plans(w, args);
         else if (strcmp(verb, "drain") == 0)
                 do_drain(w);
         else if (strcmp(verb, "restart") == 0)
-                do_restart(w, rest ? strtoull(rest, NULL, 10) : 1);
+                do_restart(w, args ? strtoull(args, NULL, 10) : 1);
         else if (strcmp(verb, "status") == 0)
-                do_status(w, rest);
+                do_status(w, args);
         else if (strcmp(verb, "wipe") == 0)
-                do_wipe(w, full_key(key, rest));
+                do_wipe(w, full_key(key, args));
         else if (strcmp(verb, "replace") == 0)
-                do_replace(w, full_key(key, rest));
+                do_replace(w, full_key(key, args));
         else if (strcmp(verb, "stale") == 0)
                 w->stale = true;
         else if (strcmp(verb, "fresh") == 0)
@@ -133,7 +133,7 @@ static void do_line(struct ipam_fixture *w, const char *line)
         else if (strcmp(verb, "logs") == 0)
                 w->show_logs = true;
         else if (strcmp(verb, "class") == 0)
-                w->conf.lb_class = strcmp(rest, "x") == 0 ? "x" : "";
+                w->conf.lb_class = strcmp(args, "x") == 0 ? "x" : "";
         else if (strcmp(verb, "pools") == 0)
                 ipam_fixture_show_pools(w);
         else
@@ -147,17 +147,17 @@ struct script {
         const char *name, *lines, *want;
 };
 
-static void check(const struct script *s)
+static void check_script(const struct script *s)
 {
         CLEANUP(freep) char *copy = strdup(s->lines);
-        char *rest = copy, *line;
+        char *args = copy, *line;
         struct ipam_fixture *w = calloc(1, sizeof(*w));
 
         ck_assert_ptr_nonnull(w);
         ipam_fixture_init(w, 0);
-        while ((line = strsep(&rest, "\n")))
+        while ((line = strsep(&args, "\n")))
                 if (*line)
-                        do_line(w, line);
+                        run_command(w, line);
         ck_assert_msg(strcmp(buf_str(&w->out), s->want) == 0, "%s: got\n%s\nwant\n%s", s->name,
                 buf_str(&w->out), s->want);
         ipam_fixture_fini(w);
@@ -171,18 +171,18 @@ static void check(const struct script *s)
 #define NO_POOL(x) \
         "False AllocationFailed: there is no address pool. W:AllocationFailed: Failed to allocate IP for \"d/" x "\": " \
         "there is no address pool in the controller's namespace (kubectl get ipaddresspools -A shows all)."
-#define SINGULAR "annotation loadBalancerIP is not read: did you mean metallb.io/loadBalancerIPs?"
-#define TAKEN(key, what) TAKEN_BY(key, what, "somebody else")
-#define TAKEN_BY(key, what, by) \
+#define TYPO_MESSAGE "annotation loadBalancerIP is not read: did you mean metallb.io/loadBalancerIPs?"
+#define TAKEOVER_EVENT(key, what) TAKEOVER_EVENT_BY(key, what, "somebody else")
+#define TAKEOVER_EVENT_BY(key, what, by) \
         " W:ClearAssignment: current IP for \"" key "\" not allowed by config, will attempt for new IP assignment: " what \
         " was written by " by ". If another load balancer serves this Service, let one of the two serve a " \
         "loadBalancerClass of its own; ServiceLB of k3s heeds none, so turn it off (k3s server --disable servicelb)."
-#define IN_BOTH(key) \
+#define EXTERNAL_IP_EVENT(key) \
         " W:ExternalIPInUse: 10.0.0.0 in spec.externalIPs is the address of Service " key \
         ": on every node, what is sent there to a port of both may reach the wrong one."
-#define LATER \
+#define DEFERRED_MESSAGE \
         "pool \"c\" has no free IPv4 address; pool \"d\" has no free IPv4 address, the rest is withheld; pool \"b\" does not allow the namespace."
-#define NOT_BOTH(why) \
+#define IPV6_UNCOVERED(why) \
         "False AllocationFailed: " why "fd00::1 is in no pool. W:AllocationFailed: Failed to allocate IP for \"d/z\": " why \
         "fd00::1 is in no pool."
 #define NEW(s, ip)   s " assigned [" ip "] pool=a " ASSIGNED(ip) EVENT(ip) "\n"
@@ -211,7 +211,7 @@ static const struct script scripts[] = {
           "y assigned [10.1.0.0] pool=b True IPAllocated: Assigned IP [\"10.1.0.0\"] from pool \"b\"." EVENT("10.1.0.0") "\n"
           "y assigned [10.2.0.0] pool=c True IPAllocated: Assigned IP [\"10.2.0.0\"] from pool \"c\"."
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.1.0.0 is in pool \"b\", which does not "
-          "allow the namespace." EVENT("10.2.0.0") "\n" "n pending(full) False AllocationFailed: no available IPs: " LATER " W:AllocationFailed: Failed to allocate IP for \"d/n\": no available IPs: " LATER "\n"
+          "allow the namespace." EVENT("10.2.0.0") "\n" "n pending(full) False AllocationFailed: no available IPs: " DEFERRED_MESSAGE " W:AllocationFailed: Failed to allocate IP for \"d/n\": no available IPs: " DEFERRED_MESSAGE "\n"
           "x assigned quiet\nn assigned [10.3.0.0] pool=d True IPAllocated: Assigned IP [\"10.3.0.0\"] from pool \"d\"." EVENT("10.3.0.0") "\n" },
         { "who waits to join one of those is told nothing more before it is over",
           "orphans 3000\npool a 10.0.0.0/32\nsvc x key=k ports=80\nplan x\nnopool a\npool b 10.1.0.0/30\nsvc n key=k ports=81\nsvc m key=j\nplan n m\ndrain\n"
@@ -299,7 +299,7 @@ static const struct script scripts[] = {
           "x assigned [10.0.0.3] pool=a " ASSIGNED("10.0.0.3")
           " W:nolbIPsIPFamily: Failed to retrieve LBIPs IPFamily for \"d/x\": the addresses in status are not one of each family.\nx assigned quiet\n"
           "y assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
-          TAKEN("d/y", "junk") EVENT("10.0.0.0") "\n" },
+          TAKEOVER_EVENT("d/y", "junk") EVENT("10.0.0.0") "\n" },
         { "a request that cannot be read, on an assigned Service and on a waiting one",
           "pool a 10.0.0.0/31\nsvc x\nsvc y ip=foo\nplan x y\nsvc x ip=foo\nplan x x\nsvc x\nplan x",
           NEW("x", "10.0.0.0")
@@ -343,9 +343,9 @@ static const struct script scripts[] = {
         { "who has one of the addresses that it asks for is told as it changes, though the other one is nowhere",
           "pool a 10.0.0.0/32\nsvc x\nplan x\nsvc z 46 ip=10.0.0.0,fd00::1\nplan z\nnosvc x\nsvc y\nplan x y\ndrain\nnosvc y\nplan y\ndrain",
           NEW("x", "10.0.0.0")
-          "z pending(conflict) " NOT_BOTH("10.0.0.0 is used by Service d/x without a common sharing key; ") "\nx other quiet\n" NEW("y", "10.0.0.0")
-          "z pending(conflict) " NOT_BOTH("10.0.0.0 is used by Service d/y without a common sharing key; ") "\ny other quiet\n"
-          "z pending(notCovered) " NOT_BOTH("") "\n" },
+          "z pending(conflict) " IPV6_UNCOVERED("10.0.0.0 is used by Service d/x without a common sharing key; ") "\nx other quiet\n" NEW("y", "10.0.0.0")
+          "z pending(conflict) " IPV6_UNCOVERED("10.0.0.0 is used by Service d/y without a common sharing key; ") "\ny other quiet\n"
+          "z pending(notCovered) " IPV6_UNCOVERED("") "\n" },
         { "another pool is asked for; a full or unknown one changes nothing; the request goes: it stays",
           "pool a 10.0.0.0/31\npool b 10.1.0.0/32\nsvc x\nsvc y pool=b\nplan x y\nsvc x pool=b\nplan x\nsvc x pool=nope\nplan x\nsvc x\nplan x\n"
           "svc x pool=b\nplan x\nsvc y pool=a\nplan y\ndrain\nsvc x\nplan x",
@@ -386,8 +386,8 @@ static const struct script scripts[] = {
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'192.0.2.1'},{'hostname':'old.example'}]\nrestart\n"
           "status x [{'ip':'10.0.0.0'},{'hostname':'new.example'}]\nplan x\nrestart\nsvc y\nstatus y [{'hostname':'old.example'}]\nplan y",
           "restart\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
-          TAKEN("d/x", "192.0.2.1, old.example") EVENT("10.0.0.0") "\nx assigned quiet\nrestart quiet\n"
-          "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEN("d/y", "old.example") EVENT("10.0.0.1") "\n" },
+          TAKEOVER_EVENT("d/x", "192.0.2.1, old.example") EVENT("10.0.0.0") "\nx assigned quiet\nrestart quiet\n"
+          "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEOVER_EVENT("d/y", "old.example") EVENT("10.0.0.1") "\n" },
         { "the other half of a pair goes: the entry that stays keeps its fields",
           "pool a 10.0.0.0/29 fd00::/125\nsvc x 46 require\nstatus x [{'ip':'10.0.0.3','ipMode':'Proxy'},{'ip':'fd00::3'}]\nplan x\nsvc x 4\nplan x",
           "x assigned pool=a True IPAllocated: Assigned IP [\"10.0.0.3\" \"fd00::3\"] from pool \"a\".\n"
@@ -404,20 +404,20 @@ static const struct script scripts[] = {
           NEW("x", "10.0.0.0") "x assigned [10.0.0.0]\nx assigned quiet\n" },
         { "an address of another load balancer, at the start: replaced, with a word about the two",
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'192.0.2.1'}]\nrestart",
-          "restart\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEN("d/x", "192.0.2.1") EVENT("10.0.0.0") "\n" },
+          "restart\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEOVER_EVENT("d/x", "192.0.2.1") EVENT("10.0.0.0") "\n" },
         { "it is named where that shows",
           "pool a 10.0.0.0/29\nnodes 192.0.2.1 192.0.2.2\nsvc x\nstatus x [{'ip':'192.0.2.1'},{'ip':'192.0.2.2'}]\n"
           "svc y label=implementation:kube-vip\nstatus y [{'ip':'192.0.2.2'}]\nsvc z\nstatus z [{'ip':'192.0.2.1'},{'hostname':'lb.example'}]\nplan x y z",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
-          TAKEN_BY("d/x", "192.0.2.1, 192.0.2.2", "somebody else, as ServiceLB of k3s writes addresses of nodes") EVENT("10.0.0.0") "\n"
-          "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEN_BY("d/y", "192.0.2.2", "kube-vip") EVENT("10.0.0.1") "\n"
-          "z assigned [10.0.0.2] pool=a " ASSIGNED("10.0.0.2") TAKEN("d/z", "192.0.2.1, lb.example") EVENT("10.0.0.2") "\n" },
+          TAKEOVER_EVENT_BY("d/x", "192.0.2.1, 192.0.2.2", "somebody else, as ServiceLB of k3s writes addresses of nodes") EVENT("10.0.0.0") "\n"
+          "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEOVER_EVENT_BY("d/y", "192.0.2.2", "kube-vip") EVENT("10.0.0.1") "\n"
+          "z assigned [10.0.0.2] pool=a " ASSIGNED("10.0.0.2") TAKEOVER_EVENT("d/z", "192.0.2.1, lb.example") EVENT("10.0.0.2") "\n" },
         { "addresses of nodes that somebody wrote are nobody's, though a pool has them, unless the annotation says that it gave them",
           "pool a 10.0.0.0/29\nnodes 10.0.0.2 10.0.0.3\nsvc x\nstatus x [{'ip':'10.0.0.2'},{'ip':'10.0.0.3'}]\nsvc y key=k\nstatus y [{'ip':'10.0.0.3'}]\n"
           "svc z note=metallb.universe.tf/ip-allocated-from-pool:a\nstatus z [{'ip':'10.0.0.2'}]\nplan x y z\n"
           "pool a 10.0.0.0/29 noauto\nsvc w\nstatus w [{'ip':'10.0.0.3'}]\nplan w",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
-          TAKEN_BY("d/x", "10.0.0.2, 10.0.0.3", "somebody else, as ServiceLB of k3s writes addresses of nodes") EVENT("10.0.0.0") "\n"
+          TAKEOVER_EVENT_BY("d/x", "10.0.0.2, 10.0.0.3", "somebody else, as ServiceLB of k3s writes addresses of nodes") EVENT("10.0.0.0") "\n"
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1")
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.0.0.3 belongs to a node." EVENT("10.0.0.1") "\n"
           "z assigned pool=a " ASSIGNED("10.0.0.2") "\nw left quiet\n" },
@@ -440,13 +440,13 @@ static const struct script scripts[] = {
           "x pending(notAuto) False AllocationFailed: no available IPs: pool \"a\" gives addresses only on request (autoAssign is false)."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": no available IPs: pool \"a\" gives addresses only on request (autoAssign is false).\n"
           "x left -condition\nx left quiet\nrestart quiet\nx left quiet\nx left quiet\nx left quiet\n"
-          "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEN("d/x", "192.0.2.1, 192.0.2.2") EVENT("10.0.0.0") "\n" },
+          "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEOVER_EVENT("d/x", "192.0.2.1, 192.0.2.2") EVENT("10.0.0.0") "\n" },
         { "it waits behind those that have none, though older",
           "pool a 10.0.0.0/32 noauto\nsvc x age=1\nstatus x [{'ip':'192.0.2.1'}]\nsvc y age=2\nplan x y\npool a 10.0.0.0/32\ndrain\nnosvc y\nplan y\ndrain",
           "x left quiet\ny pending(notAuto) False AllocationFailed: no available IPs: pool \"a\" gives addresses only on request (autoAssign is false)."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"a\" gives addresses only on request (autoAssign is false).\n"
           NEW("y", "10.0.0.0") "x left quiet\ny other quiet\n"
-          "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEN("d/x", "192.0.2.1") EVENT("10.0.0.0") "\n" },
+          "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEOVER_EVENT("d/x", "192.0.2.1") EVENT("10.0.0.0") "\n" },
         { "but who asks us is told why there is nothing",
           "pool a 10.0.0.0/31 noauto\nsvc x pool=b\nstatus x [{'ip':'192.0.2.1'}]\nplan x",
           "x pending(noPool) [] False AllocationFailed: pool \"b\" does not exist."
@@ -596,9 +596,9 @@ static const struct script scripts[] = {
           "pool a 10.0.0.0/31\nsvc x note=metallb.universe.tf/loadBalancerIP:10.0.0.1\nplan x x\nrestart\nsvc y\nplan y\n"
           "svc y note=metallb.io/loadBalancerIP:10.0.0.0\nplan y y\nsvc y note=metallb.io/loadBalancerIP:10.0.0.0 ip=10.0.0.1\nplan y\n"
           "svc y note=metallb.io/addressPool:b\nplan y",
-          "x assigned [10.0.0.0] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"a\"; " SINGULAR "."
-          EVENT("10.0.0.0") " W:unknownAnnotation: " SINGULAR ".\nx assigned quiet\nrestart quiet\n" NEW("y", "10.0.0.1")
-          "y assigned True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\"; " SINGULAR ". W:unknownAnnotation: " SINGULAR ".\n"
+          "x assigned [10.0.0.0] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"a\"; " TYPO_MESSAGE "."
+          EVENT("10.0.0.0") " W:unknownAnnotation: " TYPO_MESSAGE ".\nx assigned quiet\nrestart quiet\n" NEW("y", "10.0.0.1")
+          "y assigned True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\"; " TYPO_MESSAGE ". W:unknownAnnotation: " TYPO_MESSAGE ".\n"
           "y assigned quiet\ny assigned " ASSIGNED("10.0.0.1") "\n"
           "y assigned True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\"; annotation addressPool is not read: did you mean metallb.io/address-pool?."
           " W:unknownAnnotation: annotation addressPool is not read: did you mean metallb.io/address-pool?.\n" },
@@ -618,12 +618,12 @@ static const struct script scripts[] = {
           NEW("z", "10.0.0.0") "a 2/2\nz other quiet\na 1/2-1\ne other quiet\n" NEW("y", "10.0.0.0") "y other quiet\ne other quiet\na 1/3\n" },
         { "whoever has it keeps it, and the one that lists it is warned, once",
           "pool a 10.0.0.0/30\nsvc x\nplan x\nsvc e type=ClusterIP ext=10.0.0.0\nplan e e x\nrestart\nplan e",
-          NEW("x", "10.0.0.0") "e other" IN_BOTH("d/x") "\ne other quiet\nx assigned quiet\nrestart\ne other" IN_BOTH("d/x") "\ne other quiet\n" },
+          NEW("x", "10.0.0.0") "e other" EXTERNAL_IP_EVENT("d/x") "\ne other quiet\nx assigned quiet\nrestart\ne other" EXTERNAL_IP_EVENT("d/x") "\ne other quiet\n" },
         { "its own it may have in both ways",
           "pool a 10.0.0.0/32\nsvc y\nplan y\nsvc x ext=10.0.0.0\nplan x\nsvc z\nplan z\nnosvc y\nplan y\ndrain\nrestart",
           NEW("y", "10.0.0.0")
           "x pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
-          " W:AllocationFailed: Failed to allocate IP for \"d/x\": no available IPs: pool \"a\" has no free IPv4 address." IN_BOTH("d/y") "\n"
+          " W:AllocationFailed: Failed to allocate IP for \"d/x\": no available IPs: pool \"a\" has no free IPv4 address." EXTERNAL_IP_EVENT("d/y") "\n"
           "z pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
           " W:AllocationFailed: Failed to allocate IP for \"d/z\": no available IPs: pool \"a\" has no free IPv4 address.\n"
           "y other quiet\n" NEW("x", "10.0.0.0") "restart quiet\n" },
@@ -633,9 +633,9 @@ static const struct script scripts[] = {
 };
 /* clang-format on */
 
-START_TEST(plans)
+START_TEST(scripts_give_expected_transcripts)
 {
-        check(&scripts[_i]);
+        check_script(&scripts[_i]);
 }
 END_TEST
 
@@ -670,31 +670,31 @@ static int plan_once(struct ipam_fixture *w, const char *key, unsigned n, bool *
         return r;
 }
 
-static const char *held_text(struct ipam_fixture *w, const char *key)
+static const char *assigned_text(struct ipam_fixture *w, const char *key)
 {
         buf_reset(&w->out);
         ipam_fixture_show_assigned(w, key);
         return buf_str(&w->out);
 }
 
-START_TEST(memory_fails)
+START_TEST(out_of_memory_is_retryable)
 {
-        struct ipam_fixture *w = calloc(1, sizeof(*w)), *calm = calloc(1, sizeof(*calm));
+        struct ipam_fixture *w = calloc(1, sizeof(*w)), *reference = calloc(1, sizeof(*reference));
         static const char *const pools[] = { "pool a 10.0.0.0/30 fd00::/125 buggy",
                 "pool b 10.1.0.0/30 ns=d" };
         unsigned n_failed = 0;
 
         ipam_fixture_init(w, 0);
-        ipam_fixture_init(calm, 0);
+        ipam_fixture_init(reference, 0);
         for (size_t i = 0; i < ARRAY_LEN(pools); i++)
-                ck_assert(ipam_fixture_exec(w, pools[i]) && ipam_fixture_exec(calm, pools[i]));
+                ck_assert(ipam_fixture_exec(w, pools[i]) && ipam_fixture_exec(reference, pools[i]));
         for (size_t i = 0; i < ARRAY_LEN(failing); i++) {
                 struct plan p, q;
                 char key[128];
                 bool failed = true;
 
                 (void)snprintf(key, sizeof(key), "d/%c", strchr(failing[i], ' ')[1]);
-                ck_assert(ipam_fixture_exec(w, failing[i]) && ipam_fixture_exec(calm, failing[i]));
+                ck_assert(ipam_fixture_exec(w, failing[i]) && ipam_fixture_exec(reference, failing[i]));
                 for (unsigned n = 0; failed; n++) {
                         int r = plan_once(w, key, n, &failed, &p);
 
@@ -702,22 +702,22 @@ START_TEST(memory_fails)
                         n_failed += failed;
                         ipam_audit(w->m);
                 }
-                ck_assert_int_eq(plan_once(calm, key, UINT32_MAX, &failed, &q), 0);
-                ck_assert_str_eq(held_text(w, key), held_text(calm, key));
+                ck_assert_int_eq(plan_once(reference, key, UINT32_MAX, &failed, &q), 0);
+                ck_assert_str_eq(assigned_text(w, key), assigned_text(reference, key));
                 ck_assert_msg(p.n_events == q.n_events && p.state == q.state && p.needs_write == q.needs_write,
                         "%s: another plan", failing[i]);
                 ipam_fixture_plan(w, key);
-                ipam_fixture_plan(calm, key);
+                ipam_fixture_plan(reference, key);
         }
         ck_assert_uint_gt(n_failed, 12);
         ipam_fixture_fini(w);
-        ipam_fixture_fini(calm);
+        ipam_fixture_fini(reference);
         free(w);
-        free(calm);
+        free(reference);
 }
 END_TEST
 
-START_TEST(memory_fails_at_the_start)
+START_TEST(out_of_memory_during_claim_all_is_retryable)
 {
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         struct plan_input v[3];
@@ -744,8 +744,8 @@ START_TEST(memory_fails_at_the_start)
                 ck_assert_int_eq(r, failed ? -ENOMEM : 0);
                 ipam_audit(w->m);
         }
-        ck_assert_str_eq(held_text(w, "d/s0"), "s0 10.0.0.0@a");
-        ck_assert_str_eq(held_text(w, "d/s2"), "s2 10.0.0.2@a");
+        ck_assert_str_eq(assigned_text(w, "d/s0"), "s0 10.0.0.0@a");
+        ck_assert_str_eq(assigned_text(w, "d/s2"), "s2 10.0.0.2@a");
         ipam_fixture_fini(w);
         free(w);
 }
@@ -757,8 +757,8 @@ int main(void)
         TCase *tc = tcase_create("plan");
 
         suite_add_tcase(s, tc);
-        tcase_add_loop_test(tc, plans, 0, (int)ARRAY_LEN(scripts));
-        tcase_add_test(tc, memory_fails);
-        tcase_add_test(tc, memory_fails_at_the_start);
+        tcase_add_loop_test(tc, scripts_give_expected_transcripts, 0, (int)ARRAY_LEN(scripts));
+        tcase_add_test(tc, out_of_memory_is_retryable);
+        tcase_add_test(tc, out_of_memory_during_claim_all_is_retryable);
         return unit_main(s);
 }

@@ -14,16 +14,16 @@
 #define V4         "'clusterIP':'10.96.0.1','clusterIPs':['10.96.0.1']"
 #define V6         "'clusterIP':'fd96::1','clusterIPs':['fd96::1']"
 #define DUAL       "'clusterIPs':['10.96.0.1','fd96::1']"
-#define LAUD       "'clusterIPs':['fd96::1','10.96.0.1']"
+#define DUAL_V6_FIRST       "'clusterIPs':['fd96::1','10.96.0.1']"
 #define IPS(x)     "'annotations':{'metallb.io/loadBalancerIPs':'" x "'}"
-#define NOTE(k, v) "'annotations':{'" k "':'" v "'}"
+#define ANNOTATION(k, v) "'annotations':{'" k "':'" v "'}"
 #define INGRESS(x) "'loadBalancer':{'ingress':[" x "]}"
 #define TEN(x)     x x x x x x x x x x
 
 /* Formats the request as one line, so that each test case compares all its fields. */
 static void show(struct buf *b, const struct request *q)
 {
-        static const char *const faults[] = {
+        static const char *const errors[] = {
                 [REQUEST_OK] = "",
                 [REQUEST_NO_CLUSTER_IPS] = " NO_CLUSTER_IPS",
                 [REQUEST_NOT_ENOUGH_CLUSTER_IPS] = " NOT_ENOUGH",
@@ -53,7 +53,7 @@ static void show(struct buf *b, const struct request *q)
                 buf_adds(b, " odd");
         if (*q->current_pool)
                 buf_addf(b, " from=%s", q->current_pool);
-        buf_addf(b, "%s", faults[q->error]);
+        buf_addf(b, "%s", errors[q->error]);
         if (*q->error_message)
                 buf_addf(b, ": %s", q->error_message);
 }
@@ -66,7 +66,7 @@ static const struct {
         { NULL, V6, NULL, "6 single" },
         { NULL, "'clusterIP':'10.96.0.1'", NULL, "4 single" },
         { NULL, DUAL, NULL, "46 4first single" },
-        { NULL, LAUD ",'ipFamilyPolicy':'PreferDualStack'", NULL, "46 6first prefer" },
+        { NULL, DUAL_V6_FIRST ",'ipFamilyPolicy':'PreferDualStack'", NULL, "46 6first prefer" },
         { NULL, DUAL ",'ipFamilyPolicy':'RequireDualStack'", NULL, "46 4first require" },
         { NULL, V4 ",'ipFamilyPolicy':'PreferDualStack'", NULL, "4 prefer" },
         { NULL, V4 ",'ipFamilyPolicy':'RequireDualStack'", NULL,
@@ -119,19 +119,19 @@ static const struct {
                 "4 single BAD_FAMILY: requested is one address of each family, but the Service is IPv4" },
         /* Annotations: the current prefix takes precedence whenever it is present, even with an empty
          * value. */
-        { NOTE("metallb.io/address-pool", "gold"), V4, NULL, "4 single pool=gold" },
-        { NOTE("metallb.io/address-pool", " gold "), V4, NULL, "4 single pool= gold " },
-        { NOTE("metallb.universe.tf/address-pool", "old"), V4, NULL, "4 single pool=old" },
+        { ANNOTATION("metallb.io/address-pool", "gold"), V4, NULL, "4 single pool=gold" },
+        { ANNOTATION("metallb.io/address-pool", " gold "), V4, NULL, "4 single pool= gold " },
+        { ANNOTATION("metallb.universe.tf/address-pool", "old"), V4, NULL, "4 single pool=old" },
         { "'annotations':{'metallb.io/address-pool':'','metallb.universe.tf/address-pool':'old'}", V4, NULL,
                 "4 single" },
         { "'annotations':{'metallb.io/loadBalancerIPs':'','metallb.universe.tf/loadBalancerIPs':'10.0.0.9'}",
                 V4, NULL, "4 single" },
-        { NOTE("metallb.universe.tf/loadBalancerIPs", "10.0.0.9"), V4, NULL, "4 single ip=10.0.0.9" },
-        { NOTE("example.com/address-pool", "x"), V4, NULL, "4 single" },
-        { NOTE("metallb.io/ip-allocated-from-pool", "p"), V4, NULL, "4 single from=p" },
+        { ANNOTATION("metallb.universe.tf/loadBalancerIPs", "10.0.0.9"), V4, NULL, "4 single ip=10.0.0.9" },
+        { ANNOTATION("example.com/address-pool", "x"), V4, NULL, "4 single" },
+        { ANNOTATION("metallb.io/ip-allocated-from-pool", "p"), V4, NULL, "4 single from=p" },
         /* Sharing key, backend key and ports. */
-        { NOTE("metallb.io/allow-shared-ip", "k"), V4 ",'ports':[{'port':80}]", NULL, "4 single key=k 1:80" },
-        { NOTE("metallb.io/allow-shared-ip", ""), V4, NULL, "4 single" },
+        { ANNOTATION("metallb.io/allow-shared-ip", "k"), V4 ",'ports':[{'port':80}]", NULL, "4 single key=k 1:80" },
+        { ANNOTATION("metallb.io/allow-shared-ip", ""), V4, NULL, "4 single" },
         { NULL,
                 V4
                 ",'ports':[{'port':53,'protocol':'UDP'},{'port':53,'protocol':'TCP'},{'port':9,'protocol':'SCTP'}]",
@@ -154,7 +154,7 @@ static const struct {
                 "46 4first single now=10.0.0.1 now=fd00::1 odd" },
 };
 
-START_TEST(reads)
+START_TEST(parses_requests)
 {
         CLEANUP(object_freep)
         struct object *o = object_make(service_decode,
@@ -174,7 +174,7 @@ START_TEST(reads)
 END_TEST
 
 /* Parsing stops at the third address. */
-START_TEST(ten_thousand_addresses)
+START_TEST(rejects_long_address_list)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
@@ -222,8 +222,8 @@ START_TEST(survives_failing_allocations)
 END_TEST
 
 static const struct {
-        const char *written, *meant;
-} slips[] = {
+        const char *written, *suggestion;
+} typos[] = {
         { "loadBalancerIP", REQUEST_IPS_SUFFIX },
         { "loadbalancerIPs", REQUEST_IPS_SUFFIX },
         { "load-balancer-ips", REQUEST_IPS_SUFFIX },
@@ -236,13 +236,13 @@ static const struct {
         { "", NULL },
 };
 
-START_TEST(knows_slips)
+START_TEST(suggests_annotation_for_typo)
 {
-        const char *meant = request_suggest_annotation(slips[_i].written);
+        const char *suggestion = request_suggest_annotation(typos[_i].written);
 
         ck_assert_msg(
-                meant == slips[_i].meant || (meant && slips[_i].meant && !strcmp(meant, slips[_i].meant)),
-                "%s: got %s", slips[_i].written, meant ? meant : "nothing");
+                suggestion == typos[_i].suggestion || (suggestion && typos[_i].suggestion && !strcmp(suggestion, typos[_i].suggestion)),
+                "%s: got %s", typos[_i].written, suggestion ? suggestion : "nothing");
 }
 END_TEST
 
@@ -252,9 +252,9 @@ int main(void)
         TCase *tc = tcase_create("request");
 
         suite_add_tcase(s, tc);
-        tcase_add_loop_test(tc, reads, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, knows_slips, 0, (int)ARRAY_LEN(slips));
-        tcase_add_test(tc, ten_thousand_addresses);
+        tcase_add_loop_test(tc, parses_requests, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, suggests_annotation_for_typo, 0, (int)ARRAY_LEN(typos));
+        tcase_add_test(tc, rejects_long_address_list);
         tcase_add_test(tc, survives_failing_allocations);
         return unit_main(s);
 }
