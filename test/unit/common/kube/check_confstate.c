@@ -17,7 +17,7 @@
 
 #define STATES "/apis/metallb.io/v1beta1/namespaces/lb/configurationstates"
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
         struct fake_kube *api;
         struct kube *kube;
@@ -28,17 +28,17 @@ struct rig {
 
 static void on_closed(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         r->n_closed++;
 }
 
-static void rig_init_with(struct rig *r, const struct confstate_conf *with)
+static void fixture_init_with(struct fixture *r, const struct confstate_conf *with)
 {
         struct confstate_conf state = *with;
         struct kube_conf conf = { 0 };
 
-        *r = (struct rig){ 0 };
+        *r = (struct fixture){ 0 };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
@@ -50,17 +50,17 @@ static void rig_init_with(struct rig *r, const struct confstate_conf *with)
         ck_assert_int_eq(confstate_new(&r->state, &r->loop, &state), 0);
 }
 
-static void rig_init(struct rig *r, const char *node)
+static void fixture_init(struct fixture *r, const char *node)
 {
-        rig_init_with(r, &(struct confstate_conf){ .node = node });
+        fixture_init_with(r, &(struct confstate_conf){ .node = node });
 }
 
 static bool state_closed(void *ctx)
 {
-        return ((struct rig *)ctx)->n_closed == 1;
+        return ((struct fixture *)ctx)->n_closed == 1;
 }
 
-static void rig_fini(struct rig *r)
+static void fixture_fini(struct fixture *r)
 {
         confstate_close(r->state, on_closed, r);
         ck_assert(fake_run_until(&r->loop, state_closed, r));
@@ -72,12 +72,12 @@ static void rig_fini(struct rig *r)
 
 static bool has_written(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         return strcmp(fake_kube_writes(r->api), r->want) == 0;
 }
 
-static void expect_writes(struct rig *r, const char *want)
+static void expect_writes(struct fixture *r, const char *want)
 {
         r->want = want;
         ck_assert_msg(fake_run_until(&r->loop, has_written, r), "wrote \"%s\", not \"%s\"",
@@ -87,22 +87,22 @@ static void expect_writes(struct rig *r, const char *want)
         fake_kube_reset_writes(r->api);
 }
 
-static const char *field(struct rig *r, const char *name, const char *path)
+static const char *field(struct fixture *r, const char *name, const char *path)
 {
         return json_str_at(fake_kube_get(r->api, STATES, name), path, "(none)");
 }
 
-static const cJSON *condition(struct rig *r, const char *name)
+static const cJSON *condition(struct fixture *r, const char *name)
 {
         return cJSON_GetArrayItem(json_at(fake_kube_get(r->api, STATES, name), "status.conditions"), 0);
 }
 
-START_TEST(made_reported_and_left_alone)
+START_TEST(creates_object_and_writes_only_changes)
 {
-        struct rig r;
+        struct fixture r;
         char when[64];
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         confstate_set_owner(r.state, "speaker-x", "pod-uid");
         expect_writes(&r, "POST configurationstates; ");
         ck_assert_str_eq(cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
@@ -137,11 +137,11 @@ START_TEST(made_reported_and_left_alone)
         expect_writes(&r, "PATCH configurationstates/status; ");
         ck_assert_str_eq(field(&r, "speaker-n1", "status.result"), "Unknown");
         ck_assert_ptr_null(condition(&r, "speaker-n1"));
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static const char *annotation(struct rig *r)
+static const char *annotation(struct fixture *r)
 {
         const cJSON *all = json_at(fake_kube_get(r->api, STATES, "speaker-n1"), "metadata.annotations"), *a;
 
@@ -149,11 +149,11 @@ static const char *annotation(struct rig *r)
         return a ? a->valuestring : "(none)";
 }
 
-START_TEST(annotated)
+START_TEST(annotation_is_written_on_change)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         confstate_annotate(r.state, "metallb.io/node-report", "{\"v\":1}");
         expect_writes(&r, "POST configurationstates; ");
         ck_assert_str_eq(annotation(&r), "{\"v\":1}");
@@ -165,17 +165,17 @@ START_TEST(annotated)
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(&r, "PATCH configurationstates/status; ");
         ck_assert_str_eq(annotation(&r), "{\"v\":2}");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(mended_when_touched)
+START_TEST(repairs_external_changes)
 {
         static const char *const uids[] = { "x", "y", "u" };
         const cJSON *owners;
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, NULL);
+        fixture_init(&r, NULL);
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
         ck_assert_str_eq(json_str_at(condition(&r, "controller"), "type", ""), "poolReconcilerValid");
@@ -203,32 +203,32 @@ START_TEST(mended_when_touched)
         for (int i = 0; i < 3; i++)
                 ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(owners, i), "uid", ""), uids[i]);
         ck_assert_int_eq(cJSON_GetArraySize(owners), 3);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* A controller that only serves webhooks sets the result to Unknown if there is none, and does not overwrite
  * the result of another controller. */
-START_TEST(judges_nothing)
+START_TEST(skips_validation_only_sets_missing_result)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init_with(&r, &(struct confstate_conf){ .skips_validation = true });
+        fixture_init_with(&r, &(struct confstate_conf){ .skips_validation = true });
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
         ck_assert_str_eq(field(&r, "controller", "status.result"), "Unknown");
         fake_kube_put(r.api, STATES,
                 "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/component-type\":"
                 "\"controller\"}},\"status\":{\"result\":\"Valid\"}}");
         expect_writes(&r, "");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(a_restart_writes_nothing)
+START_TEST(restart_writes_nothing)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         fake_kube_put(r.api, STATES,
                 "{\"metadata\":{\"name\":\"speaker-n1\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/component-type\":"
                 "\"speaker\",\"metallb.io/node-name\":\"n1\"},\"ownerReferences\":[{\"uid\":\"u\"}]},\"status\":{"
@@ -239,16 +239,16 @@ START_TEST(a_restart_writes_nothing)
         confstate_report(r.state, CONFSTATE_VALID, "");
         fake_run_for(&r.loop, 300);
         expect_writes(&r, "");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* If the watch lags behind the responses, the stale cache must not cause duplicate writes. */
-START_TEST(a_slow_watch)
+START_TEST(slow_watch_causes_no_duplicate_write)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         expect_writes(&r, "POST configurationstates; ");
         fake_kube_pause_watches(r.api, true);
         confstate_report(r.state, CONFSTATE_VALID, "");
@@ -257,16 +257,16 @@ START_TEST(a_slow_watch)
         expect_writes(&r, "");
         fake_kube_pause_watches(r.api, false);
         expect_writes(&r, "PATCH configurationstates/status; ");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(survives_no_memory_at_birth)
+START_TEST(new_handles_allocation_failure)
 {
-        struct rig r;
+        struct fixture r;
         unsigned n;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         for (n = 0;; n++) {
                 struct confstate *c = NULL;
                 bool failed;
@@ -286,35 +286,35 @@ START_TEST(survives_no_memory_at_birth)
                 }
         }
         ck_assert_uint_gt(n, 3);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 static const int failures[] = { 500, 503, 429, 409, 422, 403 };
 
-START_TEST(tries_again)
+START_TEST(failed_write_is_retried)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         fake_kube_fail(r.api, "POST", "configurationstates", failures[_i], 1);
         confstate_report(r.state, CONFSTATE_VALID, "");
         expect_writes(
                 &r, "POST configurationstates; POST configurationstates; PATCH configurationstates/status; ");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* Cases: writes are denied temporarily (0), writes are denied permanently (1), reads are denied permanently
  * (2). */
-START_TEST(only_a_missing_right_is_said)
+START_TEST(only_missing_permission_is_logged)
 {
         static const char *const methods[] = { "POST", "POST", "GET" };
-        char text[4096], *said;
+        char text[4096], *hint;
         FILE *log = tmpfile();
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         log_set_fd(fileno(log));
         fake_kube_open_authorized_watch(r.kube);
         fake_kube_fail(r.api, methods[_i], "configurationstates", 403, _i == 0 ? 3 : 1000);
@@ -322,15 +322,15 @@ START_TEST(only_a_missing_right_is_said)
         fake_run_for(&r.loop, 10 * 60000);
         rewind(log);
         text[fread(text, 1, sizeof(text) - 1, log)] = '\0';
-        said = strstr(text, "rbac.create=true");
-        ck_assert_msg((said != NULL) == (_i > 0) && !(said && strstr(said + 1, "rbac.")), "%s", text);
+        hint = strstr(text, "rbac.create=true");
+        ck_assert_msg((hint != NULL) == (_i > 0) && !(hint && strstr(hint + 1, "rbac.")), "%s", text);
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(fclose(log), 0);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static unsigned n_patches(struct rig *r)
+static unsigned n_patches(struct fixture *r)
 {
         unsigned n = 0;
 
@@ -340,11 +340,11 @@ static unsigned n_patches(struct rig *r)
 }
 
 /* A policy reverts the write: the response is 200, but the object is unchanged. */
-START_TEST(what_is_undone_is_written_less_and_less)
+START_TEST(reverted_write_backs_off)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         confstate_annotate(r.state, "metallb.io/node-report", "{\"v\":1}");
         expect_writes(&r, "POST configurationstates; ");
         fake_kube_fail(r.api, "PATCH", _i ? "status" : "speaker-n1", 200, 1000);
@@ -366,17 +366,17 @@ START_TEST(what_is_undone_is_written_less_and_less)
         expect_writes(&r,
                 _i ? "PATCH configurationstates; PATCH configurationstates/status; "
                    : "PATCH configurationstates; ");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(a_long_text_is_cut_between_characters)
+START_TEST(long_message_is_truncated_at_character_boundary)
 {
-        struct rig r;
+        struct fixture r;
         char *text = malloc(40001);
         const char *message;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         for (size_t i = 0; i < 40000; i += 2)
                 memcpy(text + i, "\xc3\xa4", 2);
         memcpy(text, "x", 1); /* Shift the text so that the size limit falls inside a multi-byte character. */
@@ -391,21 +391,21 @@ START_TEST(a_long_text_is_cut_between_characters)
         ck_assert_uint_gt(strlen(message), 29900);
         ck_assert_ptr_null(strstr(message, "\xef\xbf\xbd"));
         free(text);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* Closing after any number of loop iterations calls the callback once and leaves no handle open. */
 START_TEST(closes_at_any_step)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, "n1");
+        fixture_init(&r, "n1");
         confstate_set_owner(r.state, "p", "u");
         confstate_report(r.state, CONFSTATE_INVALID, "x");
         for (int i = 0; i < _i * 3; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -415,17 +415,17 @@ int main(void)
         TCase *tc = tcase_create("confstate");
 
         tcase_set_timeout(tc, 30);
-        tcase_add_test(tc, made_reported_and_left_alone);
-        tcase_add_test(tc, annotated);
-        tcase_add_test(tc, mended_when_touched);
-        tcase_add_test(tc, judges_nothing);
-        tcase_add_test(tc, a_restart_writes_nothing);
-        tcase_add_test(tc, a_slow_watch);
-        tcase_add_test(tc, survives_no_memory_at_birth);
-        tcase_add_loop_test(tc, tries_again, 0, (int)ARRAY_LEN(failures));
-        tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, 3);
-        tcase_add_loop_test(tc, what_is_undone_is_written_less_and_less, 0, 2);
-        tcase_add_test(tc, a_long_text_is_cut_between_characters);
+        tcase_add_test(tc, creates_object_and_writes_only_changes);
+        tcase_add_test(tc, annotation_is_written_on_change);
+        tcase_add_test(tc, repairs_external_changes);
+        tcase_add_test(tc, skips_validation_only_sets_missing_result);
+        tcase_add_test(tc, restart_writes_nothing);
+        tcase_add_test(tc, slow_watch_causes_no_duplicate_write);
+        tcase_add_test(tc, new_handles_allocation_failure);
+        tcase_add_loop_test(tc, failed_write_is_retried, 0, (int)ARRAY_LEN(failures));
+        tcase_add_loop_test(tc, only_missing_permission_is_logged, 0, 3);
+        tcase_add_loop_test(tc, reverted_write_backs_off, 0, 2);
+        tcase_add_test(tc, long_message_is_truncated_at_character_boundary);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 30);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);

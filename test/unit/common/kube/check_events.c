@@ -17,7 +17,7 @@
 
 static const struct event_object service = { "v1", "Service", "shop", "web", "uid-1" };
 
-static int say(struct event_correlator *b, uint64_t now_ms, const char *name, const char *message)
+static int record_event(struct event_correlator *b, uint64_t now_ms, const char *name, const char *message)
 {
         struct event_object on = service;
         const struct event_spec t = { .object = &on, .reason = "IPAllocated", .message = message };
@@ -38,7 +38,7 @@ static void body_of(const struct event_entry *e, cJSON **ret)
 
 /* ---- correlator ---- */
 
-START_TEST(a_new_event_is_written_at_once)
+START_TEST(new_event_is_written_immediately)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -121,7 +121,7 @@ static struct event_entry *written_once(struct event_correlator **ret)
         struct event_entry *e;
 
         ck_assert_int_eq(event_correlator_new(ret), 0);
-        ck_assert_int_eq(say(*ret, 0, "web", "m"), 0);
+        ck_assert_int_eq(record_event(*ret, 0, "web", "m"), 0);
         e = event_correlator_next(*ret, 0);
         ck_assert(event_correlator_done(*ret, e, 0, EVENT_WRITTEN, 0));
         return e;
@@ -132,18 +132,18 @@ static bool written_again(struct event_correlator *b, uint64_t ms)
 {
         struct event_entry *e;
 
-        ck_assert_int_eq(say(b, ms, "web", "m"), 0);
+        ck_assert_int_eq(record_event(b, ms, "web", "m"), 0);
         e = event_correlator_next(b, ms + 1000);
         return e && event_correlator_done(b, e, ms + 1000, EVENT_WRITTEN, 0);
 }
 
-START_TEST(what_comes_and_goes_is_news_a_few_times)
+START_TEST(first_repeats_are_written_promptly)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
 
         e = written_once(&b);
-        ck_assert_int_eq(say(b, 100, "web", "m"), 0);
+        ck_assert_int_eq(record_event(b, 100, "web", "m"), 0);
         /* Repeats until then are merged into the same write. */
         ck_assert_uint_eq(event_correlator_deadline(b, 100), 1000);
         ck_assert_ptr_eq(event_correlator_next(b, 1000), e);
@@ -163,7 +163,7 @@ START_TEST(what_comes_and_goes_is_news_a_few_times)
 }
 END_TEST
 
-START_TEST(a_repeat_is_counted_and_soon_written_once_a_minute)
+START_TEST(later_repeats_are_written_once_a_minute)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -174,7 +174,7 @@ START_TEST(a_repeat_is_counted_and_soon_written_once_a_minute)
         for (uint64_t ms = 1000; ms <= EVENT_REPEAT_BURST * 1000u; ms += 1000)
                 ck_assert(written_again(b, ms));
         for (uint64_t ms = 5000; ms <= 50000; ms += 1000)
-                ck_assert_int_eq(say(b, ms, "web", "m"), 0);
+                ck_assert_int_eq(record_event(b, ms, "web", "m"), 0);
         ck_assert_uint_eq(event_correlator_deadline(b, 50000), 60000);
         ck_assert_ptr_null(event_correlator_next(b, 59999));
         ck_assert_ptr_eq(event_correlator_next(b, 60000), e);
@@ -184,7 +184,7 @@ START_TEST(a_repeat_is_counted_and_soon_written_once_a_minute)
         ck_assert_int_eq(count, 51);
         ck_assert_str_eq(json_str_at(json, "lastTimestamp", ""), "2023-11-14T22:14:10Z");
         ck_assert_int_eq(cJSON_GetArraySize(json), 2); /* The patch contains only count and lastTimestamp. */
-        ck_assert_int_eq(say(b, 60100, "web", "m"), 0); /* Recorded again while the write is in flight. */
+        ck_assert_int_eq(record_event(b, 60100, "web", "m"), 0); /* Recorded again while the write is in flight. */
         ck_assert(event_correlator_done(b, e, 60200, EVENT_WRITTEN, 0));
         ck_assert_uint_eq(event_correlator_deadline(b, 60200), 120000);
         ck_assert_ptr_eq(event_correlator_next(b, 120000), e);
@@ -198,24 +198,24 @@ static const struct {
         const char *name;
         uint64_t again_ms;
         bool exists;
-} memory[] = {
+} expiry_cases[] = {
         { "within ten minutes of the last time", 599999, true },
         { "after ten minutes", 600000, false },
 };
 
-START_TEST(what_was_not_said_for_long_is_a_new_story)
+START_TEST(entry_expires_after_ten_minutes)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
 
         e = written_once(&b);
-        ck_assert_int_eq(say(b, memory[_i].again_ms, "web", "m"), 0);
-        e = event_correlator_next(b, memory[_i].again_ms);
-        ck_assert_msg(event_entry_exists(e) == memory[_i].exists, "%s", memory[_i].name);
+        ck_assert_int_eq(record_event(b, expiry_cases[_i].again_ms, "web", "m"), 0);
+        e = event_correlator_next(b, expiry_cases[_i].again_ms);
+        ck_assert_msg(event_entry_exists(e) == expiry_cases[_i].exists, "%s", expiry_cases[_i].name);
 }
 END_TEST
 
-START_TEST(all_writes_are_paced)
+START_TEST(writes_are_rate_limited)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         char name[16];
@@ -225,7 +225,7 @@ START_TEST(all_writes_are_paced)
         ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < 190; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
-                ck_assert_int_eq(say(b, now, name, "m"), 0);
+                ck_assert_int_eq(record_event(b, now, name, "m"), 0);
         }
         for (struct event_entry *e; (e = event_correlator_next(b, now)); n++)
                 ck_assert(event_correlator_done(b, e, now, EVENT_WRITTEN, 0));
@@ -245,7 +245,7 @@ START_TEST(all_writes_are_paced)
 }
 END_TEST
 
-START_TEST(one_object_cannot_flood)
+START_TEST(events_per_object_are_limited)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         char message[32];
@@ -254,18 +254,18 @@ START_TEST(one_object_cannot_flood)
         ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < 100; i++) {
                 (void)snprintf(message, sizeof(message), "message %u", i);
-                n += say(b, i * 1000, "web", message) == 0;
+                n += record_event(b, i * 1000, "web", message) == 0;
         }
         ck_assert_uint_eq(n, 25);
         /* A repeat does not count towards the object's limit. */
-        ck_assert_int_eq(say(b, 100000, "web", "message 3"), 0);
-        ck_assert_int_eq(say(b, 100000, "other", "m"), 0);
-        ck_assert_int_eq(say(b, 299999, "web", "new"), ERR_FULL);
-        ck_assert_int_eq(say(b, 300000, "web", "new"), 0);
+        ck_assert_int_eq(record_event(b, 100000, "web", "message 3"), 0);
+        ck_assert_int_eq(record_event(b, 100000, "other", "m"), 0);
+        ck_assert_int_eq(record_event(b, 299999, "web", "new"), ERR_FULL);
+        ck_assert_int_eq(record_event(b, 300000, "web", "new"), 0);
 }
 END_TEST
 
-START_TEST(the_book_is_bounded)
+START_TEST(entry_count_is_bounded)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
@@ -274,21 +274,21 @@ START_TEST(the_book_is_bounded)
         ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < EVENT_MAX_ENTRIES + 1000; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
-                ck_assert_int_eq(say(b, 0, name, "m"), i < EVENT_MAX_ENTRIES ? 0 : ERR_FULL);
+                ck_assert_int_eq(record_event(b, 0, name, "m"), i < EVENT_MAX_ENTRIES ? 0 : ERR_FULL);
         }
         ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_ENTRIES);
         e = event_correlator_next(b, 0);
         /* Every entry is pending or in flight, so none can be evicted. */
-        ck_assert_int_eq(say(b, 0, "late", "m"), ERR_FULL);
+        ck_assert_int_eq(record_event(b, 0, "late", "m"), ERR_FULL);
         ck_assert(event_correlator_done(b, e, 0, EVENT_WRITTEN, 0));
-        ck_assert_int_eq(say(b, 0, "late", "m"), 0); /* The written entry can be evicted. */
+        ck_assert_int_eq(record_event(b, 0, "late", "m"), 0); /* The written entry can be evicted. */
         ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_ENTRIES);
 }
 END_TEST
 
 /* One event for each of 10,000 objects at once: every event is written exactly once, and only a limited
  * number stay cached. */
-START_TEST(many_objects_at_once)
+START_TEST(burst_on_many_objects_is_written_once_each)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         unsigned n_written = 0;
@@ -298,7 +298,7 @@ START_TEST(many_objects_at_once)
         ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < 10000; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
-                ck_assert_int_eq(say(b, 0, name, "m"), 0);
+                ck_assert_int_eq(record_event(b, 0, name, "m"), 0);
         }
         for (; event_correlator_deadline(b, now) != UINT64_MAX; n_written++) {
                 struct event_entry *e;
@@ -313,19 +313,19 @@ START_TEST(many_objects_at_once)
         ck_assert_uint_le(now, 100000); /* At 100 writes per second. */
         ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_CACHED);
         /* This event is still cached, so it counts as a repeat. */
-        ck_assert_int_eq(say(b, now, "s9999", "m"), 0);
+        ck_assert_int_eq(record_event(b, now, "s9999", "m"), 0);
         ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_CACHED);
         ck_assert_uint_gt(event_correlator_deadline(b, now), now);
         for (unsigned i = 1; i < 25; i++) {
                 (void)snprintf(name, sizeof(name), "m%u", i);
-                ck_assert_int_eq(say(b, now, "s0", name), 0);
+                ck_assert_int_eq(record_event(b, now, "s0", name), 0);
         }
         /* The per-object limit is still tracked even for the first object. */
-        ck_assert_int_eq(say(b, now, "s0", "m25"), ERR_FULL);
+        ck_assert_int_eq(record_event(b, now, "s0", "m25"), ERR_FULL);
 }
 END_TEST
 
-START_TEST(a_failed_write_is_tried_again_with_pauses)
+START_TEST(failed_write_is_retried_with_backoff)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         static const uint64_t pauses[] = { 1000, 2000, 4000, 8000, 16000, 32000, 32000 };
@@ -333,7 +333,7 @@ START_TEST(a_failed_write_is_tried_again_with_pauses)
         struct event_entry *e;
 
         ck_assert_int_eq(event_correlator_new(&b), 0);
-        ck_assert_int_eq(say(b, 0, "web", "m"), 0);
+        ck_assert_int_eq(record_event(b, 0, "web", "m"), 0);
         e = event_correlator_next(b, 0);
         for (size_t i = 0; i < ARRAY_LEN(pauses); i++) {
                 ck_assert(event_correlator_done(b, e, now, EVENT_RETRY, 0));
@@ -345,19 +345,19 @@ START_TEST(a_failed_write_is_tried_again_with_pauses)
         ck_assert(!event_correlator_done(b, e, now, EVENT_RETRY, 0)); /* The write is abandoned. */
         ck_assert(event_correlator_deadline(b, now) == UINT64_MAX);
         /* If the event recurs, the next attempt is a minute later. */
-        ck_assert_int_eq(say(b, now + 1000, "web", "m"), 0);
+        ck_assert_int_eq(record_event(b, now + 1000, "web", "m"), 0);
         ck_assert_uint_eq(event_correlator_deadline(b, now + 1000), now + 60000);
 }
 END_TEST
 
-START_TEST(other_outcomes)
+START_TEST(handles_retry_after_expiry_and_rejection)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
         struct event_entry *e;
 
         ck_assert_int_eq(event_correlator_new(&b), 0);
-        ck_assert_int_eq(say(b, 0, "web", "m"), 0);
+        ck_assert_int_eq(record_event(b, 0, "web", "m"), 0);
         e = event_correlator_next(b, 0);
         ck_assert(event_correlator_done(b, e, 0, EVENT_RETRY, 20)); /* Retry-After is honored. */
         ck_assert_uint_eq(event_correlator_deadline(b, 0), 20000);
@@ -366,7 +366,7 @@ START_TEST(other_outcomes)
         ck_assert_uint_eq(event_correlator_deadline(b, 20000), 320000);
         e = event_correlator_next(b, 320000);
         ck_assert(event_correlator_done(b, e, 320000, EVENT_WRITTEN, 0));
-        ck_assert_int_eq(say(b, 330000, "web", "m"), 0);
+        ck_assert_int_eq(record_event(b, 330000, "web", "m"), 0);
         e = event_correlator_next(b, 380000);
         ck_assert(event_entry_exists(e));
         ck_assert(event_correlator_done(b, e, 380000, EVENT_EXPIRED, 0)); /* The Event has expired on the server. */
@@ -380,7 +380,7 @@ START_TEST(other_outcomes)
 }
 END_TEST
 
-START_TEST(names_and_texts_are_cut_to_fit)
+START_TEST(names_and_messages_are_truncated)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
@@ -393,7 +393,7 @@ START_TEST(names_and_texts_are_cut_to_fit)
         memset(message, 'm', sizeof(message));
         message[sizeof(message) - 1] = '\0';
         ck_assert_int_eq(event_correlator_new(&b), 0);
-        ck_assert_int_eq(say(b, 0, object, message), 0);
+        ck_assert_int_eq(record_event(b, 0, object, message), 0);
         e = event_correlator_next(b, 0);
         event_entry_name(e, &name);
         ck_assert_uint_le(name.len, 253);
@@ -410,15 +410,15 @@ START_TEST(names_are_unique)
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
 
         ck_assert_int_eq(event_correlator_new(&b), 0);
-        ck_assert_int_eq(say(b, 0, "web", "m1"), 0);
-        ck_assert_int_eq(say(b, 0, "web", "m2"), 0); /* Recorded in the same nanosecond. */
+        ck_assert_int_eq(record_event(b, 0, "web", "m1"), 0);
+        ck_assert_int_eq(record_event(b, 0, "web", "m2"), 0); /* Recorded in the same nanosecond. */
         event_entry_name(event_correlator_next(b, 0), &one);
         event_entry_name(event_correlator_next(b, 0), &two);
         ck_assert_str_ne(buf_str(&one), buf_str(&two));
 }
 END_TEST
 
-START_TEST(any_allocation_of_the_book_may_fail)
+START_TEST(correlator_handles_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct event_correlator *b = NULL;
@@ -427,13 +427,13 @@ START_TEST(any_allocation_of_the_book_may_fail)
                 alloc_fault_arm(n);
                 r = event_correlator_new(&b);
                 if (r == 0)
-                        r = say(b, 0, "web", "m");
+                        r = record_event(b, 0, "web", "m");
                 if (r == 0)
-                        r = say(b, 0, "web", "m2");
+                        r = record_event(b, 0, "web", "m2");
                 if (r == 0) {
                         (void)event_correlator_done(b, event_correlator_next(b, 0), 0, EVENT_WRITTEN, 0);
                         /* A cached entry has no strings, so the repeat must allocate them again. */
-                        r = say(b, 0, "web", "m");
+                        r = record_event(b, 0, "web", "m");
                 }
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
@@ -442,7 +442,7 @@ START_TEST(any_allocation_of_the_book_may_fail)
                 }
                 ck_assert_int_eq(r, -ENOMEM);
                 if (b) {
-                        ck_assert_int_eq(say(b, 0, "web", "again"), 0);
+                        ck_assert_int_eq(record_event(b, 0, "web", "again"), 0);
                         ck_assert_ptr_nonnull(event_correlator_next(b, 0));
                 }
                 (void)event_correlator_free(b);
@@ -452,7 +452,7 @@ END_TEST
 
 /* ---- recorder ---- */
 
-struct world {
+struct fixture {
         uv_loop_t loop;
         struct fake_http *f;
         struct kube *k;
@@ -461,7 +461,7 @@ struct world {
         struct buf log; /* One "POST /path\n" line per request. */
         int status; /* HTTP status of the responses; 0 never responds and -1 resets the connection. */
         unsigned n_closed, n_kube_closed;
-        unsigned at_once, most_at_once;
+        unsigned in_flight, max_in_flight;
         unsigned n_resets;
 };
 
@@ -472,14 +472,14 @@ static void on_closed(void *ctx)
 
 static void on_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
         buf_addf(&w->log, "%s %s\n", req->method, req->target);
-        w->at_once++;
-        w->most_at_once = MAX(w->most_at_once, w->at_once);
+        w->in_flight++;
+        w->max_in_flight = MAX(w->max_in_flight, w->in_flight);
         if (w->status == 0)
                 return;
-        w->at_once--;
+        w->in_flight--;
         if (w->status < 0) {
                 w->n_resets++;
                 fake_reset(c);
@@ -488,7 +488,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
         fake_reply(c, w->status, "", w->status == 403 ? "{\"message\":\"" FAKE_RBAC_DENIAL "\"}" : "{}");
 }
 
-static void world_open(struct world *w, int status)
+static void fixture_open(struct fixture *w, int status)
 {
         struct kube_conf conf = { .server = NULL };
 
@@ -502,7 +502,7 @@ static void world_open(struct world *w, int status)
         free(conf.server);
 }
 
-static void world_close(struct world *w)
+static void fixture_close(struct fixture *w)
 {
         if (w->n_closed == 0)
                 events_close(w->ev, on_closed, &w->n_closed);
@@ -516,7 +516,7 @@ static void world_close(struct world *w)
         (void)metrics_free(w->reg);
 }
 
-static double counted(const struct world *w, const char *result)
+static double counter_value(const struct fixture *w, const char *result)
 {
         static const char *const labels[] = { "result", NULL };
 
@@ -527,19 +527,19 @@ static double counted(const struct world *w, const char *result)
 
 static bool has_counted_three(void *ctx)
 {
-        return counted(ctx, "written") + counted(ctx, "failed") >= 3;
+        return counter_value(ctx, "written") + counter_value(ctx, "failed") >= 3;
 }
 
 static const struct {
         int status;
         double written, failed;
-} shell[] = { { 201, 3, 0 }, { 409, 3, 0 }, { 404, 0, 3 }, { 422, 0, 3 } };
+} write_cases[] = { { 201, 3, 0 }, { 409, 3, 0 }, { 404, 0, 3 }, { 422, 0, 3 } };
 
 START_TEST(events_are_written)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, shell[_i].status);
+        fixture_open(&w, write_cases[_i].status);
         for (unsigned i = 0; i < 3; i++)
                 for (unsigned again = 0; again < 5; again++)
                         events_record(w.ev, &service, EVENT_NORMAL, "Reason", "address %u of %s", i, "the pool");
@@ -548,50 +548,50 @@ START_TEST(events_are_written)
         ck_assert_str_eq(buf_str(&w.log),
                 "POST /api/v1/namespaces/shop/events\nPOST /api/v1/namespaces/shop/events\n"
                 "POST /api/v1/namespaces/shop/events\n");
-        ck_assert(counted(&w, "written") == shell[_i].written);
-        ck_assert(counted(&w, "failed") == shell[_i].failed);
+        ck_assert(counter_value(&w, "written") == write_cases[_i].written);
+        ck_assert(counter_value(&w, "failed") == write_cases[_i].failed);
         fake_run_for(&w.loop, 100); /* Check that no further request follows. */
         ck_assert_uint_eq(fake_http_requests(w.f), 3);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
 static bool has_retried(void *ctx)
 {
-        return fake_http_requests(((struct world *)ctx)->f) >= 2;
+        return fake_http_requests(((struct fixture *)ctx)->f) >= 2;
 }
 
-START_TEST(a_busy_server_is_asked_again)
+START_TEST(transient_error_is_retried)
 {
         static const int status[] = { 503, 403 };
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, status[_i]);
+        fixture_open(&w, status[_i]);
         events_record(w.ev, &service, EVENT_WARNING, "Reason", "m");
         ck_assert(fake_run_until(&w.loop, has_retried, &w));
-        ck_assert(counted(&w, "failed") == 0);
-        world_close(&w);
+        ck_assert(counter_value(&w, "failed") == 0);
+        fixture_close(&w);
 }
 END_TEST
 
 static bool is_written(void *ctx)
 {
-        return counted(ctx, "written") == 1;
+        return counter_value(ctx, "written") == 1;
 }
 
 /* A newly started API server can take much longer than a few seconds to load the roles. */
-START_TEST(a_server_that_was_just_started_is_waited_for)
+START_TEST(denial_after_server_start_is_retried)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, 403);
+        fixture_open(&w, 403);
         events_record(w.ev, &service, EVENT_WARNING, "Reason", "m");
         fake_run_for(&w.loop, 60000);
-        ck_assert(counted(&w, "failed") == 0);
+        ck_assert(counter_value(&w, "failed") == 0);
         w.status = 201;
         fake_run_for(&w.loop, 60000);
         ck_assert(is_written(&w));
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
@@ -601,16 +601,16 @@ static void ignore(void *ctx UNUSED, const struct kube_response *res UNUSED)
 
 static bool are_all_written(void *ctx)
 {
-        return counted(ctx, "written") == 20;
+        return counter_value(ctx, "written") == 20;
 }
 
 /* During an outage, events wait instead of using up their retries. Afterwards, all events are written. */
-START_TEST(an_outage_is_waited_for)
+START_TEST(events_wait_during_outage)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
         const struct kube_call call = { .method = "GET", .path = "/livez", .on_done = ignore };
 
-        world_open(&w, -1);
+        fixture_open(&w, -1);
         for (unsigned i = 0; i < 20; i++)
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 1500);
@@ -620,39 +620,39 @@ START_TEST(an_outage_is_waited_for)
         w.status = 201;
         ck_assert_int_eq(kube_send(w.k, NULL, &call), 0);
         ck_assert(fake_run_until(&w.loop, are_all_written, &w));
-        ck_assert(counted(&w, "failed") == 0);
-        world_close(&w);
+        ck_assert(counter_value(&w, "failed") == 0);
+        fixture_close(&w);
 }
 END_TEST
 
-START_TEST(what_is_urgent_goes_first)
+START_TEST(defer_postpones_writes)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, 201);
+        fixture_open(&w, 201);
         events_defer(w.ev, 400);
         for (unsigned i = 0; i < 20; i++)
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 100);
-        ck_assert(counted(&w, "written") == 0);
+        ck_assert(counter_value(&w, "written") == 0);
         ck_assert(fake_run_until(&w.loop, are_all_written, &w));
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
 static bool is_idle(void *ctx)
 {
-        return events_is_idle(((struct world *)ctx)->ev);
+        return events_is_idle(((struct fixture *)ctx)->ev);
 }
 
 /* A flush at shutdown overrides both the delay for repeats and events_defer(). */
-START_TEST(what_waits_is_written_before_the_end)
+START_TEST(flush_writes_pending_events)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, 201);
+        fixture_open(&w, 201);
         events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
-        while (counted(&w, "written") < 1)
+        while (counter_value(&w, "written") < 1)
                 fake_run_for(&w.loop, 5);
         ck_assert(events_is_idle(w.ev));
         events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
@@ -662,75 +662,75 @@ START_TEST(what_waits_is_written_before_the_end)
         ck_assert(!events_is_idle(w.ev));
         events_flush(w.ev);
         ck_assert(fake_run_until(&w.loop, is_idle, &w));
-        ck_assert(counted(&w, "written") == 21);
+        ck_assert(counter_value(&w, "written") == 21);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.log), "PATCH"));
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
-START_TEST(what_is_lost_is_counted)
+START_TEST(events_lost_at_close_are_counted)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
         double failed;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         for (unsigned i = 0; i < 20; i++)
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 100);
         events_close(w.ev, on_closed, &w.n_closed);
         while (w.n_closed == 0)
                 fake_run_for(&w.loop, 5);
-        failed = counted(&w, "failed");
-        world_close(&w);
+        failed = counter_value(&w, "failed");
+        fixture_close(&w);
         ck_assert(failed == 20);
 }
 END_TEST
 
-START_TEST(few_writes_at_once)
+START_TEST(concurrent_writes_are_limited)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         for (unsigned i = 0; i < 20; i++)
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 300);
-        ck_assert_uint_eq(w.most_at_once, 4);
+        ck_assert_uint_eq(w.max_in_flight, 4);
         for (unsigned i = 20; i < 30; i++)
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
-        ck_assert(counted(&w, "dropped") == 5);
-        world_close(&w);
+        ck_assert(counter_value(&w, "dropped") == 5);
+        fixture_close(&w);
 }
 END_TEST
 
 START_TEST(close_at_any_time)
 {
-        for (unsigned turns = 0; turns < 60; turns++) {
-                struct world w = { .status = 0 };
+        for (unsigned iterations = 0; iterations < 60; iterations++) {
+                struct fixture w = { .status = 0 };
 
-                world_open(&w, turns % 2 ? 201 : turns % 3 ? 500 : 0);
+                fixture_open(&w, iterations % 2 ? 201 : iterations % 3 ? 500 : 0);
                 for (unsigned i = 0; i < 6; i++)
                         events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
-                for (unsigned i = 0; i < turns; i++) {
+                for (unsigned i = 0; i < iterations; i++) {
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                         (void)usleep(50);
                 }
-                if (turns % 4 == 0) /* Close the client before the recorder. */
+                if (iterations % 4 == 0) /* Close the client before the recorder. */
                         kube_close(w.k, on_closed, &w.n_kube_closed);
                 events_close(w.ev, on_closed, &w.n_closed);
                 events_close(w.ev, on_closed, &w.n_closed); /* Closing twice must be harmless. */
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "too late");
                 ck_assert_uint_eq(w.n_closed, 0);
                 fake_run_for(&w.loop, 5);
-                world_close(&w);
+                fixture_close(&w);
         }
 }
 END_TEST
 
 START_TEST(any_allocation_may_fail)
 {
-        struct world w = { .status = 0 };
+        struct fixture w = { .status = 0 };
 
-        world_open(&w, 201);
+        fixture_open(&w, 201);
         for (unsigned n = 0;; n++) {
                 struct events *ev = NULL;
                 unsigned closed = 0;
@@ -756,7 +756,7 @@ START_TEST(any_allocation_may_fail)
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                 (void)alloc_fault_disarm();
         }
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
@@ -765,31 +765,31 @@ int main(void)
         Suite *s = suite_create("events");
         TCase *book = tcase_create("book"), *tc = tcase_create("shell");
 
-        tcase_add_test(book, a_new_event_is_written_at_once);
+        tcase_add_test(book, new_event_is_written_immediately);
         tcase_add_test(book, cluster_scoped_objects_go_to_default);
-        tcase_add_test(book, what_comes_and_goes_is_news_a_few_times);
-        tcase_add_test(book, a_repeat_is_counted_and_soon_written_once_a_minute);
-        tcase_add_loop_test(book, what_was_not_said_for_long_is_a_new_story, 0, (int)ARRAY_LEN(memory));
-        tcase_add_test(book, all_writes_are_paced);
-        tcase_add_test(book, one_object_cannot_flood);
-        tcase_add_test(book, the_book_is_bounded);
-        tcase_add_test(book, many_objects_at_once);
-        tcase_add_test(book, a_failed_write_is_tried_again_with_pauses);
-        tcase_add_test(book, other_outcomes);
-        tcase_add_test(book, names_and_texts_are_cut_to_fit);
+        tcase_add_test(book, first_repeats_are_written_promptly);
+        tcase_add_test(book, later_repeats_are_written_once_a_minute);
+        tcase_add_loop_test(book, entry_expires_after_ten_minutes, 0, (int)ARRAY_LEN(expiry_cases));
+        tcase_add_test(book, writes_are_rate_limited);
+        tcase_add_test(book, events_per_object_are_limited);
+        tcase_add_test(book, entry_count_is_bounded);
+        tcase_add_test(book, burst_on_many_objects_is_written_once_each);
+        tcase_add_test(book, failed_write_is_retried_with_backoff);
+        tcase_add_test(book, handles_retry_after_expiry_and_rejection);
+        tcase_add_test(book, names_and_messages_are_truncated);
         tcase_add_test(book, names_are_unique);
-        tcase_add_test(book, any_allocation_of_the_book_may_fail);
+        tcase_add_test(book, correlator_handles_allocation_failure);
         suite_add_tcase(s, book);
         tcase_set_timeout(book, 60);
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, events_are_written, 0, (int)ARRAY_LEN(shell));
-        tcase_add_loop_test(tc, a_busy_server_is_asked_again, 0, 2);
-        tcase_add_test(tc, a_server_that_was_just_started_is_waited_for);
-        tcase_add_test(tc, an_outage_is_waited_for);
-        tcase_add_test(tc, what_is_urgent_goes_first);
-        tcase_add_test(tc, few_writes_at_once);
-        tcase_add_test(tc, what_waits_is_written_before_the_end);
-        tcase_add_test(tc, what_is_lost_is_counted);
+        tcase_add_loop_test(tc, events_are_written, 0, (int)ARRAY_LEN(write_cases));
+        tcase_add_loop_test(tc, transient_error_is_retried, 0, 2);
+        tcase_add_test(tc, denial_after_server_start_is_retried);
+        tcase_add_test(tc, events_wait_during_outage);
+        tcase_add_test(tc, defer_postpones_writes);
+        tcase_add_test(tc, concurrent_writes_are_limited);
+        tcase_add_test(tc, flush_writes_pending_events);
+        tcase_add_test(tc, events_lost_at_close_are_counted);
         tcase_add_test(tc, close_at_any_time);
         tcase_add_test(tc, any_allocation_may_fail);
         suite_add_tcase(s, tc);

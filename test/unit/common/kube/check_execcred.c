@@ -30,8 +30,8 @@ static const struct {
         int code;
         /* Part of the error message; on success, the command, arguments and environment entries, each
          * preceded by a space. */
-        const char *words;
-} stanzas[] = {
+        const char *expected;
+} exec_configs[] = {
         { "{\"command\":\"aws\"," API "}", 0, " aws" },
         { "{\"command\":\"aws\"," API
           ",\"args\":[\"eks\",\"a b\"],\"env\":[{\"name\":\"A\",\"value\":\"b\"},{\"name\":\"C\"}]}",
@@ -50,18 +50,18 @@ static const struct {
                 "unknown interactiveMode Perhaps" },
 };
 
-START_TEST(a_stanza_is_read)
+START_TEST(exec_config_is_parsed)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
-        CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(stanzas[_i].exec);
+        CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[_i].exec);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct err e = { "" };
         struct execcred x;
         int r = execcred_parse_config(&x, a, &conf, &e);
 
-        ck_assert_int_eq(r, stanzas[_i].code);
+        ck_assert_int_eq(r, exec_configs[_i].code);
         if (r < 0) {
-                ck_assert_msg(strstr(e.text, stanzas[_i].words), "%s", e.text);
+                ck_assert_msg(strstr(e.text, exec_configs[_i].expected), "%s", e.text);
                 return;
         }
         ck_assert_str_eq(x.args[0], x.command);
@@ -69,11 +69,11 @@ START_TEST(a_stanza_is_read)
                 buf_addf(&b, " %s", *t);
         for (const char *const *t = x.env; *t; t++)
                 buf_addf(&b, " %s", *t);
-        ck_assert_str_eq(buf_str(&b), stanzas[_i].words);
+        ck_assert_str_eq(buf_str(&b), exec_configs[_i].expected);
 }
 END_TEST
 
-START_TEST(it_is_told_the_cluster)
+START_TEST(request_includes_cluster_info)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini)
@@ -97,21 +97,21 @@ END_TEST
 
 /* ---- plugin response ---- */
 
-#define ANSWER(status) "{\"kind\":\"ExecCredential\"," API ",\"status\":" status "}"
+#define RESPONSE(status) "{\"kind\":\"ExecCredential\"," API ",\"status\":" status "}"
 
 static const struct {
-        const char *answer, *words; /* `expected` is part of the error message, or NULL on success. */
+        const char *response, *expected; /* `expected` is part of the error message, or NULL on success. */
         const char *token, *cert;
         int64_t until_s;
-} answers[] = {
-        { ANSWER("{\"token\":\"t\"}"), NULL, "t", NULL, INT64_MAX },
-        { ANSWER("{\"token\":\"t\",\"expirationTimestamp\":\"1970-01-01T00:01:40Z\"}"), NULL, "t", NULL,
+} responses[] = {
+        { RESPONSE("{\"token\":\"t\"}"), NULL, "t", NULL, INT64_MAX },
+        { RESPONSE("{\"token\":\"t\",\"expirationTimestamp\":\"1970-01-01T00:01:40Z\"}"), NULL, "t", NULL,
                 100 },
-        { ANSWER("{\"token\":\"t\",\"expirationTimestamp\":\"soon\"}"), NULL, "t", NULL, INT64_MAX },
-        { ANSWER("{\"clientCertificateData\":\"C\",\"clientKeyData\":\"K\"}"), NULL, NULL, "C", INT64_MAX },
-        { ANSWER("{\"clientCertificateData\":\"C\",\"token\":\"t\"}"), "but not both", NULL, NULL, 0 },
-        { ANSWER("{}"), "neither token nor certificate comes from x", NULL, NULL, 0 },
-        { ANSWER("null"), "no status comes from x", NULL, NULL, 0 },
+        { RESPONSE("{\"token\":\"t\",\"expirationTimestamp\":\"soon\"}"), NULL, "t", NULL, INT64_MAX },
+        { RESPONSE("{\"clientCertificateData\":\"C\",\"clientKeyData\":\"K\"}"), NULL, NULL, "C", INT64_MAX },
+        { RESPONSE("{\"clientCertificateData\":\"C\",\"token\":\"t\"}"), "but not both", NULL, NULL, 0 },
+        { RESPONSE("{}"), "neither token nor certificate comes from x", NULL, NULL, 0 },
+        { RESPONSE("null"), "no status comes from x", NULL, NULL, 0 },
         { "{\"kind\":\"ExecCredential\",\"apiVersion\":\"" V1 "beta1\",\"status\":{\"token\":\"t\"}}",
                 "x answers no ExecCredential of " V1, NULL, NULL, 0 },
         { "{" API "}", "x answers no ExecCredential", NULL, NULL, 0 },
@@ -119,7 +119,7 @@ static const struct {
         { "", "no JSON comes from x", NULL, NULL, 0 },
 };
 
-START_TEST(an_answer_is_taken)
+START_TEST(response_is_applied)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with("{\"command\":\"x\"," API "}");
@@ -130,20 +130,20 @@ START_TEST(an_answer_is_taken)
 
         conf.token = strdup("old");
         ck_assert_int_eq(execcred_parse_config(&x, a, &conf, NULL), 0);
-        r = execcred_apply_response(&conf, &until, &x, answers[_i].answer, strlen(answers[_i].answer), &e);
-        ck_assert_int_eq(r, answers[_i].words ? -EINVAL : 0);
-        ck_assert_msg(!answers[_i].words || strstr(e.text, answers[_i].words), "%s", e.text);
-        ck_assert_pstr_eq(conf.token, r < 0 ? "old" : answers[_i].token);
-        ck_assert_pstr_eq(conf.cert_data, answers[_i].cert);
-        ck_assert(!conf.key_data == !answers[_i].cert);
-        ck_assert_int_eq(until, answers[_i].until_s);
+        r = execcred_apply_response(&conf, &until, &x, responses[_i].response, strlen(responses[_i].response), &e);
+        ck_assert_int_eq(r, responses[_i].expected ? -EINVAL : 0);
+        ck_assert_msg(!responses[_i].expected || strstr(e.text, responses[_i].expected), "%s", e.text);
+        ck_assert_pstr_eq(conf.token, r < 0 ? "old" : responses[_i].token);
+        ck_assert_pstr_eq(conf.cert_data, responses[_i].cert);
+        ck_assert(!conf.key_data == !responses[_i].cert);
+        ck_assert_int_eq(until, responses[_i].until_s);
 }
 END_TEST
 
 START_TEST(any_allocation_may_fail)
 {
         for (unsigned n = 0;; n++) {
-                CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(stanzas[1].exec);
+                CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[1].exec);
                 CLEANUP(buf_fini) struct buf b = BUF_INIT;
                 struct execcred x;
                 struct arena *a;
@@ -159,7 +159,7 @@ START_TEST(any_allocation_may_fail)
                         r = -ENOMEM;
                 if (r == 0)
                         r = execcred_apply_response(
-                                &conf, &until, &x, answers[3].answer, strlen(answers[3].answer), NULL);
+                                &conf, &until, &x, responses[3].response, strlen(responses[3].response), NULL);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)arena_free(a);
@@ -190,7 +190,7 @@ static void teardown(void)
         ck_assert_int_eq(rmdir(dir), 0);
 }
 
-static void put_program(const char *script)
+static void write_plugin(const char *script)
 {
         char path[128];
         FILE *f;
@@ -206,8 +206,8 @@ static void put_program(const char *script)
 static const struct {
         const char *script;
         int code;
-        const char *words; /* Part of the error message; on success, the token. */
-} programs[] = {
+        const char *expected; /* Part of the error message; on success, the token. */
+} plugins[] = {
         { "echo \"{\\\"kind\\\":\\\"ExecCredential\\\",\\\"apiVersion\\\":\\\"" V1
           "\\\",\\\"status\\\":{\\\"token\\\":\\\"$1/$WHO/$MINE/$(cat)\\\"}}\"",
                 0, "one/us/kept/" },
@@ -219,7 +219,7 @@ static const struct {
         { "exec yes", ERR_TOO_BIG, "login: " },
 };
 
-START_TEST(a_program_is_run)
+START_TEST(plugin_is_run)
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = strdup("https://h") };
         struct err e = { "" };
@@ -227,7 +227,7 @@ START_TEST(a_program_is_run)
         int64_t until;
         int r;
 
-        put_program(programs[_i].script);
+        write_plugin(plugins[_i].script);
         (void)snprintf(path, sizeof(path), "%s/config", dir);
         conf.exec_kubeconfig = strdup(path);
         conf.exec = strdup(
@@ -236,22 +236,22 @@ START_TEST(a_program_is_run)
         ck_assert_int_eq(setenv("MINE", "kept", 1), 0);
         ck_assert_int_eq(setenv("WHO", "them", 1), 0);
         ck_assert_int_eq(setenv("KUBERNETES_EXEC_INFO", "old", 1), 0);
-        r = execrun(&conf, &until, programs[_i].code == -ETIMEDOUT ? 1 : 60, &e);
-        ck_assert_msg(r == programs[_i].code, "%d: %s", r, e.text);
+        r = execrun(&conf, &until, plugins[_i].code == -ETIMEDOUT ? 1 : 60, &e);
+        ck_assert_msg(r == plugins[_i].code, "%d: %s", r, e.text);
         if (r < 0)
-                ck_assert_msg(strstr(e.text, programs[_i].words), "%s", e.text);
+                ck_assert_msg(strstr(e.text, plugins[_i].expected), "%s", e.text);
         else
-                ck_assert_str_eq(conf.token, programs[_i].words);
+                ck_assert_str_eq(conf.token, plugins[_i].expected);
 }
 END_TEST
 
-START_TEST(what_cannot_be_run_is_said)
+START_TEST(unrunnable_plugin_is_reported)
 {
         CLEANUP(kube_conf_fini)
         struct kube_conf conf = conf_with("{\"command\":\"no-such-program\"," API
                                           ",\"installHint\":\"get it there\",\"interactiveMode\":\"Never\"}");
         CLEANUP(kube_conf_fini)
-        struct kube_conf asks = conf_with("{\"command\":\"true\"," API ",\"interactiveMode\":\"Always\"}");
+        struct kube_conf interactive = conf_with("{\"command\":\"true\"," API ",\"interactiveMode\":\"Always\"}");
         struct err e = { "" };
         int64_t until;
 
@@ -259,7 +259,7 @@ START_TEST(what_cannot_be_run_is_said)
         ck_assert_msg(strstr(e.text, "no-such-program cannot be run: ") && strstr(e.text, "get it there"),
                 "%s", e.text);
         ck_assert_ptr_nonnull(freopen("/dev/null", "r", stdin));
-        ck_assert_int_eq(execrun(&asks, &until, 60, &e), -EINVAL);
+        ck_assert_int_eq(execrun(&interactive, &until, 60, &e), -EINVAL);
         ck_assert_msg(strstr(e.text, "stdin is no terminal"), "%s", e.text);
 }
 END_TEST
@@ -269,15 +269,15 @@ static Suite *suite(void)
         Suite *s = suite_create("execcred");
         TCase *pure = tcase_create("pure"), *tc = tcase_create("program");
 
-        tcase_add_loop_test(pure, a_stanza_is_read, 0, (int)ARRAY_LEN(stanzas));
-        tcase_add_test(pure, it_is_told_the_cluster);
-        tcase_add_loop_test(pure, an_answer_is_taken, 0, (int)ARRAY_LEN(answers));
+        tcase_add_loop_test(pure, exec_config_is_parsed, 0, (int)ARRAY_LEN(exec_configs));
+        tcase_add_test(pure, request_includes_cluster_info);
+        tcase_add_loop_test(pure, response_is_applied, 0, (int)ARRAY_LEN(responses));
         tcase_add_test(pure, any_allocation_may_fail);
         suite_add_tcase(s, pure);
         tcase_set_timeout(tc, 60);
         tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, a_program_is_run, 0, (int)ARRAY_LEN(programs));
-        tcase_add_test(tc, what_cannot_be_run_is_said);
+        tcase_add_loop_test(tc, plugin_is_run, 0, (int)ARRAY_LEN(plugins));
+        tcase_add_test(tc, unrunnable_plugin_is_reported);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -60,7 +60,7 @@ START_TEST(an_empty_collection_is_synced)
 END_TEST
 
 /* The request for the second page fails in each possible way, and all later requests succeed. */
-START_TEST(any_failure_of_the_list_is_survived)
+START_TEST(recovers_from_any_list_failure)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, (enum fault)_i }, .script_len = 2 };
 
@@ -82,7 +82,7 @@ static bool is_watching_again(void *ctx)
         return m->script_at == m->script_len && m->n_watches > 0 && cache_matches_server(m);
 }
 
-START_TEST(any_failure_of_the_watch_is_survived)
+START_TEST(recovers_from_any_watch_failure)
 {
         struct model m = {
                 .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, (enum fault)_i }, .script_len = 6
@@ -105,7 +105,7 @@ START_TEST(any_failure_of_the_watch_is_survived)
 }
 END_TEST
 
-START_TEST(a_list_that_stalls_is_asked_again)
+START_TEST(stalled_list_is_retried)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STALL }, .script_len = 2 };
 
@@ -123,7 +123,7 @@ END_TEST
 
 /* Half of an event arrives and then nothing, although the connection is alive. The informer reports a failure
  * and reopens the watch. */
-START_TEST(a_watch_that_stalls_within_an_event_is_opened_again)
+START_TEST(watch_stalled_mid_event_is_reopened)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, STALL }, .script_len = 6 };
 
@@ -141,7 +141,7 @@ START_TEST(a_watch_that_stalls_within_an_event_is_opened_again)
 END_TEST
 
 /* The watch delivers nothing although objects change. The informer recovers without reporting a failure. */
-START_TEST(a_silent_watch_is_opened_again)
+START_TEST(silent_watch_is_reopened)
 {
         struct model m = { .rng = { 1 },
                 .idle_timeout_ms = 300,
@@ -163,7 +163,7 @@ START_TEST(a_silent_watch_is_opened_again)
 END_TEST
 
 /* Without bookmarks or changes, the informer reopens the watch less and less often. */
-START_TEST(quiet_watches_are_opened_ever_more_rarely)
+START_TEST(idle_timeout_grows_for_silent_watches)
 {
         struct model m = { .rng = { 1 }, .idle_timeout_ms = 20 };
         unsigned n;
@@ -199,7 +199,7 @@ static bool is_denied(void *ctx)
 
 /* Owners continue without resources that they may not read, so they must be told of a denial even if it
  * follows an outage. */
-START_TEST(a_refusal_is_told_after_an_outage)
+START_TEST(denial_after_outage_is_reported)
 {
         struct model m = {
                 .rng = { 1 }, .script = { STATUS_500, STATUS_403, STATUS_500, STATUS_403 }, .script_len = 4
@@ -221,7 +221,7 @@ static bool has_failed(void *ctx)
 
 /* The server comes back from an outage and has not loaded the roles yet. A synced informer reports that as a
  * single outage. */
-START_TEST(a_refusal_after_an_outage_is_no_news_to_who_has_a_list)
+START_TEST(denial_after_outage_is_not_reported_once_synced)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STATUS_500, STATUS_403 }, .script_len = 3 };
 
@@ -235,7 +235,7 @@ START_TEST(a_refusal_after_an_outage_is_no_news_to_who_has_a_list)
 END_TEST
 
 /* Opens another watch that the server accepts, as evidence that the roles are loaded. */
-static void watch_another(struct model *m, bool *answered)
+static void open_other_watch(struct model *m, bool *answered)
 {
         const struct kube_call call = { .method = "GET",
                 .path = "/api/v1/others?watch=1&allowWatchBookmarks=true&timeoutSeconds=300&resourceVersion=100",
@@ -258,83 +258,83 @@ static const struct {
         unsigned times;
         unsigned states;
         int code; /* The last code passed to on_state() after the denials. */
-} patient_cases[] = {
+} debounce_cases[] = {
         { "for a moment", true, 5, 1, -EAGAIN },
         { "for 30 s and more", true, 20, 2, ERR_DENIED },
         { "like all else", false, 20, 1, -EAGAIN },
 };
 
-START_TEST(who_is_patient_hears_of_a_right_that_is_missing)
+START_TEST(debounce_reports_only_missing_permission)
 {
         struct model m = { .rng = { 1 }, .debounce_denials = true };
         bool answered;
 
         open_client(&m);
-        if (patient_cases[_i].others)
-                watch_another(&m, &answered);
-        for (unsigned i = 0; i < patient_cases[_i].times; i++)
+        if (debounce_cases[_i].others)
+                open_other_watch(&m, &answered);
+        for (unsigned i = 0; i < debounce_cases[_i].times; i++)
                 m.script[m.script_len++] = STATUS_403;
         start(&m);
         while (m.script_at < m.script_len)
                 fake_run_for(&m.loop, 10);
         fake_run_for(&m.loop, 10);
-        ck_assert_msg(m.n_states == patient_cases[_i].states && m.state_code == patient_cases[_i].code,
-                "%s: %u states, the last %d", patient_cases[_i].name, m.n_states, m.state_code);
+        ck_assert_msg(m.n_states == debounce_cases[_i].states && m.state_code == debounce_cases[_i].code,
+                "%s: %u states, the last %d", debounce_cases[_i].name, m.n_states, m.state_code);
         wait_for(&m, is_watching);
-        ck_assert_uint_eq(m.n_states, patient_cases[_i].states + 1);
+        ck_assert_uint_eq(m.n_states, debounce_cases[_i].states + 1);
         finish(&m);
 }
 END_TEST
 
 /* Time during which all other requests were denied too does not count towards a missing permission. */
-START_TEST(a_refusal_of_everything_says_nothing_of_a_right)
+START_TEST(blanket_denial_does_not_count_as_missing)
 {
         struct model m = { .rng = { 1 } };
-        struct permission_state right = { .denied_for_ms = 0 };
+        struct permission_state permission = { .denied_for_ms = 0 };
         bool answered;
 
         open_client(&m);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 40000);
-        watch_another(&m, &answered);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
+        open_other_watch(&m, &answered);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 29000);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 2000);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), ERR_DENIED);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), ERR_DENIED);
         finish(&m);
 }
 END_TEST
 
 /* If no role is bound to the client, no granted request is available for comparison. After 10 minutes, the
  * server must have loaded its roles, so the denial is reported. */
-START_TEST(no_right_at_all_is_told)
+START_TEST(lasting_blanket_denial_is_reported)
 {
         struct model m = { .rng = { 1 } };
-        struct permission_state right = { .denied_for_ms = 0 };
+        struct permission_state permission = { .denied_for_ms = 0 };
 
         open_client(&m);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 500000);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 101000);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), ERR_DENIED);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), ERR_DENIED);
         /* A 401 is no evidence about permissions and restarts the timer. */
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_UNAUTHENTICATED), ERR_UNAUTHENTICATED);
-        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_UNAUTHENTICATED), ERR_UNAUTHENTICATED);
+        ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         finish(&m);
 }
 END_TEST
 
 /* The watch works, then there is an outage, then every watch is denied. A permission that worked before takes
  * longer to be reported as missing. */
-START_TEST(a_right_that_was_taken_away_is_told)
+START_TEST(revoked_permission_is_reported)
 {
         struct model m = { .rng = { 1 }, .debounce_denials = true };
         bool answered;
 
         open_client(&m);
-        watch_another(&m, &answered);
+        open_other_watch(&m, &answered);
         start(&m);
         wait_for(&m, is_watching);
         m.script[m.script_len++] = STATUS_500;
@@ -362,7 +362,7 @@ static bool is_set(void *ctx)
 }
 
 /* The backoff during an outage ends as soon as any request of the same client gets a response. */
-START_TEST(an_outage_ends_for_all_at_once)
+START_TEST(any_response_ends_outage_backoff)
 {
         struct model m = { .rng = { 1 },
                 .retry_cap_ms = 1000 * 3600,
@@ -410,7 +410,7 @@ static bool has_one_page(void *ctx)
         return ((struct model *)ctx)->n_changes >= 3;
 }
 
-START_TEST(an_expired_page_starts_over)
+START_TEST(expired_continue_token_restarts_list)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STATUS_500 }, .script_len = 2 };
 
@@ -436,7 +436,7 @@ static bool has_an_object(void *ctx)
 }
 
 /* An object that appeared only in a truncated list must be deleted if the next complete list lacks it. */
-START_TEST(a_list_cut_in_its_middle_starts_over)
+START_TEST(truncated_list_restarts)
 {
         struct model m = { .rng = { 1 }, .script = { END_IN_MIDDLE }, .script_len = 1 };
 
@@ -452,7 +452,7 @@ START_TEST(a_list_cut_in_its_middle_starts_over)
 }
 END_TEST
 
-START_TEST(a_relist_tells_only_what_changed)
+START_TEST(relist_reports_only_changes)
 {
         struct model m = {
                 .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410 }, .script_len = 6
@@ -496,7 +496,7 @@ static const struct {
         { STALL, false },
 };
 
-START_TEST(a_relist_spares_the_store)
+START_TEST(relist_prefers_watch_cache)
 {
         enum fault how = relists[_i].how;
         struct model m = {
@@ -529,7 +529,7 @@ static bool has_changed(void *ctx)
 
 /* A truncated list delivered objects newer than the watch cache of the server that responds next. on_change()
  * fails the test if any object goes back to an older version. */
-START_TEST(a_relist_takes_nothing_back)
+START_TEST(relist_never_goes_back_in_time)
 {
         struct model m = { .rng = { 1 },
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, END_IN_MIDDLE },
@@ -550,7 +550,7 @@ START_TEST(a_relist_takes_nothing_back)
 END_TEST
 
 /* Each restart discards the watch history. */
-START_TEST(a_server_restarted_again_and_again)
+START_TEST(repeated_server_restarts_need_few_requests)
 {
         struct model m = { .rng = { 1 } };
 
@@ -573,7 +573,7 @@ START_TEST(a_server_restarted_again_and_again)
 END_TEST
 
 /* A bookmark advances the resourceVersion, so that a resumed watch does not request compacted history. */
-START_TEST(a_bookmark_moves_the_version)
+START_TEST(bookmark_advances_resource_version)
 {
         struct model m = { .rng = { 1 }, .bookmarks = true };
 
@@ -606,7 +606,7 @@ static bool has_bad(void *ctx)
 
 /* An object that is too big (the limit is 1000 bytes) or cannot be decoded keeps its previous version through
  * both watch and relist. */
-START_TEST(a_bad_object_keeps_its_old_state)
+START_TEST(bad_object_keeps_previous_version)
 {
         struct model m = { .rng = { 1 }, .padding = _i ? 2000 : 10 };
 
@@ -641,7 +641,7 @@ static bool has_relisted(void *ctx)
 
 /* A list contains an object whose name cannot be read. That could be any cached object, so none may be
  * reported as deleted. */
-START_TEST(a_nameless_object_stops_deletes)
+START_TEST(unnamed_bad_object_prevents_deletes)
 {
         struct model m = { .rng = { 1 }, .padding = 2000, .padding_first = true };
 
@@ -672,13 +672,13 @@ START_TEST(a_nameless_object_stops_deletes)
 }
 END_TEST
 
-static void watch_line(struct model *m, const char *line)
+static void send_watch_text(struct model *m, const char *line)
 {
         for (unsigned i = 0; i < m->n_watches; i++)
                 fake_chunk(m->watches[i].c, line);
 }
 
-START_TEST(odd_events_are_passed_over)
+START_TEST(unexpected_events_are_ignored)
 {
         struct model m = { .rng = { 1 } };
 
@@ -687,13 +687,13 @@ START_TEST(odd_events_are_passed_over)
         start(&m);
         wait_for(&m, is_watching);
         fake_run_for(&m.loop, 20);
-        watch_line(&m,
+        send_watch_text(&m,
                 "{\"type\":\"SYNC\",\"object\":{\"metadata\":{\"name\":\"n1\",\"resourceVersion\":\"999999\"}}}\n");
-        watch_line(&m,
+        send_watch_text(&m,
                 "{\"type\":\"DELETED\",\"object\":{\"metadata\":{\"name\":\"unknown\",\"namespace\":\"ns\"}}}\n");
-        watch_line(&m, "{\"type\":\"DELETED\"}\n{\"object\":{}}\n{}\n{\"type\":5,\"object\":7}\n\n \n");
-        watch_line(&m, "{\"type\":\"BOOKMARK\",\"object\":{}}\n");
-        watch_line(&m, "{\"type\":\"ADDED\",\"object\":{\"metadata\":{}}}\n{\"x\":}\n");
+        send_watch_text(&m, "{\"type\":\"DELETED\"}\n{\"object\":{}}\n{}\n{\"type\":5,\"object\":7}\n\n \n");
+        send_watch_text(&m, "{\"type\":\"BOOKMARK\",\"object\":{}}\n");
+        send_watch_text(&m, "{\"type\":\"ADDED\",\"object\":{\"metadata\":{}}}\n{\"x\":}\n");
         change_object(&m, 3, false);
         wait_for(&m, cache_matches_server);
         ck_assert_uint_eq(count_lists(&m), 1);
@@ -706,7 +706,7 @@ START_TEST(odd_events_are_passed_over)
 END_TEST
 
 /* A server that ends every watch immediately must not cause a busy loop. */
-START_TEST(short_watches_slow_down)
+START_TEST(short_watches_back_off)
 {
         struct model m = { .rng = { 1 } };
 
@@ -726,11 +726,11 @@ END_TEST
 
 /* Ways in which watches fail while lists work, caused by a role without the watch permission or by an
  * intermediary. */
-static const enum fault refusals[] = { STATUS_403, STATUS_400, STATUS_429, STATUS_500, STATUS_504 };
+static const enum fault watch_failures[] = { STATUS_403, STATUS_400, STATUS_429, STATUS_500, STATUS_504 };
 
-START_TEST(lists_do_where_watches_are_refused)
+START_TEST(polls_with_lists_when_watches_fail)
 {
-        struct model m = { .rng = { 1 }, .watch_fault = refusals[_i] };
+        struct model m = { .rng = { 1 }, .watch_fault = watch_failures[_i] };
         unsigned tries;
 
         open_client(&m);
@@ -758,7 +758,7 @@ END_TEST
 
 /* With random faults and changes in any order, the cache ends up equal to the server, and no change is lost
  * or invented on the way. */
-START_TEST(random_faults)
+START_TEST(converges_under_random_faults)
 {
         struct model m = { .rng = { (uint64_t)_i }, .bookmarks = _i % 2, .retry_cap_ms = 30 };
 
@@ -790,35 +790,35 @@ int main(void)
         tcase_set_timeout(random, 60);
         tcase_add_test(tc, lists_in_pages_then_watches);
         tcase_add_test(tc, an_empty_collection_is_synced);
-        tcase_add_loop_test(tc, any_failure_of_the_list_is_survived, 0, N_FAULTS);
-        tcase_add_loop_test(tc, any_failure_of_the_watch_is_survived, 0, N_FAULTS);
-        tcase_add_test(tc, a_list_that_stalls_is_asked_again);
-        tcase_add_test(tc, a_watch_that_stalls_within_an_event_is_opened_again);
-        tcase_add_test(tc, a_silent_watch_is_opened_again);
-        tcase_add_test(tc, quiet_watches_are_opened_ever_more_rarely);
-        tcase_add_test(tc, a_refusal_is_told_after_an_outage);
-        tcase_add_test(tc, a_refusal_after_an_outage_is_no_news_to_who_has_a_list);
+        tcase_add_loop_test(tc, recovers_from_any_list_failure, 0, N_FAULTS);
+        tcase_add_loop_test(tc, recovers_from_any_watch_failure, 0, N_FAULTS);
+        tcase_add_test(tc, stalled_list_is_retried);
+        tcase_add_test(tc, watch_stalled_mid_event_is_reopened);
+        tcase_add_test(tc, silent_watch_is_reopened);
+        tcase_add_test(tc, idle_timeout_grows_for_silent_watches);
+        tcase_add_test(tc, denial_after_outage_is_reported);
+        tcase_add_test(tc, denial_after_outage_is_not_reported_once_synced);
         tcase_add_loop_test(
-                tc, who_is_patient_hears_of_a_right_that_is_missing, 0, (int)ARRAY_LEN(patient_cases));
-        tcase_add_test(tc, a_refusal_of_everything_says_nothing_of_a_right);
-        tcase_add_test(tc, no_right_at_all_is_told);
-        tcase_add_test(tc, a_right_that_was_taken_away_is_told);
-        tcase_add_test(tc, an_outage_ends_for_all_at_once);
+                tc, debounce_reports_only_missing_permission, 0, (int)ARRAY_LEN(debounce_cases));
+        tcase_add_test(tc, blanket_denial_does_not_count_as_missing);
+        tcase_add_test(tc, lasting_blanket_denial_is_reported);
+        tcase_add_test(tc, revoked_permission_is_reported);
+        tcase_add_test(tc, any_response_ends_outage_backoff);
         tcase_add_test(tc, retry_after_is_honoured);
-        tcase_add_test(tc, an_expired_page_starts_over);
-        tcase_add_test(tc, a_list_cut_in_its_middle_starts_over);
-        tcase_add_test(tc, a_relist_tells_only_what_changed);
-        tcase_add_test(tc, a_relist_takes_nothing_back);
-        tcase_add_test(tc, a_server_restarted_again_and_again);
-        tcase_add_loop_test(tc, a_relist_spares_the_store, 0, (int)ARRAY_LEN(relists));
-        tcase_add_test(tc, a_bookmark_moves_the_version);
-        tcase_add_loop_test(tc, a_bad_object_keeps_its_old_state, 0, 2);
-        tcase_add_test(tc, a_nameless_object_stops_deletes);
-        tcase_add_test(tc, odd_events_are_passed_over);
-        tcase_add_test(tc, short_watches_slow_down);
-        tcase_add_loop_test(tc, lists_do_where_watches_are_refused, 0, (int)ARRAY_LEN(refusals));
+        tcase_add_test(tc, expired_continue_token_restarts_list);
+        tcase_add_test(tc, truncated_list_restarts);
+        tcase_add_test(tc, relist_reports_only_changes);
+        tcase_add_test(tc, relist_never_goes_back_in_time);
+        tcase_add_test(tc, repeated_server_restarts_need_few_requests);
+        tcase_add_loop_test(tc, relist_prefers_watch_cache, 0, (int)ARRAY_LEN(relists));
+        tcase_add_test(tc, bookmark_advances_resource_version);
+        tcase_add_loop_test(tc, bad_object_keeps_previous_version, 0, 2);
+        tcase_add_test(tc, unnamed_bad_object_prevents_deletes);
+        tcase_add_test(tc, unexpected_events_are_ignored);
+        tcase_add_test(tc, short_watches_back_off);
+        tcase_add_loop_test(tc, polls_with_lists_when_watches_fail, 0, (int)ARRAY_LEN(watch_failures));
         suite_add_tcase(s, tc);
-        tcase_add_loop_test(random, random_faults, 0, 12);
+        tcase_add_loop_test(random, converges_under_random_faults, 0, 12);
         suite_add_tcase(s, random);
         suite_add_tcase(s, end);
         return unit_main_virtual(s);

@@ -18,20 +18,20 @@
 
 START_TEST(close_at_any_time)
 {
-        for (unsigned turns = 0; turns < 120; turns++) {
-                struct model m = { .rng = { turns },
-                        .script = { NO_FAULT, turns % 3 ? NO_FAULT : RESET_NOW, NO_FAULT, NO_FAULT, NO_FAULT,
-                                (enum fault)(turns % N_FAULTS) },
+        for (unsigned iterations = 0; iterations < 120; iterations++) {
+                struct model m = { .rng = { iterations },
+                        .script = { NO_FAULT, iterations % 3 ? NO_FAULT : RESET_NOW, NO_FAULT, NO_FAULT, NO_FAULT,
+                                (enum fault)(iterations % N_FAULTS) },
                         .script_len = 6 };
 
                 open_client(&m);
                 create_all_objects(&m);
                 start(&m);
-                for (unsigned i = 0; i < turns; i++) {
+                for (unsigned i = 0; i < iterations; i++) {
                         (void)uv_run(&m.loop, UV_RUN_NOWAIT);
                         (void)usleep(50);
                 }
-                if (turns % 5 == 0) /* Close the client before the informer. */
+                if (iterations % 5 == 0) /* Close the client before the informer. */
                         kube_close(m.k, on_closed, &m.n_kube_closed);
                 finish(&m);
         }

@@ -24,7 +24,7 @@ static const struct {
         int code;
         unsigned retry_after_s;
         const char *error;
-} answers[] = {
+} responses[] = {
         { 200, "", "{\"kind\":\"Service\"}", 0, 0, "" },
         { 201, "", "", 0, 0, "" },
         { 404, "", STATUS_BODY, ERR_MISSING, 0, "services \"x\" not found" },
@@ -40,32 +40,32 @@ static const struct {
         { 302, "Location: http://127.0.0.1:1/\r\n", "", ERR_REJECTED, 0, "HTTP status 302" },
 };
 
-START_TEST(answers_get_a_code_and_words)
+START_TEST(response_maps_to_code_and_message)
 {
         struct client_fixture w = { .status = 0 };
         struct kube_response res;
 
         client_fixture_open(&w, handler_reply, NULL);
-        w.status = answers[_i].status;
-        w.headers = answers[_i].headers;
-        w.body = answers[_i].body;
+        w.status = responses[_i].status;
+        w.headers = responses[_i].headers;
+        w.body = responses[_i].body;
         get(&w, 0, "/x");
         ck_assert_uint_eq(w.results[0].n_done, 0);
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].code, 0);
-        ck_assert_int_eq(w.results[0].status, answers[_i].status);
+        ck_assert_int_eq(w.results[0].status, responses[_i].status);
         res = (struct kube_response){ .status = w.results[0].status };
-        ck_assert_int_eq(kube_response_code(&res), answers[_i].code);
-        ck_assert_str_eq(buf_str(&w.results[0].body), answers[_i].body);
-        ck_assert_str_eq(buf_str(&w.results[0].error), answers[_i].error);
-        ck_assert_uint_eq(w.results[0].retry_after_s, answers[_i].retry_after_s);
+        ck_assert_int_eq(kube_response_code(&res), responses[_i].code);
+        ck_assert_str_eq(buf_str(&w.results[0].body), responses[_i].body);
+        ck_assert_str_eq(buf_str(&w.results[0].error), responses[_i].error);
+        ck_assert_uint_eq(w.results[0].retry_after_s, responses[_i].retry_after_s);
         ck_assert(kube_reachable(w.k));
         client_fixture_close(&w);
 }
 END_TEST
 
 /* A loopback server is reached directly, just as kubectl reaches kind or minikube when HTTPS_PROXY is set. */
-START_TEST(the_own_machine_needs_no_proxy)
+START_TEST(loopback_server_ignores_proxy)
 {
         struct client_fixture w = { .status = 0 };
 
@@ -95,7 +95,7 @@ END_TEST
         "AAAAAAAAAAAAAAAAAAAAAA==\n" \
         "-----END EC PRIVATE KEY-----\n"
 
-START_TEST(an_encrypted_key_is_refused)
+START_TEST(encrypted_key_is_rejected)
 {
         struct kube_conf conf = { .cert_data = (char[]){ CERTIFICATE },
                 .key_data = (char[]){ ENCRYPTED_KEY } };
@@ -122,7 +122,7 @@ END_TEST
 
 static const struct {
         const char *method, *type, *body, *want_type;
-} sends[] = {
+} requests[] = {
         { "GET", NULL, NULL, NULL },
         { "DELETE", NULL, NULL, NULL },
         { "DELETE", NULL, "{\"propagationPolicy\":\"Background\"}", "application/json" },
@@ -132,7 +132,7 @@ static const struct {
         { "PATCH", KUBE_STRATEGIC_PATCH, "{}", KUBE_STRATEGIC_PATCH },
 };
 
-START_TEST(requests_go_out_as_called)
+START_TEST(request_is_sent_as_specified)
 {
         const struct kube_conf conf = { .token = (char[]){ "s3cret" },
                 .impersonate_headers = (char[]){ "Impersonate-User: me\nImpersonate-Group: a b" } };
@@ -141,17 +141,17 @@ START_TEST(requests_go_out_as_called)
 
         client_fixture_open_conf(&w, handler_reply, NULL, &conf);
         ck_assert_int_eq(send_call(&w, 0,
-                                 (struct kube_call){ .method = sends[_i].method,
+                                 (struct kube_call){ .method = requests[_i].method,
                                          .path = "/api/v1/namespaces/a/services?x=%2F..",
-                                         .content_type = sends[_i].type,
-                                         .body = sends[_i].body,
-                                         .body_len = sends[_i].body ? strlen(sends[_i].body) : 0 }),
+                                         .content_type = requests[_i].type,
+                                         .body = requests[_i].body,
+                                         .body_len = requests[_i].body ? strlen(requests[_i].body) : 0 }),
                 0);
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].code, 0);
-        (void)snprintf(line, sizeof(line), "%s /api/v1/namespaces/a/services?x=%%2F..\n", sends[_i].method);
+        (void)snprintf(line, sizeof(line), "%s /api/v1/namespaces/a/services?x=%%2F..\n", requests[_i].method);
         ck_assert_str_eq(buf_str(&w.log), line);
-        ck_assert_str_eq(buf_str(&w.last_body), sends[_i].body ? sends[_i].body : "");
+        ck_assert_str_eq(buf_str(&w.last_body), requests[_i].body ? requests[_i].body : "");
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer s3cret\r\n"));
         ck_assert_ptr_nonnull(
                 strstr(buf_str(&w.last_headers), "\r\nImpersonate-User: me\r\nImpersonate-Group: a b\r\n"));
@@ -160,52 +160,52 @@ START_TEST(requests_go_out_as_called)
         ck_assert_ptr_null(strstr(buf_str(&w.last_headers), "Accept-Encoding"));
         ck_assert_ptr_null(strstr(buf_str(&w.last_headers), "Expect"));
         (void)snprintf(line, sizeof(line), "\r\nContent-Type: %s\r\n",
-                sends[_i].want_type ? sends[_i].want_type : "");
-        ck_assert_int_eq(strstr(buf_str(&w.last_headers), line) != NULL, sends[_i].want_type != NULL);
+                requests[_i].want_type ? requests[_i].want_type : "");
+        ck_assert_int_eq(strstr(buf_str(&w.last_headers), line) != NULL, requests[_i].want_type != NULL);
         client_fixture_close(&w);
 }
 END_TEST
 
 /* One curl handle serves all response cases in sequence, first forwards and then backwards. No state from an
  * earlier request may remain. */
-START_TEST(nothing_is_left_of_an_earlier_request)
+START_TEST(reused_handle_keeps_no_state)
 {
         struct client_fixture w = { .status = 0 };
         unsigned n = 0;
 
         client_fixture_open(&w, handler_reply, NULL);
-        for (size_t i = 0; i < 2 * ARRAY_LEN(answers); i++) {
-                size_t a = i < ARRAY_LEN(answers) ? i : 2 * ARRAY_LEN(answers) - 1 - i,
-                       b = i % ARRAY_LEN(sends);
+        for (size_t i = 0; i < 2 * ARRAY_LEN(responses); i++) {
+                size_t a = i < ARRAY_LEN(responses) ? i : 2 * ARRAY_LEN(responses) - 1 - i,
+                       b = i % ARRAY_LEN(requests);
                 struct request_result *s = &w.results[n++];
 
-                w.status = answers[a].status;
-                w.headers = answers[a].headers;
-                w.body = answers[a].body;
+                w.status = responses[a].status;
+                w.headers = responses[a].headers;
+                w.body = responses[a].body;
                 ck_assert_int_eq(send_call(&w, n - 1,
-                                         (struct kube_call){ .method = sends[b].method,
+                                         (struct kube_call){ .method = requests[b].method,
                                                  .path = "/x",
-                                                 .content_type = sends[b].type,
-                                                 .body = sends[b].body,
-                                                 .body_len = sends[b].body ? strlen(sends[b].body) : 0 }),
+                                                 .content_type = requests[b].type,
+                                                 .body = requests[b].body,
+                                                 .body_len = requests[b].body ? strlen(requests[b].body) : 0 }),
                         0);
                 wait_done(&w, n - 1);
-                ck_assert_int_eq(s->status, answers[a].status);
-                ck_assert_uint_eq(s->retry_after_s, answers[a].retry_after_s);
-                ck_assert_str_eq(buf_str(&s->body), answers[a].body);
-                ck_assert_str_eq(buf_str(&s->error), answers[a].error);
-                ck_assert_int_eq(strncmp(strrchr(buf_str(&w.log), '\n') - strlen(sends[b].method) - 3,
-                                         sends[b].method, strlen(sends[b].method)),
+                ck_assert_int_eq(s->status, responses[a].status);
+                ck_assert_uint_eq(s->retry_after_s, responses[a].retry_after_s);
+                ck_assert_str_eq(buf_str(&s->body), responses[a].body);
+                ck_assert_str_eq(buf_str(&s->error), responses[a].error);
+                ck_assert_int_eq(strncmp(strrchr(buf_str(&w.log), '\n') - strlen(requests[b].method) - 3,
+                                         requests[b].method, strlen(requests[b].method)),
                         0);
-                ck_assert_str_eq(buf_str(&w.last_body), sends[b].body ? sends[b].body : "");
+                ck_assert_str_eq(buf_str(&w.last_body), requests[b].body ? requests[b].body : "");
                 ck_assert_int_eq(strstr(buf_str(&w.last_headers), "\r\nContent-Type: ") != NULL,
-                        sends[b].want_type != NULL);
+                        requests[b].want_type != NULL);
         }
         client_fixture_close(&w);
 }
 END_TEST
 
-START_TEST(a_large_body_arrives_whole)
+START_TEST(large_body_is_sent_completely)
 {
         struct client_fixture w = { .status = 0 };
         size_t len = 300000;
@@ -242,7 +242,7 @@ static bool all_done(void *ctx)
         return true;
 }
 
-START_TEST(at_most_so_many_at_once)
+START_TEST(concurrent_requests_are_limited)
 {
         const struct kube_limits limits = { .max_in_flight = 4 };
         struct client_fixture w = { .status = 0 };
@@ -261,7 +261,7 @@ START_TEST(at_most_so_many_at_once)
 }
 END_TEST
 
-START_TEST(streams_do_not_count)
+START_TEST(streams_bypass_concurrency_limit)
 {
         const struct kube_limits limits = { .max_in_flight = 1 };
         struct client_fixture w = { .status = 0 };
@@ -299,7 +299,7 @@ END_TEST
 
 /* ---- failures ---- */
 
-enum way {
+enum failure_mode {
         RESET,
         HANG_UP,
         GARBAGE,
@@ -311,14 +311,14 @@ enum way {
         STALL_IN_ERROR
 };
 
-static enum way way;
+static enum failure_mode current_failure;
 
 static void misbehave(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct client_fixture *w = ctx;
 
         buf_addf(&w->log, "%s\n", req->target);
-        switch (way) {
+        switch (current_failure) {
         case RESET: fake_reset(c); break;
         case HANG_UP: fake_hang_up(c); break;
         case GARBAGE: fake_raw(c, "SSH-2.0-OpenSSH_9.2\r\n\r\n", 23); break;
@@ -343,7 +343,7 @@ static void misbehave(void *ctx, struct fake_conn *c, const struct fake_request 
 }
 
 static const struct {
-        enum way way;
+        enum failure_mode mode;
         int code;
 } failures[] = {
         { RESET, -ECONNRESET },
@@ -356,12 +356,12 @@ static const struct {
         { STALL_IN_BODY, -ETIMEDOUT },
 };
 
-START_TEST(failures_are_told_once)
+START_TEST(transport_failure_is_reported_once)
 {
         const struct kube_limits limits = { .request_ms = 500 };
         struct client_fixture w = { .status = 0 };
 
-        way = failures[_i].way;
+        current_failure = failures[_i].mode;
         client_fixture_open(&w, misbehave, &limits);
         get(&w, 0, "/x");
         wait_done(&w, 0);
@@ -373,7 +373,7 @@ START_TEST(failures_are_told_once)
 }
 END_TEST
 
-START_TEST(nobody_listens)
+START_TEST(connection_refused_is_reported)
 {
         const struct kube_conf conf = { .server = (char[]){ "http://127.0.0.1:1/" } };
         struct client_fixture w = { .status = 0 };
@@ -391,7 +391,7 @@ START_TEST(nobody_listens)
 }
 END_TEST
 
-static void big(void *ctx, struct fake_conn *c, const struct fake_request *req UNUSED)
+static void handler_large_body(void *ctx, struct fake_conn *c, const struct fake_request *req UNUSED)
 {
         struct client_fixture *w = ctx;
         char body[3001];
@@ -401,12 +401,12 @@ static void big(void *ctx, struct fake_conn *c, const struct fake_request *req U
         fake_reply(c, w->status, "", body);
 }
 
-START_TEST(answers_are_bounded)
+START_TEST(response_size_is_bounded)
 {
         const struct kube_limits limits = { .max_response = 2999 }, enough = { .max_response = 3000 };
         struct client_fixture w = { .status = 0 }, v = { .status = 0 };
 
-        client_fixture_open(&w, big, &limits);
+        client_fixture_open(&w, handler_large_body, &limits);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].code, ERR_TOO_BIG);
@@ -416,7 +416,7 @@ START_TEST(answers_are_bounded)
         ck_assert_int_eq(w.results[1].status, 500);
         ck_assert_uint_eq(w.results[1].body.len, 2999);
         client_fixture_close(&w);
-        client_fixture_open(&v, big, &enough);
+        client_fixture_open(&v, handler_large_body, &enough);
         get(&v, 0, "/x");
         wait_done(&v, 0);
         ck_assert_int_eq(v.results[0].code, 0);
@@ -432,7 +432,7 @@ static bool has_data(void *ctx)
         return ((struct request_result *)ctx)->data.len >= 3;
 }
 
-START_TEST(a_stream_gives_bytes_as_they_come)
+START_TEST(stream_delivers_bytes_as_they_arrive)
 {
         const struct kube_limits limits = { .request_ms = 100 };
         struct client_fixture w = { .status = 0 };
@@ -459,7 +459,7 @@ START_TEST(a_stream_gives_bytes_as_they_come)
 }
 END_TEST
 
-START_TEST(a_refused_stream_gives_no_data)
+START_TEST(stream_with_error_status_delivers_no_data)
 {
         struct client_fixture w = { .status = 0 };
 
@@ -476,7 +476,7 @@ START_TEST(a_refused_stream_gives_no_data)
 }
 END_TEST
 
-START_TEST(a_stream_can_be_ended_by_its_reader)
+START_TEST(on_data_can_end_stream)
 {
         struct client_fixture w = { .status = 0 };
 
@@ -515,7 +515,7 @@ static unsigned trickle(struct client_fixture *w, unsigned n)
         return reads;
 }
 
-START_TEST(a_flood_is_read_together)
+START_TEST(burst_is_read_in_batches)
 {
         struct client_fixture w = { .status = 0 };
         unsigned reads;
@@ -540,13 +540,13 @@ START_TEST(a_flood_is_read_together)
 }
 END_TEST
 
-static bool are_held(void *ctx)
+static bool has_two_pending(void *ctx)
 {
         return ((struct client_fixture *)ctx)->n_pending == 2;
 }
 
 /* With HTTP/1.1, each stream has its own connection. */
-START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
+START_TEST(busy_connection_does_not_starve_others)
 {
         struct client_fixture w = { .status = 0 };
         unsigned quiet = (unsigned)_i;
@@ -556,7 +556,7 @@ START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, has_pending, &w));
         watch(&w, 1, "/s");
-        ck_assert(fake_run_until(&w.loop, are_held, &w));
+        ck_assert(fake_run_until(&w.loop, has_two_pending, &w));
         for (unsigned i = 0; i < 2; i++) {
                 fake_begin(w.pending[i], 200, "");
                 ck_assert(fake_run_until(&w.loop, has_opened, &w.results[i]));
@@ -577,13 +577,13 @@ START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
 }
 END_TEST
 
-static const enum way silences[] = { STALL, STALL_IN_ERROR };
+static const enum failure_mode stall_modes[] = { STALL, STALL_IN_ERROR };
 
-START_TEST(a_stream_must_be_answered)
+START_TEST(stream_without_response_times_out)
 {
         struct client_fixture w = { .status = 0 };
 
-        way = silences[_i];
+        current_failure = stall_modes[_i];
         client_fixture_open(&w, misbehave, NULL);
         ck_assert_int_eq(send_call(&w, 0,
                                  (struct kube_call){
@@ -603,27 +603,27 @@ int main(void)
 
         for (size_t i = 0; i < 7; i++)
                 tcase_set_timeout((TCase *[]){ tc, queue, fail, stream, token, end, memory }[i], 60);
-        tcase_add_loop_test(tc, answers_get_a_code_and_words, 0, (int)ARRAY_LEN(answers));
-        tcase_add_loop_test(tc, requests_go_out_as_called, 0, (int)ARRAY_LEN(sends));
-        tcase_add_test(tc, nothing_is_left_of_an_earlier_request);
-        tcase_add_test(tc, a_large_body_arrives_whole);
-        tcase_add_test(tc, the_own_machine_needs_no_proxy);
-        tcase_add_test(tc, an_encrypted_key_is_refused);
+        tcase_add_loop_test(tc, response_maps_to_code_and_message, 0, (int)ARRAY_LEN(responses));
+        tcase_add_loop_test(tc, request_is_sent_as_specified, 0, (int)ARRAY_LEN(requests));
+        tcase_add_test(tc, reused_handle_keeps_no_state);
+        tcase_add_test(tc, large_body_is_sent_completely);
+        tcase_add_test(tc, loopback_server_ignores_proxy);
+        tcase_add_test(tc, encrypted_key_is_rejected);
         suite_add_tcase(s, tc);
-        tcase_add_test(queue, at_most_so_many_at_once);
-        tcase_add_test(queue, streams_do_not_count);
+        tcase_add_test(queue, concurrent_requests_are_limited);
+        tcase_add_test(queue, streams_bypass_concurrency_limit);
         tcase_add_test(queue, the_queue_is_bounded);
         suite_add_tcase(s, queue);
-        tcase_add_loop_test(fail, failures_are_told_once, 0, (int)ARRAY_LEN(failures));
-        tcase_add_test(fail, nobody_listens);
-        tcase_add_test(fail, answers_are_bounded);
+        tcase_add_loop_test(fail, transport_failure_is_reported_once, 0, (int)ARRAY_LEN(failures));
+        tcase_add_test(fail, connection_refused_is_reported);
+        tcase_add_test(fail, response_size_is_bounded);
         suite_add_tcase(s, fail);
-        tcase_add_test(stream, a_stream_gives_bytes_as_they_come);
-        tcase_add_loop_test(stream, a_flood_is_read_together, 0, 2);
-        tcase_add_loop_test(stream, a_flood_on_one_connection_leaves_the_others_their_turn, 0, 2);
-        tcase_add_test(stream, a_refused_stream_gives_no_data);
-        tcase_add_test(stream, a_stream_can_be_ended_by_its_reader);
-        tcase_add_loop_test(stream, a_stream_must_be_answered, 0, (int)ARRAY_LEN(silences));
+        tcase_add_test(stream, stream_delivers_bytes_as_they_arrive);
+        tcase_add_loop_test(stream, burst_is_read_in_batches, 0, 2);
+        tcase_add_loop_test(stream, busy_connection_does_not_starve_others, 0, 2);
+        tcase_add_test(stream, stream_with_error_status_delivers_no_data);
+        tcase_add_test(stream, on_data_can_end_stream);
+        tcase_add_loop_test(stream, stream_without_response_times_out, 0, (int)ARRAY_LEN(stall_modes));
         suite_add_tcase(s, stream);
         suite_add_tcase(s, token);
         suite_add_tcase(s, end);

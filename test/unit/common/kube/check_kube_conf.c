@@ -54,7 +54,7 @@ END_TEST
 static const struct {
         const char *name, *text;
         int want;
-        const char *words; /* Expected substring of the error message. */
+        const char *message; /* Expected substring of the error message. */
         struct kube_conf conf;
 } configs[] = {
         { "token", OK, 0, "",
@@ -162,7 +162,7 @@ static void conf_equal(const struct kube_conf *got, const struct kube_conf *want
         ck_assert_int_eq(got->insecure, want->insecure);
 }
 
-static int pick(struct kube_conf *ret, const char *text, struct err *e)
+static int resolve(struct kube_conf *ret, const char *text, struct err *e)
 {
         struct kubeconfig_file file = { .path = "/etc/k/config" };
         int r = yaml_parse(&file.tree, text, strlen(text), e);
@@ -173,14 +173,14 @@ static int pick(struct kube_conf *ret, const char *text, struct err *e)
         return r;
 }
 
-START_TEST(a_context_is_picked)
+START_TEST(context_is_resolved)
 {
         struct kube_conf conf = { .server = NULL }, again = { .server = NULL };
         struct err e = { "" };
-        int r = pick(&conf, configs[_i].text, &e);
+        int r = resolve(&conf, configs[_i].text, &e);
 
         ck_assert_msg(r == configs[_i].want, "%s: %d %s", configs[_i].name, r, e.text);
-        ck_assert_msg(strstr(e.text, configs[_i].words), "%s: %s", configs[_i].name, e.text);
+        ck_assert_msg(strstr(e.text, configs[_i].message), "%s: %s", configs[_i].name, e.text);
         conf_equal(&conf, &configs[_i].conf);
         ck_assert_int_eq(kube_conf_copy(&again, &conf), 0);
         conf_equal(&again, &configs[_i].conf);
@@ -190,7 +190,7 @@ START_TEST(a_context_is_picked)
 }
 END_TEST
 
-START_TEST(any_allocation_of_a_pick_may_fail)
+START_TEST(resolve_handles_allocation_failure)
 {
         static const char text[] = CONTEXTS CLUSTER("certificate-authority: ca.crt, tls-server-name: x") USER(
                 "token: t, client-certificate-data: Q0VSVA==, client-key: k, as: a, as-user-extra: {b: [c]}");
@@ -224,7 +224,7 @@ END_TEST
 
 static char dir[64];
 
-static void put(const char *name, const char *text)
+static void write_file(const char *name, const char *text)
 {
         char path[128];
         FILE *f;
@@ -262,7 +262,7 @@ static void teardown(void)
         ck_assert_int_eq(rmdir(dir), 0);
 }
 
-static const char *at(const char *name)
+static const char *path_in_dir(const char *name)
 {
         static char path[2][128];
         static unsigned n;
@@ -271,80 +271,80 @@ static const char *at(const char *name)
         return path[n % 2];
 }
 
-START_TEST(a_named_file_is_read)
+START_TEST(explicit_path_is_read)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
 
-        put("config", OK);
-        ck_assert_int_eq(kube_conf_load(&conf, at("config"), NULL, &e), 0);
+        write_file("config", OK);
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), 0);
         ck_assert_str_eq(conf.server, "https://10.0.0.1:6443");
         kube_conf_fini(&conf);
-        ck_assert_int_eq(kube_conf_load(&conf, at("missing"), NULL, &e), -ENOENT);
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("missing"), NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "missing"));
-        ck_assert_int_eq(kube_conf_load(&conf, at("config"), "b", &e), -ENOENT);
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), "b", &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "is not there")); /* Context "b" refers to an unknown cluster. */
-        put("config", "a: [");
-        ck_assert_int_eq(kube_conf_load(&conf, at("config"), NULL, &e), ERR_MALFORMED);
+        write_file("config", "a: [");
+        ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), ERR_MALFORMED);
         ck_assert_ptr_nonnull(strstr(e.text, "config"));
 }
 END_TEST
 
-START_TEST(files_of_the_environment_are_merged)
+START_TEST(kubeconfig_env_files_are_merged)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
         char list[512];
 
-        put("one", "current-context: a\nclusters: [{name: c, cluster: {server: 'https://first'}}]\n");
-        put("two", OK);
+        write_file("one", "current-context: a\nclusters: [{name: c, cluster: {server: 'https://first'}}]\n");
+        write_file("two", OK);
         (void)snprintf(list, sizeof(list), "%s/none::%s/one:%s/two", dir, dir, dir);
         ck_assert_int_eq(setenv("KUBECONFIG", list, 1), 0);
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
         ck_assert_str_eq(conf.server, "https://first"); /* The first file that defines a name wins. */
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
-        ck_assert_int_eq(setenv("KUBECONFIG", at("none"), 1), 0);
+        ck_assert_int_eq(setenv("KUBECONFIG", path_in_dir("none"), 1), 0);
         ck_assert_int_eq(kube_conf_load(&conf, "", NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "none"));
 }
 END_TEST
 
-START_TEST(the_home_folder_is_last)
+START_TEST(home_kubeconfig_is_last_fallback)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
 
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "no Kubernetes API server is known"));
-        ck_assert_int_eq(mkdir(at(".kube"), 0700), 0);
-        put(".kube/config", OK);
+        ck_assert_int_eq(mkdir(path_in_dir(".kube"), 0700), 0);
+        write_file(".kube/config", OK);
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
         /* The specific error must not be replaced by the generic message. */
-        put(".kube/config", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"));
+        write_file(".kube/config", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"));
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOTSUP);
         ck_assert_ptr_nonnull(strstr(e.text, "auth-provider gcp"));
 }
 END_TEST
 
-START_TEST(a_pod_knows_its_server)
+START_TEST(in_cluster_config_is_loaded)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
 
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "service account token"));
-        put("token", "secret\n");
+        write_file("token", "secret\n");
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), 0);
         ck_assert_str_eq(conf.server, "https://10.96.0.1:443");
-        ck_assert_str_eq(conf.token_file, at("token"));
-        ck_assert_str_eq(conf.ca_file, at("ca.crt"));
+        ck_assert_str_eq(conf.token_file, path_in_dir("token"));
+        ck_assert_str_eq(conf.ca_file, path_in_dir("ca.crt"));
         ck_assert_ptr_null(conf.ns);
         ck_assert_ptr_null(conf.token); /* The token rotates, so only its file name is stored. */
         kube_conf_fini(&conf);
-        put("namespace", "metallb-system");
+        write_file("namespace", "metallb-system");
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "fd96::1", "6443", &e), 0);
         ck_assert_str_eq(conf.server, "https://[fd96::1]:6443");
         ck_assert_str_eq(conf.ns, "metallb-system");
@@ -360,36 +360,36 @@ START_TEST(a_pod_knows_its_server)
 }
 END_TEST
 
-START_TEST(files_are_bounded_texts)
+START_TEST(file_read_accepts_only_bounded_text)
 {
         CLEANUP(freep) char *text = NULL;
         struct file_stamp one, two;
         struct err e = { "" };
         FILE *f;
 
-        ck_assert_int_eq(file_read(&text, at("one"), &one, &e), -ENOENT);
+        ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), -ENOENT);
         ck_assert_int_eq(file_read(&text, dir, &one, &e), -EISDIR);
-        put("one", "text\r\n\n");
-        ck_assert_int_eq(file_read(&text, at("one"), &one, &e), 0);
+        write_file("one", "text\r\n\n");
+        ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), 0);
         ck_assert_str_eq(text, "text");
-        ck_assert_int_eq(file_stat(&two, at("one")), 0);
+        ck_assert_int_eq(file_stat(&two, path_in_dir("one")), 0);
         ck_assert(file_stamp_equal(&one, &two));
-        put("two", "text");
-        ck_assert_int_eq(rename(at("two"), at("one")), 0);
-        ck_assert_int_eq(file_stat(&two, at("one")), 0);
+        write_file("two", "text");
+        ck_assert_int_eq(rename(path_in_dir("two"), path_in_dir("one")), 0);
+        ck_assert_int_eq(file_stat(&two, path_in_dir("one")), 0);
         ck_assert(!file_stamp_equal(&one, &two));
         free(TAKE(text));
-        put("one", "");
-        ck_assert_int_eq(file_read(&text, at("one"), &one, &e), 0);
+        write_file("one", "");
+        ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), 0);
         ck_assert_str_eq(text, "");
         free(TAKE(text));
-        f = fopen(at("one"), "w");
+        f = fopen(path_in_dir("one"), "w");
         ck_assert_ptr_nonnull(f);
         ck_assert_uint_eq(fwrite("a\0b", 1, 3, f), 3);
         ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(file_read(&text, at("one"), &one, &e), ERR_MALFORMED);
-        ck_assert_int_eq(truncate(at("one"), FILE_TEXT_MAX + 1), 0);
-        ck_assert_int_eq(file_read(&text, at("one"), &one, &e), ERR_TOO_BIG);
+        ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), ERR_MALFORMED);
+        ck_assert_int_eq(truncate(path_in_dir("one"), FILE_TEXT_MAX + 1), 0);
+        ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), ERR_TOO_BIG);
         /* This file reports size 0 but never ends. */
         ck_assert_int_eq(file_read(&text, "/dev/zero", &one, &e), ERR_TOO_BIG);
         ck_assert_ptr_null(text);
@@ -426,16 +426,16 @@ int main(void)
         TCase *pure = tcase_create("pure"), *tc = tcase_create("files");
 
         tcase_add_loop_test(pure, base64_is_decoded, 0, (int)ARRAY_LEN(base64));
-        tcase_add_loop_test(pure, a_context_is_picked, 0, (int)ARRAY_LEN(configs));
-        tcase_add_test(pure, any_allocation_of_a_pick_may_fail);
+        tcase_add_loop_test(pure, context_is_resolved, 0, (int)ARRAY_LEN(configs));
+        tcase_add_test(pure, resolve_handles_allocation_failure);
         tcase_add_loop_test(pure, paths_are_escaped, 0, (int)ARRAY_LEN(paths));
         suite_add_tcase(s, pure);
         tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_test(tc, a_named_file_is_read);
-        tcase_add_test(tc, files_of_the_environment_are_merged);
-        tcase_add_test(tc, the_home_folder_is_last);
-        tcase_add_test(tc, a_pod_knows_its_server);
-        tcase_add_test(tc, files_are_bounded_texts);
+        tcase_add_test(tc, explicit_path_is_read);
+        tcase_add_test(tc, kubeconfig_env_files_are_merged);
+        tcase_add_test(tc, home_kubeconfig_is_last_fallback);
+        tcase_add_test(tc, in_cluster_config_is_loaded);
+        tcase_add_test(tc, file_read_accepts_only_bounded_text);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -10,19 +10,19 @@
 
 /* The fake server on 127.0.0.1 plays the API server. The Service is a bound port that is not listening
  * yet. */
-struct scene {
+struct fallback_fixture {
         struct client_fixture w;
         int service;
         uint16_t service_port;
 };
 
-static void scene_open(struct scene *s, fake_handler handler, bool is_service)
+static void fallback_fixture_open(struct fallback_fixture *s, fake_handler handler, bool is_service)
 {
         struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
         socklen_t len = sizeof(at);
         char url[64];
 
-        *s = (struct scene){ .w = { .status = 200, .headers = "", .body = "" },
+        *s = (struct fallback_fixture){ .w = { .status = 200, .headers = "", .body = "" },
                 .service = socket(AF_INET, SOCK_STREAM, 0) };
         ck_assert_int_eq(bind(s->service, (struct sockaddr *)&at, len), 0);
         ck_assert_int_eq(getsockname(s->service, (struct sockaddr *)&at, &len), 0);
@@ -36,14 +36,14 @@ static void scene_open(struct scene *s, fake_handler handler, bool is_service)
                 0);
 }
 
-static void scene_close(struct scene *s)
+static void fallback_fixture_close(struct fallback_fixture *s)
 {
         client_fixture_close(&s->w);
         (void)close(s->service);
 }
 
 /* Sets one fallback address 127.0.0.X for each digit X in @hosts, with the fake server's port. */
-static void behind(struct scene *s, const char *hosts)
+static void set_fallbacks(struct fallback_fixture *s, const char *hosts)
 {
         struct ip ips[16];
         size_t n = 0;
@@ -53,9 +53,9 @@ static void behind(struct scene *s, const char *hosts)
         kube_set_fallback_servers(s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_http_url(s->w.f), ':') + 1, NULL, 10));
 }
 
-static bool service_is_asked(void *ctx)
+static bool service_has_connection(void *ctx)
 {
-        return poll(&(struct pollfd){ .fd = ((struct scene *)ctx)->service, .events = POLLIN }, 1, 0) == 1;
+        return poll(&(struct pollfd){ .fd = ((struct fallback_fixture *)ctx)->service, .events = POLLIN }, 1, 0) == 1;
 }
 
 static const struct {
@@ -63,7 +63,7 @@ static const struct {
         const char *before, *hosts;
         /* Expected result of each successive request: '+' for a response, '-' for a refused connection. */
         const char *outcomes;
-} ways[] = {
+} fallback_cases[] = {
         /* A proxy that the user configured is never bypassed. */
         { true, "", "1", "+++" }, { false, "", "1", "--" }, { true, "", "", "--" },
         /* The last server removed itself from the Service when it stopped, so the previous list is kept. */
@@ -71,32 +71,32 @@ static const struct {
         { true, "", "222222221", "----------" }, /* Addresses beyond KUBE_FALLBACK_MAX are dropped. */
 };
 
-START_TEST(what_is_refused_goes_to_the_servers_in_turn)
+START_TEST(refused_connection_tries_fallbacks_round_robin)
 {
-        struct scene s;
+        struct fallback_fixture s;
 
-        scene_open(&s, handler_reply, ways[_i].is_service);
-        behind(&s, ways[_i].before);
-        behind(&s, ways[_i].hosts);
-        for (unsigned i = 0; ways[_i].outcomes[i]; i++) {
+        fallback_fixture_open(&s, handler_reply, fallback_cases[_i].is_service);
+        set_fallbacks(&s, fallback_cases[_i].before);
+        set_fallbacks(&s, fallback_cases[_i].hosts);
+        for (unsigned i = 0; fallback_cases[_i].outcomes[i]; i++) {
                 get(&s.w, i, "/x");
                 wait_done(&s.w, i);
-                ck_assert_int_eq(s.w.results[i].code, ways[_i].outcomes[i] == '+' ? 0 : -ECONNREFUSED);
-                ck_assert(kube_reachable(s.w.k) == (ways[_i].outcomes[i] == '+'));
+                ck_assert_int_eq(s.w.results[i].code, fallback_cases[_i].outcomes[i] == '+' ? 0 : -ECONNREFUSED);
+                ck_assert(kube_reachable(s.w.k) == (fallback_cases[_i].outcomes[i] == '+'));
         }
-        scene_close(&s);
+        fallback_fixture_close(&s);
 }
 END_TEST
 
-START_TEST(each_is_sent_once_under_the_name_of_the_service)
+START_TEST(fallback_sends_once_with_service_host)
 {
         FILE *log = tmpfile();
-        struct scene s;
+        struct fallback_fixture s;
         char host[64];
 
         log_set_fd(fileno(log));
-        scene_open(&s, handler_reply, true);
-        behind(&s, "12");
+        fallback_fixture_open(&s, handler_reply, true);
+        set_fallbacks(&s, "12");
         for (unsigned i = 0; i < 20; i++)
                 ck_assert_int_eq(
                         send_call(&s.w, i,
@@ -112,7 +112,7 @@ START_TEST(each_is_sent_once_under_the_name_of_the_service)
         (void)snprintf(host, sizeof(host), "Host: 127.0.0.1:%u\r\n", s.service_port);
         ck_assert_ptr_nonnull(strstr(buf_str(&s.w.last_headers), host));
         ck_assert_uint_eq(unit_count_log_lines(log, "asked directly"), 1);
-        scene_close(&s);
+        fallback_fixture_close(&s);
         log_set_fd(STDOUT_FILENO);
         (void)fclose(log);
 }
@@ -120,12 +120,12 @@ END_TEST
 
 enum end { RESET, FROZEN, CANCELLED, N_ENDS };
 
-START_TEST(the_service_is_asked_again_when_the_server_fails)
+START_TEST(returns_to_service_when_fallback_fails)
 {
-        struct scene s;
+        struct fallback_fixture s;
 
-        scene_open(&s, handler_defer, true);
-        behind(&s, "1");
+        fallback_fixture_open(&s, handler_defer, true);
+        set_fallbacks(&s, "1");
         watch(&s.w, 0, "/s");
         ck_assert(fake_run_until(&s.w.loop, has_pending, &s.w));
         fake_begin(s.w.pending[0], 200, "");
@@ -139,15 +139,15 @@ START_TEST(the_service_is_asked_again_when_the_server_fails)
         else
                 fake_chunk(s.w.pending[0], "x");
         wait_done(&s.w, 0);
-        ck_assert(!service_is_asked(&s));
+        ck_assert(!service_has_connection(&s));
         s.w.n_pending = 0;
         get(&s.w, 1, "/next");
         if (_i == CANCELLED) /* A cancellation is not a server failure, so the fallback stays in use. */
                 ck_assert(fake_run_until(&s.w.loop, has_pending, &s.w));
         else
-                ck_assert(fake_run_until(&s.w.loop, service_is_asked, &s));
-        ck_assert(service_is_asked(&s) == (_i != CANCELLED));
-        scene_close(&s);
+                ck_assert(fake_run_until(&s.w.loop, service_has_connection, &s));
+        ck_assert(service_has_connection(&s) == (_i != CANCELLED));
+        fallback_fixture_close(&s);
 }
 END_TEST
 
@@ -163,7 +163,7 @@ static const struct {
         { "default", "kubernetes", "[{\"port\":65536}]", "" },
 };
 
-START_TEST(slice_of_the_api_servers)
+START_TEST(api_server_endpointslice_is_decoded)
 {
         CLEANUP(buf_fini) struct buf json = BUF_INIT, got = BUF_INIT;
         CLEANUP(object_freep) struct object *o = NULL;
@@ -194,10 +194,10 @@ int main(void)
         TCase *t = tcase_create("behind");
 
         tcase_set_timeout(t, 60);
-        tcase_add_loop_test(t, what_is_refused_goes_to_the_servers_in_turn, 0, ARRAY_LEN(ways));
-        tcase_add_test(t, each_is_sent_once_under_the_name_of_the_service);
-        tcase_add_loop_test(t, the_service_is_asked_again_when_the_server_fails, 0, N_ENDS);
-        tcase_add_loop_test(t, slice_of_the_api_servers, 0, ARRAY_LEN(servers));
+        tcase_add_loop_test(t, refused_connection_tries_fallbacks_round_robin, 0, ARRAY_LEN(fallback_cases));
+        tcase_add_test(t, fallback_sends_once_with_service_host);
+        tcase_add_loop_test(t, returns_to_service_when_fallback_fails, 0, N_ENDS);
+        tcase_add_loop_test(t, api_server_endpointslice_is_decoded, 0, ARRAY_LEN(servers));
         suite_add_tcase(s, t);
         return unit_main_virtual(s);
 }

@@ -15,7 +15,7 @@
 
 /* ---- frozen server ---- */
 
-START_TEST(silence_is_noticed_and_healed)
+START_TEST(frozen_server_is_detected_and_recovers)
 {
         const struct kube_limits limits = { .silence_ms = 300 };
         struct client_fixture w = { .status = 0 };
@@ -57,7 +57,7 @@ static void answer_probes(void *ctx, struct fake_conn *c, const struct fake_requ
         handler_defer(ctx, c, req);
 }
 
-START_TEST(a_quiet_but_living_server_is_kept)
+START_TEST(answered_probe_keeps_connection)
 {
         const struct kube_limits limits = { .silence_ms = 100 };
         struct client_fixture w = { .status = 0 };
@@ -75,11 +75,11 @@ START_TEST(a_quiet_but_living_server_is_kept)
 }
 END_TEST
 
-START_TEST(nothing_open_nothing_asked)
+START_TEST(idle_client_sends_no_probes)
 {
         const struct kube_limits limits = { .silence_ms = 50 };
         struct client_fixture w = { .status = 0 };
-        unsigned asked;
+        unsigned n_requests;
 
         client_fixture_open(&w, handler_reply, &limits);
         get(&w, 0, "/x");
@@ -87,9 +87,9 @@ START_TEST(nothing_open_nothing_asked)
         /* On a slow machine, the request may have been open long enough to trigger a probe; let that probe
          * finish. */
         fake_run_for(&w.loop, 100);
-        asked = fake_http_requests(w.f);
+        n_requests = fake_http_requests(w.f);
         fake_run_for(&w.loop, 400);
-        ck_assert_uint_eq(fake_http_requests(w.f), asked);
+        ck_assert_uint_eq(fake_http_requests(w.f), n_requests);
         client_fixture_close(&w);
 }
 END_TEST
@@ -118,7 +118,7 @@ static void check_token(void *ctx, struct fake_conn *c, const struct fake_reques
         fake_reply(c, strstr(req->headers, line) ? 200 : 401, "", "{\"message\":\"Unauthorized\"}");
 }
 
-static void token_world(struct client_fixture *w, char *path)
+static void open_with_token_file(struct client_fixture *w, char *path)
 {
         const struct kube_conf conf = { .token = (char[]){ "not used" }, .token_file = path };
         int fd = mkstemp(path);
@@ -133,12 +133,12 @@ static void token_world(struct client_fixture *w, char *path)
         ck_assert_int_eq(w->results[0].status, 200);
 }
 
-START_TEST(a_401_reads_the_token_again)
+START_TEST(unauthorized_reloads_token)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         struct client_fixture w = { .status = 0 };
 
-        token_world(&w, path);
+        open_with_token_file(&w, path);
         put_file(path, "two");
         (void)snprintf(w.want_token, sizeof(w.want_token), "two");
         for (unsigned i = 1; i < 20; i++)
@@ -153,13 +153,13 @@ START_TEST(a_401_reads_the_token_again)
 }
 END_TEST
 
-START_TEST(a_401_with_the_same_token_is_told)
+START_TEST(unauthorized_with_same_token_is_reported)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         struct client_fixture w = { .status = 0 };
         unsigned before;
 
-        token_world(&w, path);
+        open_with_token_file(&w, path);
         (void)snprintf(w.want_token, sizeof(w.want_token), "unknown");
         before = fake_http_requests(w.f);
         get(&w, 1, "/x");
@@ -181,7 +181,7 @@ END_TEST
 
 static char *changing_file;
 
-static void never_content(void *ctx UNUSED, struct fake_conn *c, const struct fake_request *req UNUSED)
+static void handler_rotate_and_reject(void *ctx UNUSED, struct fake_conn *c, const struct fake_request *req UNUSED)
 {
         static unsigned n;
         char text[16];
@@ -191,7 +191,7 @@ static void never_content(void *ctx UNUSED, struct fake_conn *c, const struct fa
         fake_reply(c, 401, "", "");
 }
 
-START_TEST(a_401_is_tried_again_only_once)
+START_TEST(unauthorized_is_retried_only_once)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
@@ -201,7 +201,7 @@ START_TEST(a_401_is_tried_again_only_once)
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
         changing_file = path;
-        client_fixture_open_conf(&w, never_content, NULL, &conf);
+        client_fixture_open_conf(&w, handler_rotate_and_reject, NULL, &conf);
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].status, 401);
@@ -211,7 +211,7 @@ START_TEST(a_401_is_tried_again_only_once)
 }
 END_TEST
 
-START_TEST(a_new_token_is_found_without_a_401)
+START_TEST(rotated_token_is_loaded_without_401)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
@@ -246,14 +246,14 @@ END_TEST
 /* Cancels one loop iteration later each time, to cover every state of a request. */
 START_TEST(cancel_at_any_time)
 {
-        for (unsigned turns = 0; turns < 40; turns++) {
+        for (unsigned iterations = 0; iterations < 40; iterations++) {
                 struct client_fixture w = { .status = 0 };
 
                 client_fixture_open(&w, handler_reply, NULL);
                 w.body = "{}";
                 get(&w, 0, "/x");
                 watch(&w, 1, "/s");
-                for (unsigned i = 0; i < turns; i++)
+                for (unsigned i = 0; i < iterations; i++)
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                 for (unsigned i = 0; i < 2; i++) {
                         if (!w.results[i].req)
@@ -275,16 +275,16 @@ END_TEST
 
 START_TEST(close_at_any_time)
 {
-        for (unsigned turns = 0; turns < 80; turns++) {
+        for (unsigned iterations = 0; iterations < 80; iterations++) {
                 const struct kube_limits limits = { .max_in_flight = 2, .silence_ms = 1 };
                 struct client_fixture w = { .status = 0 };
 
-                client_fixture_open(&w, turns % 2 ? handler_reply : handler_defer, &limits);
+                client_fixture_open(&w, iterations % 2 ? handler_reply : handler_defer, &limits);
                 for (unsigned i = 0; i < 5; i++)
                         get(&w, i, "/x");
                 watch(&w, 5, "/s");
                 watch(&w, 6, "/s");
-                for (unsigned i = 0; i < turns; i++) {
+                for (unsigned i = 0; i < iterations; i++) {
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                         /* Give the kernel and the probe timer time to make progress too. */
                         (void)usleep(100);
@@ -301,15 +301,15 @@ START_TEST(close_at_any_time)
 }
 END_TEST
 
-static struct client_fixture *closer;
+static struct client_fixture *fixture_to_close;
 
 static void on_done_close(void *ctx, const struct kube_response *res)
 {
         on_done(ctx, res);
-        kube_close(closer->k, on_closed, &closer->n_closed);
+        kube_close(fixture_to_close->k, on_closed, &fixture_to_close->n_closed);
 }
 
-static void hold_some(void *ctx, struct fake_conn *c, const struct fake_request *req)
+static void handler_defer_some(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         (strcmp(req->target, "/held") == 0 ? handler_defer : handler_reply)(ctx, c, req);
 }
@@ -322,8 +322,8 @@ START_TEST(close_from_a_callback)
                 .method = "GET", .path = "/x", .on_done = on_done_close, .ctx = &w.results[0]
         };
 
-        closer = &w;
-        client_fixture_open(&w, hold_some, NULL);
+        fixture_to_close = &w;
+        client_fixture_open(&w, handler_defer_some, NULL);
         get(&w, 1, "/held");
         while (w.n_pending == 0)
                 (void)uv_run(&w.loop, UV_RUN_ONCE);
@@ -433,14 +433,14 @@ int main(void)
 
         for (size_t i = 0; i < 4; i++)
                 tcase_set_timeout((TCase *[]){ stream, token, end, memory }[i], 60);
-        tcase_add_test(stream, silence_is_noticed_and_healed);
-        tcase_add_test(stream, a_quiet_but_living_server_is_kept);
-        tcase_add_test(stream, nothing_open_nothing_asked);
+        tcase_add_test(stream, frozen_server_is_detected_and_recovers);
+        tcase_add_test(stream, answered_probe_keeps_connection);
+        tcase_add_test(stream, idle_client_sends_no_probes);
         suite_add_tcase(s, stream);
-        tcase_add_test(token, a_401_reads_the_token_again);
-        tcase_add_test(token, a_401_with_the_same_token_is_told);
-        tcase_add_test(token, a_401_is_tried_again_only_once);
-        tcase_add_test(token, a_new_token_is_found_without_a_401);
+        tcase_add_test(token, unauthorized_reloads_token);
+        tcase_add_test(token, unauthorized_with_same_token_is_reported);
+        tcase_add_test(token, unauthorized_is_retried_only_once);
+        tcase_add_test(token, rotated_token_is_loaded_without_401);
         suite_add_tcase(s, token);
         tcase_add_test(end, cancel_at_any_time);
         tcase_add_test(end, close_at_any_time);

@@ -12,30 +12,30 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-struct world {
+struct fixture {
         uv_loop_t loop;
         struct fake_cluster *api;
         struct kube *k;
-        int refuses; /* Number of further requests for the Pod that get a 403. */
-        unsigned n_without, n_uids, n_closed;
+        int denials_left; /* Number of further requests for the Pod that get a 403. */
+        unsigned n_null_uids, n_uids, n_closed;
 };
 
-static int fault(void *ctx, const struct fake_cluster_request *q)
+static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
-        if (strcmp(q->resource, "pods") != 0 || w->refuses == 0)
+        if (strcmp(q->resource, "pods") != 0 || w->denials_left == 0)
                 return FAKE_CLUSTER_NONE;
-        w->refuses--;
+        w->denials_left--;
         return 403;
 }
 
 static void on_uid(void *ctx, const char *uid)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
         w->n_uids += uid != NULL;
-        w->n_without += uid == NULL;
+        w->n_null_uids += uid == NULL;
 }
 
 static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED)
@@ -49,7 +49,7 @@ static void ignore_answer(void *ctx UNUSED, const struct kube_response *res UNUS
 
 static void on_closed(void *ctx)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
         if (++w->n_closed == 1)
                 kube_close(w->k, on_closed, w);
@@ -59,9 +59,9 @@ static void on_closed(void *ctx)
 
 /* The read is denied for a few seconds, as by a newly started API server (case 0), or permanently (case 1).
  * In both cases, on_uid(NULL) lets the caller continue immediately. */
-START_TEST(only_a_missing_right_is_said)
+START_TEST(only_missing_permission_is_logged)
 {
-        struct world w = { .refuses = _i == 0 ? 3 : 100000 };
+        struct fixture w = { .denials_left = _i == 0 ? 3 : 100000 };
         struct kube_conf kube = { .server = NULL };
         struct ownpod_conf conf = { .ns = "lb", .pod = "speaker-a", .on_uid = on_uid, .ctx = &w };
         const struct kube_call granted = { .method = "GET",
@@ -77,7 +77,7 @@ START_TEST(only_a_missing_right_is_said)
         ck_assert_int_eq(log_set_level("warn"), 0);
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
         w.api = fake_cluster_new(&w.loop);
-        fake_cluster_set_fault(w.api, fault, &w);
+        fake_cluster_set_fault(w.api, inject_fault, &w);
         fake_cluster_put(w.api, "pods", "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\"}}");
         kube.server = strdup(fake_cluster_url(w.api));
         ck_assert_int_eq(kube_new(&w.k, &w.loop, &kube, NULL, NULL, NULL), 0);
@@ -86,13 +86,13 @@ START_TEST(only_a_missing_right_is_said)
         conf.kube = w.k;
         ck_assert_int_eq(ownpod_new(&pod, &conf), 0);
         fake_run_for(&w.loop, 500);
-        ck_assert_uint_eq(w.n_without, 1);
+        ck_assert_uint_eq(w.n_null_uids, 1);
         fake_run_for(&w.loop, 20000);
         ck_assert_uint_eq(unit_count_log_lines(log, "own Pod cannot be read"), 0);
         fake_run_for(&w.loop, 20 * 60000);
         ck_assert_uint_eq(unit_count_log_lines(log, "own Pod cannot be read"), (unsigned)_i);
         ck_assert_uint_eq(w.n_uids, _i == 0);
-        ck_assert_uint_eq(w.n_without, 1);
+        ck_assert_uint_eq(w.n_null_uids, 1);
         ownpod_close(pod, on_closed, &w);
         fake_finish_loop(&w.loop);
         ck_assert_uint_eq(w.n_closed, 2);
@@ -108,7 +108,7 @@ int main(void)
         TCase *tc = tcase_create("ownpod");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, 2);
+        tcase_add_loop_test(tc, only_missing_permission_is_logged, 0, 2);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

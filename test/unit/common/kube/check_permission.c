@@ -8,7 +8,7 @@
  * a denial of all requests, 'g' is a grant, 'd' is a request without a response, and a space is no request.
  * The last character must be 'r' or 'a'. */
 static const struct {
-        const char *name, *heard;
+        const char *name, *results;
         unsigned times; /* Number of times that the sequence is played. */
         bool is_missing; /* Expected result after the last character. */
 } cases[] = {
@@ -28,14 +28,14 @@ static const struct {
         { "worked before", "grrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrr", 1, false },
 };
 
-START_TEST(judged_by_what_is_heard)
+START_TEST(missing_permission_follows_from_history)
 {
         struct permission_state r = { .denied_for_ms = 0 };
         bool is_missing = false;
         uint64_t now_ms = 1000;
 
         for (unsigned i = 0; i < cases[_i].times; i++) {
-                for (const char *p = cases[_i].heard; *p != '\0'; p++, now_ms += 1000) {
+                for (const char *p = cases[_i].results; *p != '\0'; p++, now_ms += 1000) {
                         if (*p == 'r')
                                 is_missing = permission_note_denied(&r, now_ms);
                         else if (*p == 'g')
@@ -50,7 +50,7 @@ START_TEST(judged_by_what_is_heard)
 }
 END_TEST
 
-START_TEST(taken_away)
+START_TEST(revoked_permission_takes_ten_minutes)
 {
         struct permission_state r = { .denied_for_ms = 0 };
 
@@ -66,9 +66,9 @@ START_TEST(taken_away)
 END_TEST
 
 static const struct {
-        const char *words;
-        bool is_named;
-} refusals[] = {
+        const char *message;
+        bool is_rbac;
+} denials[] = {
         { "ipaddresspools.metallb.io \"p\" is forbidden: User \"system:serviceaccount:lb:controller\" cannot patch resource "
           "\"ipaddresspools/status\" in API group \"metallb.io\" in the namespace \"lb\"",
                 true },
@@ -90,9 +90,9 @@ static const struct {
         { "", false },
 };
 
-START_TEST(known_by_its_words)
+START_TEST(rbac_denial_is_recognized_by_message)
 {
-        ck_assert_msg(permission_is_rbac_denial(refusals[_i].words) == refusals[_i].is_named, "%s", refusals[_i].words);
+        ck_assert_msg(permission_is_rbac_denial(denials[_i].message) == denials[_i].is_rbac, "%s", denials[_i].message);
 }
 END_TEST
 
@@ -101,9 +101,9 @@ int main(void)
         Suite *s = suite_create("right");
         TCase *tc = tcase_create("right");
 
-        tcase_add_loop_test(tc, judged_by_what_is_heard, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, taken_away);
-        tcase_add_loop_test(tc, known_by_its_words, 0, (int)ARRAY_LEN(refusals));
+        tcase_add_loop_test(tc, missing_permission_follows_from_history, 0, (int)ARRAY_LEN(cases));
+        tcase_add_test(tc, revoked_permission_takes_ten_minutes);
+        tcase_add_loop_test(tc, rbac_denial_is_recognized_by_message, 0, (int)ARRAY_LEN(denials));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

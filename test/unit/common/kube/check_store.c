@@ -75,7 +75,7 @@ static int count_until(void *ctx, const struct object *o UNUSED)
         return --*(int *)ctx == 0 ? -EINTR : 0;
 }
 
-START_TEST(each_stops_when_told)
+START_TEST(each_stops_on_nonzero_result)
 {
         CLEANUP(store_freep) struct store *s = NULL;
         bool replaced;
@@ -97,7 +97,7 @@ END_TEST
 
 /* Tries every combination of what a list can do to six objects: replace the object, only mark it as seen, or
  * omit it. */
-START_TEST(sweep_takes_what_was_not_seen)
+START_TEST(sweep_removes_unseen_objects)
 {
         for (unsigned mask = 0; mask < 4096; mask++) {
                 CLEANUP(store_freep) struct store *s = NULL;
@@ -132,7 +132,7 @@ START_TEST(sweep_takes_what_was_not_seen)
 }
 END_TEST
 
-START_TEST(many_objects_stay_small)
+START_TEST(handles_many_objects)
 {
         CLEANUP(store_freep) struct store *s = NULL;
         char name[32];
@@ -197,9 +197,9 @@ int main(void)
 
         tcase_set_timeout(tc, 20);
         tcase_add_test(tc, finds_by_namespace_and_name);
-        tcase_add_test(tc, each_stops_when_told);
-        tcase_add_test(tc, sweep_takes_what_was_not_seen);
-        tcase_add_test(tc, many_objects_stay_small);
+        tcase_add_test(tc, each_stops_on_nonzero_result);
+        tcase_add_test(tc, sweep_removes_unseen_objects);
+        tcase_add_test(tc, handles_many_objects);
         tcase_add_test(tc, any_allocation_may_fail);
         suite_add_tcase(s, tc);
         return unit_main(s);

@@ -10,24 +10,24 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-struct seen {
+struct collected {
         /* The delivered objects, each followed by "|", or by "~|" if the object was truncated. */
         struct buf text;
         unsigned n, stop_at; /* on_object returns an error for object number stop_at; 0 means never. */
 };
 
-static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
+static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
-        struct seen *s = ctx;
+        struct collected *s = ctx;
 
         buf_add(&s->text, bytes, len);
-        buf_adds(&s->text, cut ? "~|" : "|");
+        buf_adds(&s->text, truncated ? "~|" : "|");
         return ++s->n == s->stop_at ? -EINTR : 0;
 }
 
 /* Writes @text in chunks of @chunk bytes. Each chunk has its own exact-size allocation, so that ASan detects
  * an over-read. */
-static int feed(struct stream *s, const char *text, size_t chunk)
+static int write_in_chunks(struct stream *s, const char *text, size_t chunk)
 {
         size_t len = strlen(text);
         int r = 0;
@@ -51,7 +51,7 @@ static const struct {
         enum stream_mode mode;
         size_t max;
         const char *text, *objects, *metadata;
-        int fed, end;
+        int write_result, end_result;
 } cases[] = {
         { "empty list", STREAM_LIST, 100, "{\"kind\":\"List\",\"metadata\":" META ",\"items\":[]}", "", META,
                 0, 0 },
@@ -129,16 +129,16 @@ static const struct {
 static void check_case(int i, size_t chunk)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
-        struct seen seen = { .n = 0 };
+        struct collected seen = { .n = 0 };
         size_t len = 0;
         const char *metadata;
         int r;
 
         ck_assert_int_eq(stream_new(&s, cases[i].mode, cases[i].max, on_object, &seen), 0);
-        r = feed(s, cases[i].text, chunk);
-        ck_assert_msg(r == cases[i].fed, "%s by %zu: fed %d", cases[i].name, chunk, r);
+        r = write_in_chunks(s, cases[i].text, chunk);
+        ck_assert_msg(r == cases[i].write_result, "%s by %zu: fed %d", cases[i].name, chunk, r);
         ck_assert_msg(
-                stream_end(s) == cases[i].end, "%s by %zu: end %d", cases[i].name, chunk, stream_end(s));
+                stream_end(s) == cases[i].end_result, "%s by %zu: end %d", cases[i].name, chunk, stream_end(s));
         ck_assert_msg(strcmp(buf_str(&seen.text), cases[i].objects) == 0, "%s by %zu: %s", cases[i].name,
                 chunk, buf_str(&seen.text));
         metadata = stream_metadata(s, &len);
@@ -150,7 +150,7 @@ static void check_case(int i, size_t chunk)
         buf_fini(&seen.text);
 }
 
-START_TEST(objects_are_cut_out)
+START_TEST(splits_objects_at_any_chunk_size)
 {
         for (size_t chunk = 1; chunk <= strlen(cases[_i].text) + 1; chunk++)
                 check_case(_i, chunk);
@@ -159,21 +159,21 @@ END_TEST
 
 /* Splits the input in two at every position. Unlike equal-sized chunks, this makes each byte both the first
  * and the last byte of a chunk once. */
-START_TEST(any_cut_gives_the_same)
+START_TEST(result_is_independent_of_split_point)
 {
         size_t len = strlen(cases[_i].text);
 
         for (size_t cut = 0; cut <= len; cut++) {
                 CLEANUP(stream_freep) struct stream *s = NULL;
-                struct seen seen = { .n = 0 };
+                struct collected seen = { .n = 0 };
                 int r;
 
                 ck_assert_int_eq(stream_new(&s, cases[_i].mode, cases[_i].max, on_object, &seen), 0);
                 r = stream_write(s, cases[_i].text, cut);
                 if (r == 0)
                         r = stream_write(s, cases[_i].text + cut, len - cut);
-                ck_assert_int_eq(r, cases[_i].fed);
-                ck_assert_int_eq(stream_end(s), cases[_i].end);
+                ck_assert_int_eq(r, cases[_i].write_result);
+                ck_assert_int_eq(stream_end(s), cases[_i].end_result);
                 ck_assert_str_eq(buf_str(&seen.text), cases[_i].objects);
                 buf_fini(&seen.text);
         }
@@ -182,17 +182,17 @@ END_TEST
 
 /* A truncated list must never look complete, or the informer would delete the objects that the list did not
  * reach. */
-START_TEST(a_cut_list_is_never_complete)
+START_TEST(truncated_list_is_never_complete)
 {
         size_t len = strlen(cases[_i].text);
 
-        if (cases[_i].mode != STREAM_LIST || cases[_i].end != 0)
+        if (cases[_i].mode != STREAM_LIST || cases[_i].end_result != 0)
                 return;
         while (len > 0 && cases[_i].text[len - 1] != '}')
                 len--;
         for (size_t cut = 0; cut < len; cut++) {
                 CLEANUP(stream_freep) struct stream *s = NULL;
-                struct seen seen = { .n = 0 };
+                struct collected seen = { .n = 0 };
 
                 ck_assert_int_eq(stream_new(&s, STREAM_LIST, cases[_i].max, on_object, &seen), 0);
                 ck_assert_int_eq(stream_write(s, cases[_i].text, cut), 0);
@@ -205,7 +205,7 @@ END_TEST
 START_TEST(errors_are_sticky)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
-        struct seen seen = { .stop_at = 2 };
+        struct collected seen = { .stop_at = 2 };
 
         ck_assert_int_eq(stream_new(&s, STREAM_WATCH, 100, on_object, &seen), 0);
         ck_assert_int_eq(stream_write(s, "{}{}{}", 6), -EINTR);
@@ -220,7 +220,7 @@ START_TEST(metadata_is_bounded)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct seen seen = { .n = 0 };
+        struct collected seen = { .n = 0 };
 
         buf_adds(&text, "{\"metadata\":{\"continue\":\"");
         for (unsigned i = 0; i < STREAM_METADATA_MAX; i++)
@@ -234,7 +234,7 @@ END_TEST
 START_TEST(memory_is_bounded_by_the_limit)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
-        struct seen seen = { .n = 0 };
+        struct collected seen = { .n = 0 };
         char chunk[1000];
 
         memset(chunk, 'x', sizeof(chunk));
@@ -250,7 +250,7 @@ START_TEST(memory_is_bounded_by_the_limit)
 }
 END_TEST
 
-static int count_object(void *ctx, const char *bytes UNUSED, size_t len UNUSED, bool cut UNUSED)
+static int count_object(void *ctx, const char *bytes UNUSED, size_t len UNUSED, bool truncated UNUSED)
 {
         ++*(unsigned *)ctx;
         return 0;
@@ -310,7 +310,7 @@ static const struct {
         { "{\"type\":\"MUCH LONGER THAN IT MAY BE\"}", "", "", "", "" },
 };
 
-START_TEST(names_are_found)
+START_TEST(peek_finds_names)
 {
         size_t len = strlen(peeks[_i].text);
         char *exact = malloc(len > 0 ? len : 1);
@@ -332,16 +332,16 @@ int main(void)
         Suite *s = suite_create("stream");
         TCase *tc = tcase_create("cut"), *other = tcase_create("bounds"), *peek = tcase_create("peek");
 
-        tcase_add_loop_test(tc, objects_are_cut_out, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, any_cut_gives_the_same, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, a_cut_list_is_never_complete, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, splits_objects_at_any_chunk_size, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, result_is_independent_of_split_point, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, truncated_list_is_never_complete, 0, (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);
         tcase_add_test(other, errors_are_sticky);
         tcase_add_test(other, metadata_is_bounded);
         tcase_add_test(other, memory_is_bounded_by_the_limit);
         tcase_add_test(other, any_allocation_may_fail);
         suite_add_tcase(s, other);
-        tcase_add_loop_test(peek, names_are_found, 0, (int)ARRAY_LEN(peeks));
+        tcase_add_loop_test(peek, peek_finds_names, 0, (int)ARRAY_LEN(peeks));
         suite_add_tcase(s, peek);
         return unit_main(s);
 }
