@@ -5,65 +5,65 @@
 #include "common/runtime/procstat.h"
 #include "test/lib/unit.h"
 
-#define M (1u << 20)
+#define MIB (1u << 20)
 
-START_TEST(what_grew_is_given_back)
+START_TEST(trim_is_due_after_growth_stops)
 {
         static const struct {
                 uint64_t resident;
                 bool due;
-        } looks[] = { { 10 * M, false }, { 11 * M, false }, /* Memory is still growing during startup. */
-                { 11 * M + M / 16, true }, /* The first quiet check always trims. */
-                { 7 * M, false }, /* The size after the trim becomes the baseline. */
+        } samples[] = { { 10 * MIB, false }, { 11 * MIB, false }, /* Memory is still growing during startup. */
+                { 11 * MIB + MIB / 16, true }, /* The first quiet check always trims. */
+                { 7 * MIB, false }, /* The size after the trim becomes the baseline. */
                 /* Too little growth above the baseline. */
-                { 7 * M + M / 2, false }, { 7 * M + M / 2, false }, { 0, false }, { 8 * M, false },
-                { 8 * M, true }, { 8 * M, false },
-                { 8 * M, false }, /* All trimmed memory was needed again. */
-                { 100 * M, false }, { 90 * M, true }, { 20 * M, false }, { 5 * M, false } };
+                { 7 * MIB + MIB / 2, false }, { 7 * MIB + MIB / 2, false }, { 0, false }, { 8 * MIB, false },
+                { 8 * MIB, true }, { 8 * MIB, false },
+                { 8 * MIB, false }, /* All trimmed memory was needed again. */
+                { 100 * MIB, false }, { 90 * MIB, true }, { 20 * MIB, false }, { 5 * MIB, false } };
         struct memtrim t = { .just_trimmed = false };
 
-        for (size_t i = 0; i < ARRAY_LEN(looks); i++)
-                ck_assert_msg(memtrim_is_due(&t, looks[i].resident) == looks[i].due, "look %zu", i);
+        for (size_t i = 0; i < ARRAY_LEN(samples); i++)
+                ck_assert_msg(memtrim_is_due(&t, samples[i].resident) == samples[i].due, "look %zu", i);
 }
 END_TEST
 
 /* Read-only data that is much larger than the code that is faulted back in right after a trim. */
-static const unsigned char many[8 * M] = { [0] = 7, [sizeof(many) - 1] = 9 };
+static const unsigned char readonly_data[8 * MIB] = { [0] = 7, [sizeof(readonly_data) - 1] = 9 };
 
-static unsigned read_many(void)
+static unsigned touch_readonly_data(void)
 {
-        const volatile unsigned char *p = many;
+        const volatile unsigned char *p = readonly_data;
         unsigned sum = 0;
 
-        for (size_t i = 0; i < sizeof(many); i += 1024)
+        for (size_t i = 0; i < sizeof(readonly_data); i += 1024)
                 sum += p[i];
-        return sum + p[sizeof(many) - 1];
+        return sum + p[sizeof(readonly_data) - 1];
 }
 
-START_TEST(what_a_file_has_need_not_be_held)
+START_TEST(trim_releases_readonly_pages)
 {
         uint64_t before;
 
-        ck_assert_uint_eq(read_many(), 16);
+        ck_assert_uint_eq(touch_readonly_data(), 16);
         before = procstat_resident();
-        ck_assert_uint_gt(before, sizeof(many));
+        ck_assert_uint_gt(before, sizeof(readonly_data));
         memtrim_now();
-        ck_assert_uint_lt(procstat_resident(), before - sizeof(many) / 2);
-        ck_assert_uint_eq(read_many(), 16);
+        ck_assert_uint_lt(procstat_resident(), before - sizeof(readonly_data) / 2);
+        ck_assert_uint_eq(touch_readonly_data(), 16);
 }
 END_TEST
 
-static void count(void *ctx)
+static void count_calls(void *ctx)
 {
         ++*(unsigned *)ctx;
 }
 
-static void nothing(uv_timer_t *t UNUSED)
+static void on_timer_noop(uv_timer_t *t UNUSED)
 {
 }
 
 /* The callback runs on every tick while the loop has other work, even if memory has not grown. */
-START_TEST(by_the_loop)
+START_TEST(timer_runs_periodically)
 {
         unsigned n = 0;
         uv_timer_t work;
@@ -71,10 +71,10 @@ START_TEST(by_the_loop)
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        memtrim_start(&t, &loop, count, &n);
+        memtrim_start(&t, &loop, count_calls, &n);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_NOWAIT), 0); /* The timer does not keep the loop alive. */
         ck_assert_int_eq(uv_timer_init(&loop, &work), 0);
-        ck_assert_int_eq(uv_timer_start(&work, nothing, 5 * MEMTRIM_INTERVAL_MS + MEMTRIM_INTERVAL_MS / 2, 0), 0);
+        ck_assert_int_eq(uv_timer_start(&work, on_timer_noop, 5 * MEMTRIM_INTERVAL_MS + MEMTRIM_INTERVAL_MS / 2, 0), 0);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(n, 5);
         uv_close((uv_handle_t *)&work, NULL);
@@ -89,9 +89,9 @@ int main(void)
         Suite *s = suite_create("trim");
         TCase *t = tcase_create("trim");
 
-        tcase_add_test(t, what_grew_is_given_back);
-        tcase_add_test(t, what_a_file_has_need_not_be_held);
-        tcase_add_test(t, by_the_loop);
+        tcase_add_test(t, trim_is_due_after_growth_stops);
+        tcase_add_test(t, trim_releases_readonly_pages);
+        tcase_add_test(t, timer_runs_periodically);
         suite_add_tcase(s, t);
         return unit_main_virtual(s);
 }

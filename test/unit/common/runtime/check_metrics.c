@@ -11,11 +11,11 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-static const char *const one[] = { "pool", NULL };
-static const char *const two[] = { "node", "ip", NULL };
+static const char *const one_label[] = { "pool", NULL };
+static const char *const two_labels[] = { "node", "ip", NULL };
 static const double bounds[] = { 0.005, 0.5, 1, 10 };
 
-static void expect_page(struct metrics *m, const char *want)
+static void expect_output(struct metrics *m, const char *want)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -57,7 +57,7 @@ START_TEST(prints_numbers)
         series_set(metrics_series(metrics_family(m, METRIC_GAUGE, "g", "help", NULL, NULL, 0), NULL),
                 number_cases[_i].value);
         (void)snprintf(want, sizeof(want), "# HELP g help\n# TYPE g gauge\ng %s\n", number_cases[_i].want);
-        expect_page(m, want);
+        expect_output(m, want);
         if (!isnan(number_cases[_i].value))
                 ck_assert_msg(strtod(number_cases[_i].want, NULL) == number_cases[_i].value, "%s",
                         number_cases[_i].name);
@@ -85,12 +85,12 @@ START_TEST(escapes_labels)
         char want[256];
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        series_add(metrics_with(metrics_family(m, METRIC_COUNTER, "c", "a\\b\n\"c\"", one, NULL, 0),
+        series_add(metrics_with(metrics_family(m, METRIC_COUNTER, "c", "a\\b\n\"c\"", one_label, NULL, 0),
                            escape_cases[_i].value),
                 1);
         (void)snprintf(want, sizeof(want), "# HELP c a\\\\b\\n\"c\"\n# TYPE c counter\nc{pool=\"%s\"} 1\n",
                 escape_cases[_i].want);
-        expect_page(m, want);
+        expect_output(m, want);
 }
 END_TEST
 
@@ -100,15 +100,15 @@ START_TEST(sorts_families_and_series)
         struct metrics_family *b, *a;
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two, NULL, 0);
-        ck_assert_ptr_nonnull(metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one, NULL, 0));
+        b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two_labels, NULL, 0);
+        ck_assert_ptr_nonnull(metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one_label, NULL, 0));
         a = metrics_family(m, METRIC_COUNTER, "metallb_a", "First.", NULL, NULL, 0);
         series_set(metrics_with(b, "n2", "192.0.2.1"), 3);
         series_set(metrics_with(b, "n1", "192.0.2.2"), 2);
         series_set(metrics_with(b, "n1", "192.0.2.1"), 1);
         series_set(metrics_with(b, "n", "9"), 0.5);
         ck_assert_ptr_nonnull(a);
-        expect_page(m,
+        expect_output(m,
                 "# HELP metallb_a First.\n# TYPE metallb_a counter\nmetallb_a 0\n"
                 "# HELP metallb_b Second.\n# TYPE metallb_b gauge\n"
                 "metallb_b{node=\"n\",ip=\"9\"} 0.5\n"
@@ -125,13 +125,13 @@ START_TEST(histogram_is_cumulative)
         struct series *s;
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        s = metrics_with(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", one, bounds, ARRAY_LEN(bounds)), "p");
+        s = metrics_with(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds)), "p");
         for (size_t i = 0; i < ARRAY_LEN(seen); i++)
                 series_observe(s, seen[i]);
         series_add(s, 5);
         series_set(s, 5);
         ck_assert(series_value(s) == 8);
-        expect_page(m,
+        expect_output(m,
                 "# HELP h H.\n# TYPE h histogram\n"
                 "h_bucket{pool=\"p\",le=\"0.005\"} 2\n"
                 "h_bucket{pool=\"p\",le=\"0.5\"} 3\n"
@@ -152,13 +152,13 @@ START_TEST(histogram_without_labels)
         s = metrics_series(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", NULL, bounds, 1), NULL);
         series_observe(s, NAN);
         series_observe(s, HUGE_VAL);
-        expect_page(m,
+        expect_output(m,
                 "# HELP h H.\n# TYPE h histogram\n"
                 "h_bucket{le=\"0.005\"} 0\nh_bucket{le=\"+Inf\"} 2\nh_sum NaN\nh_count 2\n");
 }
 END_TEST
 
-START_TEST(counters_never_fall)
+START_TEST(counters_never_decrease)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct series *c, *g;
@@ -177,16 +177,16 @@ START_TEST(counters_never_fall)
 }
 END_TEST
 
-START_TEST(same_name_same_handle)
+START_TEST(same_name_returns_same_handle)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct metrics_family *f;
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         ck_assert_ptr_nonnull(f);
-        ck_assert_ptr_eq(metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0), f);
-        ck_assert_ptr_null(metrics_family(m, METRIC_COUNTER, "g", "G.", one, NULL, 0));
+        ck_assert_ptr_eq(metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0), f);
+        ck_assert_ptr_null(metrics_family(m, METRIC_COUNTER, "g", "G.", one_label, NULL, 0));
         ck_assert_ptr_eq(metrics_with(f, "x"), metrics_with(f, "x"));
         ck_assert_ptr_ne(metrics_with(f, "x"), metrics_with(f, "y"));
         ck_assert_ptr_null(metrics_with(f, "x", "y"));
@@ -194,13 +194,13 @@ START_TEST(same_name_same_handle)
 }
 END_TEST
 
-START_TEST(removes)
+START_TEST(removes_series)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct metrics_family *f;
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         metrics_drop(f, "never was");
         for (int i = 0; i < 3; i++)
                 series_set(metrics_series(f,
@@ -212,12 +212,12 @@ START_TEST(removes)
         metrics_drop(f, "b");
         metrics_drop(f, "b");
         metrics_drop(f, "a", "b");
-        expect_page(m, "# HELP g G.\n# TYPE g gauge\ng{pool=\"a\"} 0\ng{pool=\"c\"} 2\n");
+        expect_output(m, "# HELP g G.\n# TYPE g gauge\ng{pool=\"a\"} 0\ng{pool=\"c\"} 2\n");
         metrics_drop(f, "a");
         metrics_drop(f, "c");
-        expect_page(m, "");
+        expect_output(m, "");
         series_set(metrics_with(f, "d"), 1);
-        expect_page(m, "# HELP g G.\n# TYPE g gauge\ng{pool=\"d\"} 1\n");
+        expect_output(m, "# HELP g G.\n# TYPE g gauge\ng{pool=\"d\"} 1\n");
 }
 END_TEST
 
@@ -241,7 +241,7 @@ START_TEST(many_series_print_in_order)
         struct metrics_family *f;
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         buf_adds(&want, "# HELP g G.\n# TYPE g gauge\n");
         for (unsigned i = 0; i < 1000; i++) {
                 char name[16];
@@ -262,7 +262,7 @@ START_TEST(series_are_bounded)
         char name[16];
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         for (unsigned i = 0; i < 20000; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
                 ck_assert_ptr_nonnull(metrics_with(f, name));
@@ -274,7 +274,7 @@ START_TEST(series_are_bounded)
 }
 END_TEST
 
-START_TEST(page_limit_is_reported)
+START_TEST(output_limit_is_reported)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -282,7 +282,7 @@ START_TEST(page_limit_is_reported)
         char name[16];
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
+        f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         for (unsigned i = 0; i < 500; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
                 (void)metrics_with(f, name);
@@ -293,7 +293,7 @@ START_TEST(page_limit_is_reported)
 }
 END_TEST
 
-static int use_all(void)
+static int exercise_registry(void)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -304,14 +304,14 @@ static int use_all(void)
                 return r;
         if (!metrics_family(m, METRIC_COUNTER, "c", "C.", NULL, NULL, 0))
                 return -ENOMEM;
-        f = metrics_family(m, METRIC_HISTOGRAM, "h", "H.", two, bounds, ARRAY_LEN(bounds));
+        f = metrics_family(m, METRIC_HISTOGRAM, "h", "H.", two_labels, bounds, ARRAY_LEN(bounds));
         if (!f || !metrics_with(f, "a", "b") || !metrics_with(f, "a", "c"))
                 return -ENOMEM;
         metrics_print(m, &out);
         return buf_ok(&out) ? 0 : -ENOMEM;
 }
 
-START_TEST(survives_no_memory)
+START_TEST(survives_failing_allocations)
 {
         unsigned n;
 
@@ -319,7 +319,7 @@ START_TEST(survives_no_memory)
                 int r;
 
                 alloc_fault_arm(n);
-                r = use_all();
+                r = exercise_registry();
                 if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
@@ -361,9 +361,9 @@ START_TEST(counts_while_printing)
         double last = 0;
 
         ck_assert_int_eq(metrics_new(&s.m), 0);
-        s.counts = metrics_family(s.m, METRIC_COUNTER, "c", "C.", one, NULL, 0);
-        s.churn = metrics_family(s.m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
-        s.times = metrics_family(s.m, METRIC_HISTOGRAM, "h", "H.", one, bounds, ARRAY_LEN(bounds));
+        s.counts = metrics_family(s.m, METRIC_COUNTER, "c", "C.", one_label, NULL, 0);
+        s.churn = metrics_family(s.m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
+        s.times = metrics_family(s.m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds));
         s.count = metrics_with(s.counts, "x");
         ck_assert_int_eq(pthread_create(&thread, NULL, count_thread, &s), 0);
         for (int i = 0; i < 50; i++) {
@@ -394,14 +394,14 @@ int main(void)
         tcase_add_test(tc, sorts_families_and_series);
         tcase_add_test(tc, histogram_is_cumulative);
         tcase_add_test(tc, histogram_without_labels);
-        tcase_add_test(tc, counters_never_fall);
-        tcase_add_test(tc, same_name_same_handle);
-        tcase_add_test(tc, removes);
+        tcase_add_test(tc, counters_never_decrease);
+        tcase_add_test(tc, same_name_returns_same_handle);
+        tcase_add_test(tc, removes_series);
         tcase_add_test(tc, null_handles_do_nothing);
         tcase_add_test(tc, many_series_print_in_order);
         tcase_add_test(tc, series_are_bounded);
-        tcase_add_test(tc, page_limit_is_reported);
-        tcase_add_test(tc, survives_no_memory);
+        tcase_add_test(tc, output_limit_is_reported);
+        tcase_add_test(tc, survives_failing_allocations);
         tcase_add_test(tc, counts_while_printing);
         suite_add_tcase(s, tc);
         return unit_main(s);

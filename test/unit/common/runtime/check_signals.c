@@ -11,7 +11,7 @@ static void on_signal(void *ctx, int number)
         *(int *)ctx = number;
 }
 
-START_TEST(each_of_them)
+START_TEST(each_shutdown_signal_calls_the_callback)
 {
         static const int numbers[] = { SIGTERM, SIGINT, SIGQUIT };
         struct signals s;
@@ -36,7 +36,7 @@ int main(void)
         Suite *s = suite_create("stop");
         TCase *tc = tcase_create("stop");
 
-        tcase_add_test(tc, each_of_them);
+        tcase_add_test(tc, each_shutdown_signal_calls_the_callback);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -5,7 +5,7 @@
 #include "common/runtime/timer.h"
 #include "test/lib/unit.h"
 
-struct world {
+struct fixture {
         uv_timer_t timer;
         uv_poll_t poll;
         int runs;
@@ -14,47 +14,47 @@ struct world {
 
 static void on_soon(uv_timer_t *t)
 {
-        struct world *w = container_of(t, struct world, timer);
+        struct fixture *f = container_of(t, struct fixture, timer);
 
-        ck_assert_int_lt(w->runs++, 100);
-        if (!w->read)
+        ck_assert_int_lt(f->runs++, 100);
+        if (!f->read)
                 timer_soon(t, on_soon);
 }
 
 static void on_past(uv_timer_t *t)
 {
-        struct world *w = container_of(t, struct world, timer);
+        struct fixture *f = container_of(t, struct fixture, timer);
 
-        ck_assert_int_lt(w->runs++, 100);
-        if (!w->read)
-                timer_at(t, on_past, uv_now(t->loop) - (uint64_t)(w->runs % 2));
+        ck_assert_int_lt(f->runs++, 100);
+        if (!f->read)
+                timer_at(t, on_past, uv_now(t->loop) - (uint64_t)(f->runs % 2));
 }
 
 static void on_readable(uv_poll_t *p, int status, int events)
 {
         ck_assert(status == 0 && events == UV_READABLE);
-        container_of(p, struct world, poll)->read = true;
+        container_of(p, struct fixture, poll)->read = true;
         (void)uv_poll_stop(p);
 }
 
 /* A timer that keeps restarting itself must not prevent the loop from polling a readable pipe. */
-START_TEST(sockets_have_their_turn)
+START_TEST(rearming_timer_does_not_starve_io)
 {
-        struct world w = { .runs = 0 };
+        struct fixture f = { .runs = 0 };
         uv_loop_t loop;
         int fd[2];
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         ck_assert_int_eq(pipe(fd), 0);
         ck_assert_int_eq(write(fd[1], "x", 1), 1);
-        ck_assert_int_eq(uv_timer_init(&loop, &w.timer), 0);
-        ck_assert_int_eq(uv_poll_init(&loop, &w.poll, fd[0]), 0);
-        ck_assert_int_eq(uv_poll_start(&w.poll, UV_READABLE, on_readable), 0);
-        timer_soon(&w.timer, _i == 0 ? on_soon : on_past);
+        ck_assert_int_eq(uv_timer_init(&loop, &f.timer), 0);
+        ck_assert_int_eq(uv_poll_init(&loop, &f.poll, fd[0]), 0);
+        ck_assert_int_eq(uv_poll_start(&f.poll, UV_READABLE, on_readable), 0);
+        timer_soon(&f.timer, _i == 0 ? on_soon : on_past);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
-        ck_assert(w.read);
-        uv_close((uv_handle_t *)&w.timer, NULL);
-        uv_close((uv_handle_t *)&w.poll, NULL);
+        ck_assert(f.read);
+        uv_close((uv_handle_t *)&f.timer, NULL);
+        uv_close((uv_handle_t *)&f.poll, NULL);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
         (void)close(fd[0]);
@@ -62,20 +62,20 @@ START_TEST(sockets_have_their_turn)
 }
 END_TEST
 
-START_TEST(at_its_time)
+START_TEST(timer_fires_at_due_time)
 {
-        struct world w = { .read = true };
+        struct fixture f = { .read = true };
         uv_loop_t loop;
         uint64_t due;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(uv_timer_init(&loop, &w.timer), 0);
+        ck_assert_int_eq(uv_timer_init(&loop, &f.timer), 0);
         due = uv_now(&loop) + 50;
-        timer_at(&w.timer, on_soon, due);
+        timer_at(&f.timer, on_soon, due);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
-        ck_assert_int_eq(w.runs, 1);
+        ck_assert_int_eq(f.runs, 1);
         ck_assert_uint_ge(uv_now(&loop), due);
-        uv_close((uv_handle_t *)&w.timer, NULL);
+        uv_close((uv_handle_t *)&f.timer, NULL);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
@@ -86,8 +86,8 @@ int main(void)
         Suite *s = suite_create("timer");
         TCase *tc = tcase_create("timer");
 
-        tcase_add_loop_test(tc, sockets_have_their_turn, 0, 2);
-        tcase_add_test(tc, at_its_time);
+        tcase_add_loop_test(tc, rearming_timer_does_not_starve_io, 0, 2);
+        tcase_add_test(tc, timer_fires_at_due_time);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }
