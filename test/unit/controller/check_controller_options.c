@@ -47,7 +47,7 @@ static int parse(struct controller_options *o, struct flags_result *found, char 
         return controller_options_parse(o, found, argc, argv, env, e);
 }
 
-START_TEST(defaults_are_those_of_metallb)
+START_TEST(defaults_match_metallb)
 {
         struct controller_options o;
         struct flags_result found;
@@ -75,7 +75,7 @@ START_TEST(defaults_are_those_of_metallb)
 }
 END_TEST
 
-START_TEST(bounds_the_life_of_certificates)
+START_TEST(validates_certificate_lifetime)
 {
         static const struct {
                 const char *line;
@@ -116,7 +116,7 @@ static const struct {
         int want; /* Expected result of controller_options_parse(). */
         int want_check;
         const char *inert;
-} line_cases[] = {
+} command_line_cases[] = {
         /* Command lines from the charts and manifests of MetalLB 0.14 to 0.16. */
         { "c --port=7472 --log-level=info --tls-min-version=VersionTLS12", 0, 0, "" },
         { "c --port=7472 --log-level=info --cert-service-name=metallb-webhook-service --tls-min-version=VersionTLS12",
@@ -147,22 +147,22 @@ static const struct {
         { "c --webhook-http2=maybe", -EINVAL, 0, "" },
 };
 
-START_TEST(takes_command_lines)
+START_TEST(parses_command_lines)
 {
         struct controller_options o;
         struct flags_result found = { .help = false };
         struct err e = { "" };
         char store[1024];
-        int r = parse(&o, &found, store, line_cases[_i].line, no_env, &e);
+        int r = parse(&o, &found, store, command_line_cases[_i].line, no_env, &e);
 
-        ck_assert_msg(r == line_cases[_i].want, "%s: %d %s", line_cases[_i].line, r, e.text);
+        ck_assert_msg(r == command_line_cases[_i].want, "%s: %d %s", command_line_cases[_i].line, r, e.text);
         if (r < 0) {
                 ck_assert_str_ne(e.text, "");
                 return;
         }
-        ck_assert_str_eq(found.ignored, line_cases[_i].inert);
+        ck_assert_str_eq(found.ignored, command_line_cases[_i].inert);
         r = controller_options_check(&o, &e);
-        ck_assert_msg(r == line_cases[_i].want_check, "%s: %d %s", line_cases[_i].line, r, e.text);
+        ck_assert_msg(r == command_line_cases[_i].want_check, "%s: %d %s", command_line_cases[_i].line, r, e.text);
         ck_assert((r < 0) == (e.text[0] != '\0'));
 }
 END_TEST
@@ -184,7 +184,7 @@ static const struct {
         { "c --port=7473", 7473, false },
 };
 
-START_TEST(plain_metrics_and_their_port)
+START_TEST(plain_metrics_flag_and_port_imply_each_other)
 {
         struct controller_options o;
         struct flags_result found;
@@ -241,11 +241,11 @@ static Suite *suite(void)
         Suite *s = suite_create("options_controller");
         TCase *tc = tcase_create("options");
 
-        tcase_add_test(tc, defaults_are_those_of_metallb);
-        tcase_add_test(tc, bounds_the_life_of_certificates);
+        tcase_add_test(tc, defaults_match_metallb);
+        tcase_add_test(tc, validates_certificate_lifetime);
         tcase_add_test(tc, reads_the_environment);
-        tcase_add_loop_test(tc, takes_command_lines, 0, (int)ARRAY_LEN(line_cases));
-        tcase_add_loop_test(tc, plain_metrics_and_their_port, 0, (int)ARRAY_LEN(port_cases));
+        tcase_add_loop_test(tc, parses_command_lines, 0, (int)ARRAY_LEN(command_line_cases));
+        tcase_add_loop_test(tc, plain_metrics_flag_and_port_imply_each_other, 0, (int)ARRAY_LEN(port_cases));
         tcase_add_loop_test(tc, parses_durations, 0, (int)ARRAY_LEN(duration_cases));
         suite_add_tcase(s, tc);
         return s;

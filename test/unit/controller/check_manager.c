@@ -39,18 +39,18 @@ static bool has_ip(void *ctx)
         return service_ip(s, s->want_name)[0] != '\0';
 }
 
-static bool has_none(void *ctx)
+static bool has_no_ip(void *ctx)
 {
         return !has_ip(ctx);
 }
 
-static void assign(struct controller_fixture *s, unsigned n)
+static void wait_for_assigned(struct controller_fixture *s, unsigned n)
 {
         s->want = n;
         ck_assert_msg(fake_run_until(&s->loop, are_assigned, s), "%u of %u assigned", n_assigned(s), n);
 }
 
-static void no_address_twice(const struct controller_fixture *s)
+static void assert_ips_unique(const struct controller_fixture *s)
 {
         char ips[200][64], name[32];
 
@@ -64,7 +64,7 @@ static void no_address_twice(const struct controller_fixture *s)
 
 /* ---- normal operation ---- */
 
-static void says(const struct controller_fixture *s, const char *line)
+static void assert_metric(const struct controller_fixture *s, const char *line)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
@@ -72,7 +72,7 @@ static void says(const struct controller_fixture *s, const char *line)
         ck_assert_msg(strstr(buf_str(&text), line) != NULL, "no %s", line);
 }
 
-START_TEST(one_write_for_each)
+START_TEST(writes_each_service_once)
 {
         struct controller_fixture s;
         char name[32];
@@ -86,9 +86,9 @@ START_TEST(one_write_for_each)
         }
         controller_fixture_put_service(&s, "other", "ClusterIP", "{}");
         controller_fixture_start(&s);
-        assign(&s, 200);
+        wait_for_assigned(&s, 200);
         controller_fixture_wait_idle(&s);
-        no_address_twice(&s);
+        assert_ips_unique(&s);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 200);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
@@ -108,14 +108,14 @@ START_TEST(one_write_for_each)
         ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "metallb.io/Valid",
                                  "status"),
                 "True");
-        says(&s, "\nmetallb_allocator_services_allocated_total{pool=\"p\"} 200\n");
-        says(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 255\n");
-        says(&s, "\nmetallb_allocator_ipv4_addresses_in_use_total{pool=\"p\"} 200\n");
-        says(&s, "\nmetallb_allocator_addresses_withheld{pool=\"p\"} 1\n");
-        says(&s, "\nmetallb_k8s_client_config_loaded_bool 1\n");
-        says(&s, "\nmetallb_k8s_client_config_stale_bool 0\n");
-        says(&s, "\nmetallb_controller_queue_depth 0\n");
-        says(&s, "\nmetallb_controller_reconcile_seconds_count ");
+        assert_metric(&s, "\nmetallb_allocator_services_allocated_total{pool=\"p\"} 200\n");
+        assert_metric(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 255\n");
+        assert_metric(&s, "\nmetallb_allocator_ipv4_addresses_in_use_total{pool=\"p\"} 200\n");
+        assert_metric(&s, "\nmetallb_allocator_addresses_withheld{pool=\"p\"} 1\n");
+        assert_metric(&s, "\nmetallb_k8s_client_config_loaded_bool 1\n");
+        assert_metric(&s, "\nmetallb_k8s_client_config_stale_bool 0\n");
+        assert_metric(&s, "\nmetallb_controller_queue_depth 0\n");
+        assert_metric(&s, "\nmetallb_controller_reconcile_seconds_count ");
 
         controller_fixture_restart(&s);
         controller_fixture_wait_idle(&s);
@@ -126,7 +126,7 @@ START_TEST(one_write_for_each)
 }
 END_TEST
 
-START_TEST(nothing_before_all_is_known)
+START_TEST(no_writes_before_caches_sync)
 {
         static const char *const resources[] = { "services", "ipaddresspools", "namespaces", "nodes" };
         struct controller_fixture s;
@@ -142,12 +142,12 @@ START_TEST(nothing_before_all_is_known)
         ck_assert(!controller_fixture_is_idle(&s));
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
         fake_cluster_release(s.api);
-        assign(&s, 1);
+        wait_for_assigned(&s, 1);
         controller_fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(claims_before_it_allocates)
+START_TEST(claims_existing_ips_before_allocating)
 {
         struct controller_fixture s;
 
@@ -161,7 +161,7 @@ START_TEST(claims_before_it_allocates)
                 &s, "s3", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.12\"}]}}");
         s.n_before = 2;
         controller_fixture_start(&s);
-        assign(&s, 3);
+        wait_for_assigned(&s, 3);
         controller_fixture_wait_idle(&s);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
@@ -187,13 +187,13 @@ START_TEST(follows_type_and_pool_changes)
         controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
-        assign(&s, 1);
+        wait_for_assigned(&s, 1);
         controller_fixture_wait_idle(&s);
         controller_fixture_put_service(&s, "s0", "ClusterIP",
                 "{\"conditions\":[{\"type\":\"metallb.io/IPAllocated\",\"status\":\"True\"}],\"loadBalancer\":{\"ingress\":"
                 "[{\"ip\":\"10.0.0.10\"}]}}");
         s.want_name = "s0";
-        ck_assert(fake_run_until(&s.loop, has_none, &s));
+        ck_assert(fake_run_until(&s.loop, has_no_ip, &s));
         ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
                                  "status"),
                 "");
@@ -210,7 +210,7 @@ START_TEST(follows_type_and_pool_changes)
 }
 END_TEST
 
-static void put_wish(struct controller_fixture *s, const char *name, const char *wish, const char *has)
+static void put_requesting_ip(struct controller_fixture *s, const char *name, const char *requested_ip, const char *status_ip)
 {
         char text[640];
 
@@ -219,7 +219,7 @@ static void put_wish(struct controller_fixture *s, const char *name, const char 
                 "\"%s\",\"metallb.io/ip-allocated-from-pool\":\"p\"}},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIP\":"
                 "\"10.96.0.1\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},\"status\":"
                 "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"%s\"}]}}}",
-                name, wish, has);
+                name, requested_ip, status_ip);
         fake_cluster_put(s->api, "services", text);
 }
 
@@ -234,7 +234,7 @@ static bool has_moved(void *ctx)
 
 /* s0 moves to another address, and s1 requests the old one. s1 must not be written before s0, however long
  * that takes. */
-START_TEST(a_freed_address_is_shown_elsewhere_only_once_it_is_gone)
+START_TEST(released_ip_is_reused_only_after_status_update)
 {
         struct controller_fixture s;
 
@@ -243,7 +243,7 @@ START_TEST(a_freed_address_is_shown_elsewhere_only_once_it_is_gone)
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
         controller_fixture_start(&s);
-        assign(&s, 2);
+        wait_for_assigned(&s, 2);
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         controller_fixture_wait_idle(&s);
         fake_cluster_delete(s.api, "services", "d", "s2");
@@ -256,15 +256,15 @@ START_TEST(a_freed_address_is_shown_elsewhere_only_once_it_is_gone)
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/s0/";
-        put_wish(&s, "s0", "10.0.0.11", "10.0.0.10");
-        put_wish(&s, "s1", "10.0.0.10", "");
+        put_requesting_ip(&s, "s0", "10.0.0.11", "10.0.0.10");
+        put_requesting_ip(&s, "s1", "10.0.0.10", "");
         ck_assert(fake_run_until(&s.loop, has_moved, &s));
         ck_assert_int_eq(s.faults_left, 0);
         controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_sharer(struct controller_fixture *s, const char *name, const char *key, int port, const char *has)
+static void put_sharer(struct controller_fixture *s, const char *name, const char *key, int port, const char *status_ip)
 {
         char text[640];
 
@@ -272,7 +272,7 @@ static void put_sharer(struct controller_fixture *s, const char *name, const cha
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\",\"annotations\":{\"metallb.io/allow-shared-ip\":\"%s\"}},"
                 "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIP\":\"10.96.0.1\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":"
                 "[{\"port\":%d,\"protocol\":\"TCP\"}]},\"status\":{\"loadBalancer\":{\"ingress\":[%s]}}}",
-                name, key, port, has);
+                name, key, port, status_ip);
         fake_cluster_put(s->api, "services", text);
 }
 
@@ -288,7 +288,7 @@ static bool has_joined(void *ctx)
 
 /* s2 shared the address of s0 until its sharing key was changed while no controller was running. s1, which is
  * older, has the key to share the address. */
-START_TEST(what_a_status_lost_while_nobody_looked_is_shown_elsewhere_only_once_it_is_gone)
+START_TEST(ip_lost_before_startup_is_reused_only_after_status_update)
 {
         struct controller_fixture s;
 
@@ -310,12 +310,12 @@ START_TEST(what_a_status_lost_while_nobody_looked_is_shown_elsewhere_only_once_i
 }
 END_TEST
 
-static bool is_held_back(void *ctx)
+static bool all_faults_injected(void *ctx)
 {
         return ((struct controller_fixture *)ctx)->faults_left == 0;
 }
 
-static bool is_refused(void *ctx)
+static bool allocation_failed(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
@@ -324,7 +324,7 @@ static bool is_refused(void *ctx)
                        "False") == 0;
 }
 
-START_TEST(who_is_being_written_keeps_its_place)
+START_TEST(service_with_write_in_flight_keeps_queue_position)
 {
         struct controller_fixture s;
 
@@ -332,17 +332,17 @@ START_TEST(who_is_being_written_keeps_its_place)
         controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
-        assign(&s, 1);
+        wait_for_assigned(&s, 1);
         s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/s1/";
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
-        ck_assert(fake_run_until(&s.loop, is_held_back, &s));
+        ck_assert(fake_run_until(&s.loop, all_faults_injected, &s));
         s.want_name = "s2";
         controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
-        ck_assert(fake_run_until(&s.loop, is_refused, &s));
+        ck_assert(fake_run_until(&s.loop, allocation_failed, &s));
         fake_cluster_delete(s.api, "services", "d", "s0");
         fake_run_for(&s.loop, 300);
         fake_cluster_release(s.api);
@@ -363,7 +363,7 @@ END_TEST
         "\"LoadBalancer\",\"clusterIP\":\"10.96.0.1\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":[{\"port\":80," \
         "\"protocol\":\"TCP\"}]},\"status\":{\"loadBalancer\":{}}}"
 
-static bool has_passed_it_on(void *ctx)
+static bool ip_moved_to_s1(void *ctx)
 {
         struct controller_fixture *s = ctx;
         const char *here = service_ip(s, "s0"), *there = service_ip(s, "s1");
@@ -373,7 +373,7 @@ static bool has_passed_it_on(void *ctx)
 }
 
 /* While the address is being written to the status of s0, its pool is deleted and recreated for s1 only. */
-START_TEST(what_is_taken_during_its_write_is_shown_elsewhere_only_once_it_is_gone)
+START_TEST(ip_lost_during_write_is_reused_only_after_status_update)
 {
         struct controller_fixture s;
 
@@ -386,14 +386,14 @@ START_TEST(what_is_taken_during_its_write_is_shown_elsewhere_only_once_it_is_gon
         s.resource = "services";
         s.contains = "/s0/";
         controller_fixture_start(&s);
-        ck_assert(fake_run_until(&s.loop, is_held_back, &s));
+        ck_assert(fake_run_until(&s.loop, all_faults_injected, &s));
         fake_cluster_delete(s.api, "ipaddresspools", "lb", "p");
         fake_cluster_put(s.api, "ipaddresspools", Q_FOR_S1);
         fake_cluster_put(s.api, "services", S1_WAITS);
         fake_run_for(&s.loop, 300);
         ck_assert_str_eq(service_ip(&s, "s1"), "");
         fake_cluster_release(s.api);
-        ck_assert(fake_run_until(&s.loop, has_passed_it_on, &s));
+        ck_assert(fake_run_until(&s.loop, ip_moved_to_s1, &s));
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -408,7 +408,7 @@ END_TEST
 
 static const struct {
         const char *name, *pool, *resource, *then;
-} let_cases[] = {
+} unblock_cases[] = {
         { "a node gives an address up", POOL("", "\"addresses\":[\"10.0.0.1/32\"]"), "nodes",
                 NODE("10.0.0.9") },
         { "it is not reserved any more",
@@ -422,24 +422,24 @@ static const struct {
                 "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"y\"}}}" },
 };
 
-START_TEST(lets_it_have_its_address)
+START_TEST(config_change_unblocks_pending_service)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
-        fake_cluster_put(s.api, "ipaddresspools", let_cases[_i].pool);
+        fake_cluster_put(s.api, "ipaddresspools", unblock_cases[_i].pool);
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         ck_assert_str_eq(service_ip(&s, "s0"), "");
-        fake_cluster_put(s.api, let_cases[_i].resource, let_cases[_i].then);
+        fake_cluster_put(s.api, unblock_cases[_i].resource, unblock_cases[_i].then);
         s.want_name = "s0";
-        ck_assert_msg(fake_run_until(&s.loop, has_ip, &s), "%s", let_cases[_i].name);
+        ck_assert_msg(fake_run_until(&s.loop, has_ip, &s), "%s", unblock_cases[_i].name);
         controller_fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(a_freed_address_rests)
+START_TEST(released_ip_waits_for_reuse_delay)
 {
         struct controller_fixture s;
         uint64_t freed_ms;
@@ -449,7 +449,7 @@ START_TEST(a_freed_address_rests)
         controller_fixture_put_pool(&s, "p", "10.0.5.0/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
-        assign(&s, 1);
+        wait_for_assigned(&s, 1);
         controller_fixture_wait_idle(&s);
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         fake_cluster_delete(s.api, "services", "d", "s0");
@@ -467,7 +467,7 @@ static const struct {
         const char *name;
         int fault, n;
         const char *method, *resource, *contains;
-} day_cases[] = {
+} api_failure_cases[] = {
         { "nothing", 0, 0, NULL, NULL, NULL },
         { "first answers cut", FAKE_CLUSTER_RESET, 6, NULL, NULL, NULL },
         { "writes cut", FAKE_CLUSTER_RESET, 4, "PATCH", "services", NULL },
@@ -497,7 +497,7 @@ static bool do_pools_count_40(void *ctx)
         return n == 40;
 }
 
-START_TEST(bad_days_end_well)
+START_TEST(converges_despite_api_failures)
 {
         struct controller_fixture s;
         char name[32];
@@ -510,15 +510,15 @@ START_TEST(bad_days_end_well)
                 (void)snprintf(name, sizeof(name), "s%d", i);
                 controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
         }
-        s.fault = day_cases[_i].fault;
-        s.faults_left = day_cases[_i].n;
-        s.method = day_cases[_i].method;
-        s.resource = day_cases[_i].resource;
-        s.contains = day_cases[_i].contains;
+        s.fault = api_failure_cases[_i].fault;
+        s.faults_left = api_failure_cases[_i].n;
+        s.method = api_failure_cases[_i].method;
+        s.resource = api_failure_cases[_i].resource;
+        s.contains = api_failure_cases[_i].contains;
         controller_fixture_start(&s);
-        assign(&s, 40);
+        wait_for_assigned(&s, 40);
         controller_fixture_wait_idle(&s);
-        no_address_twice(&s);
+        assert_ips_unique(&s);
         /* Once everything is up to date, there must be no further writes. */
         ck_assert(fake_run_until(&s.loop, do_pools_count_40, &s));
         fake_run_for(&s.loop, 1300);
@@ -531,7 +531,7 @@ START_TEST(bad_days_end_well)
 }
 END_TEST
 
-START_TEST(watches_cut_in_the_middle)
+START_TEST(converges_despite_interrupted_watches)
 {
         struct controller_fixture s;
         char name[32];
@@ -547,9 +547,9 @@ START_TEST(watches_cut_in_the_middle)
                         fake_cluster_close_watches(s.api, i % 20 == 19);
                 fake_run_for(&s.loop, 5);
         }
-        assign(&s, 60);
+        wait_for_assigned(&s, 60);
         controller_fixture_wait_idle(&s);
-        no_address_twice(&s);
+        assert_ips_unique(&s);
         ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "services/status"), 120);
         controller_fixture_fini(&s);
 }
@@ -574,7 +574,7 @@ static bool was_reverted_often(void *ctx)
         return ((struct controller_fixture *)ctx)->reverts >= 4;
 }
 
-START_TEST(no_war_with_another_writer)
+START_TEST(backs_off_when_status_is_reverted)
 {
         struct controller_fixture s;
 
@@ -601,7 +601,7 @@ static bool has_two_events(void *ctx)
 
 /* The write that replaces the address hits a conflict. The event about the disallowed old address must still
  * be recorded. */
-START_TEST(what_was_lost_is_said_after_a_conflict)
+START_TEST(clear_assignment_event_survives_conflict)
 {
         struct controller_fixture s;
 
@@ -622,7 +622,7 @@ START_TEST(what_was_lost_is_said_after_a_conflict)
 END_TEST
 
 /* Simulates a client that updates the Service just before each of the controller's writes. */
-static int rival(void *ctx, const struct fake_cluster_request *q)
+static int write_concurrently(void *ctx, const struct fake_cluster_request *q)
 {
         struct controller_fixture *s = ctx;
         char text[64];
@@ -635,7 +635,7 @@ static int rival(void *ctx, const struct fake_cluster_request *q)
         return FAKE_CLUSTER_NONE;
 }
 
-START_TEST(conflicts_slow_down_and_end)
+START_TEST(conflicts_back_off_then_succeed)
 {
         struct controller_fixture s;
 
@@ -643,7 +643,7 @@ START_TEST(conflicts_slow_down_and_end)
         controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.faults_left = 5;
-        fake_cluster_set_fault(s.api, rival, &s);
+        fake_cluster_set_fault(s.api, write_concurrently, &s);
         controller_fixture_start(&s);
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
@@ -656,7 +656,7 @@ END_TEST
 
 /* ---- pools ---- */
 
-static bool pool_says_bad(void *ctx)
+static bool pool_is_reported_invalid(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
@@ -682,7 +682,7 @@ static bool is_fresh(void *ctx)
         return !is_stale(ctx);
 }
 
-START_TEST(a_bad_pool_hurts_only_itself)
+START_TEST(invalid_pool_does_not_affect_others)
 {
         struct controller_fixture s;
 
@@ -691,8 +691,8 @@ START_TEST(a_bad_pool_hurts_only_itself)
         controller_fixture_put_pool(&s, "good", "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
-        assign(&s, 1);
-        ck_assert(fake_run_until(&s.loop, pool_says_bad, &s));
+        wait_for_assigned(&s, 1);
+        ck_assert(fake_run_until(&s.loop, pool_is_reported_invalid, &s));
         ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "ipaddresspools", "lb", "bad"),
                                  "metallb.io/Valid", "reason"),
                 "InvalidSpec");
@@ -716,7 +716,7 @@ END_TEST
 
 /* The API server rejects every write to one Service. The other Services still get addresses, and the retries
  * are limited. */
-START_TEST(a_bad_service_hurts_only_itself)
+START_TEST(rejected_service_does_not_affect_others)
 {
         struct controller_fixture s;
         char name[32];
@@ -734,7 +734,7 @@ START_TEST(a_bad_service_hurts_only_itself)
         s.resource = "services";
         s.contains = "/bad/status";
         controller_fixture_start(&s);
-        assign(&s, 20);
+        wait_for_assigned(&s, 20);
         fake_run_for(&s.loop, 1500);
         ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "services/status"), 20 + 12);
         ck_assert(manager_is_ready(s.r, NULL));
@@ -768,7 +768,7 @@ static bool has_counters(void *ctx)
         return n && n->valueint == 1;
 }
 
-START_TEST(an_old_definition_is_left_in_peace)
+START_TEST(legacy_crd_causes_no_write_loop)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -821,7 +821,7 @@ static bool is_idle(void *ctx)
         return manager_is_idle(((struct controller_fixture *)ctx)->r);
 }
 
-START_TEST(stop_ends_what_was_begun)
+START_TEST(stop_completes_writes_in_flight)
 {
         struct controller_fixture s;
         char name[32];
@@ -833,7 +833,7 @@ START_TEST(stop_ends_what_was_begun)
                 controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
         }
         controller_fixture_start(&s);
-        assign(&s, 20);
+        wait_for_assigned(&s, 20);
         manager_stop(s.r);
         ck_assert(fake_run_until(&s.loop, is_idle, &s));
         ck_assert_uint_eq(n_assigned(&s), fake_cluster_requests(s.api, "PATCH", "services/status"));
@@ -848,27 +848,27 @@ static Suite *suite(void)
         TCase *tc = tcase_create("reconcile");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, one_write_for_each);
-        tcase_add_loop_test(tc, nothing_before_all_is_known, 0, 4);
-        tcase_add_test(tc, claims_before_it_allocates);
+        tcase_add_test(tc, writes_each_service_once);
+        tcase_add_loop_test(tc, no_writes_before_caches_sync, 0, 4);
+        tcase_add_test(tc, claims_existing_ips_before_allocating);
         tcase_add_test(tc, follows_type_and_pool_changes);
-        tcase_add_loop_test(tc, a_freed_address_is_shown_elsewhere_only_once_it_is_gone, 0, 2);
+        tcase_add_loop_test(tc, released_ip_is_reused_only_after_status_update, 0, 2);
         tcase_add_loop_test(
-                tc, what_a_status_lost_while_nobody_looked_is_shown_elsewhere_only_once_it_is_gone, 0, 2);
-        tcase_add_test(tc, who_is_being_written_keeps_its_place);
-        tcase_add_loop_test(tc, what_is_taken_during_its_write_is_shown_elsewhere_only_once_it_is_gone, 0, 2);
-        tcase_add_loop_test(tc, lets_it_have_its_address, 0, (int)ARRAY_LEN(let_cases));
-        tcase_add_test(tc, a_freed_address_rests);
-        tcase_add_loop_test(tc, bad_days_end_well, 0, (int)ARRAY_LEN(day_cases));
-        tcase_add_test(tc, watches_cut_in_the_middle);
-        tcase_add_test(tc, no_war_with_another_writer);
-        tcase_add_test(tc, what_was_lost_is_said_after_a_conflict);
-        tcase_add_test(tc, conflicts_slow_down_and_end);
-        tcase_add_test(tc, a_bad_pool_hurts_only_itself);
-        tcase_add_loop_test(tc, a_bad_service_hurts_only_itself, 0, (int)ARRAY_LEN(bad_service_faults));
-        tcase_add_loop_test(tc, an_old_definition_is_left_in_peace, 0, (int)ARRAY_LEN(old_crd_faults));
+                tc, ip_lost_before_startup_is_reused_only_after_status_update, 0, 2);
+        tcase_add_test(tc, service_with_write_in_flight_keeps_queue_position);
+        tcase_add_loop_test(tc, ip_lost_during_write_is_reused_only_after_status_update, 0, 2);
+        tcase_add_loop_test(tc, config_change_unblocks_pending_service, 0, (int)ARRAY_LEN(unblock_cases));
+        tcase_add_test(tc, released_ip_waits_for_reuse_delay);
+        tcase_add_loop_test(tc, converges_despite_api_failures, 0, (int)ARRAY_LEN(api_failure_cases));
+        tcase_add_test(tc, converges_despite_interrupted_watches);
+        tcase_add_test(tc, backs_off_when_status_is_reverted);
+        tcase_add_test(tc, clear_assignment_event_survives_conflict);
+        tcase_add_test(tc, conflicts_back_off_then_succeed);
+        tcase_add_test(tc, invalid_pool_does_not_affect_others);
+        tcase_add_loop_test(tc, rejected_service_does_not_affect_others, 0, (int)ARRAY_LEN(bad_service_faults));
+        tcase_add_loop_test(tc, legacy_crd_causes_no_write_loop, 0, (int)ARRAY_LEN(old_crd_faults));
         tcase_add_loop_test(tc, closes_at_every_step, 0, 4);
-        tcase_add_test(tc, stop_ends_what_was_begun);
+        tcase_add_test(tc, stop_completes_writes_in_flight);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -7,32 +7,32 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-struct writes { /* Writes to Service statuses, as seen by the API server. */
+struct write_stats { /* Writes to Service statuses, as seen by the API server. */
         uv_loop_t *loop;
-        unsigned n, n_bunches;
+        unsigned n, n_batches;
         /* Time of the last write, and the longest interval between two writes. */
         uint64_t last_ms, longest_ms;
 };
 
-static int count(void *ctx, const struct fake_cluster_request *q)
+static int count_status_write(void *ctx, const struct fake_cluster_request *q)
 {
-        struct writes *w = ctx;
+        struct write_stats *w = ctx;
 
         if (strcmp(q->resource, "services") == 0 && strcmp(q->sub, "status") == 0) {
                 uint64_t pause_ms = w->n++ > 0 ? uv_now(w->loop) - w->last_ms : 0;
 
-                w->n_bunches += pause_ms > 3;
+                w->n_batches += pause_ms > 3;
                 w->longest_ms = MAX(w->longest_ms, pause_ms);
                 w->last_ms = uv_now(w->loop);
         }
         return FAKE_CLUSTER_NONE;
 }
 
-static void open_counted(struct controller_fixture *s, struct writes *w)
+static void open_counted(struct controller_fixture *s, struct write_stats *w)
 {
         controller_fixture_init(s);
-        *w = (struct writes){ .loop = &s->loop };
-        fake_cluster_set_fault(s->api, count, w);
+        *w = (struct write_stats){ .loop = &s->loop };
+        fake_cluster_set_fault(s->api, count_status_write, w);
         controller_fixture_put_pool(s, "p", "10.1.0.0/16");
         controller_fixture_start(s);
         controller_fixture_wait_idle(s);
@@ -51,9 +51,9 @@ static const char *put_numbered(struct controller_fixture *s, unsigned i)
 
 /* The Service is read first. The same read also has a pool that takes precedence (case 0), or a node that has
  * the pool's first address (case 1). */
-START_TEST(pools_and_nodes_count_before_services)
+START_TEST(pools_and_nodes_are_applied_before_services)
 {
-        struct writes w;
+        struct write_stats w;
         struct controller_fixture s;
 
         open_counted(&s, &w);
@@ -70,9 +70,9 @@ START_TEST(pools_and_nodes_count_before_services)
 }
 END_TEST
 
-START_TEST(a_flood_is_served_in_bunches)
+START_TEST(high_event_rate_is_batched)
 {
-        struct writes w;
+        struct write_stats w;
         struct controller_fixture s;
 
         open_counted(&s, &w);
@@ -82,7 +82,7 @@ START_TEST(a_flood_is_served_in_bunches)
         }
         fake_run_for(&s.loop, 100);
         ck_assert_uint_eq(w.n, 300);
-        ck_assert_uint_le(w.n_bunches, 150);
+        ck_assert_uint_le(w.n_batches, 150);
         fake_run_for(&s.loop, 10000);
         for (unsigned i = 300; i < 320; i++) {
                 /* Create Services one at a time, like a script that waits for each. */
@@ -96,9 +96,9 @@ START_TEST(a_flood_is_served_in_bunches)
 }
 END_TEST
 
-START_TEST(a_backlog_does_not_pause)
+START_TEST(backlog_is_processed_without_pauses)
 {
-        struct writes w;
+        struct write_stats w;
         struct controller_fixture s;
 
         open_counted(&s, &w);
@@ -119,9 +119,9 @@ int main(void)
         TCase *tc = tcase_create("flood");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, pools_and_nodes_count_before_services, 0, 2);
-        tcase_add_test(tc, a_flood_is_served_in_bunches);
-        tcase_add_test(tc, a_backlog_does_not_pause);
+        tcase_add_loop_test(tc, pools_and_nodes_are_applied_before_services, 0, 2);
+        tcase_add_test(tc, high_event_rate_is_batched);
+        tcase_add_test(tc, backlog_is_processed_without_pauses);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

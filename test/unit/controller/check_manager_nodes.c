@@ -19,7 +19,7 @@ static bool has_ip(void *ctx)
 /* 10.0.0.1 belongs to a node, and a temporary denial (case 0) must not cause it to be allocated. If the
  * permission is missing permanently, everything except that protection works (case 1), even if the API server
  * failed at first (case 2). */
-START_TEST(nodes_that_may_not_be_listed)
+START_TEST(denied_node_list_delays_startup)
 {
         struct controller_fixture s;
 
@@ -55,7 +55,7 @@ END_TEST
 
 /* The RBAC roles are created so late that the denials were already considered permanent. Then everything is
  * granted (case 0), or everything except Nodes (case 1). */
-START_TEST(nothing_is_granted_at_first)
+START_TEST(recovers_when_rbac_is_granted_late)
 {
         struct controller_fixture s;
 
@@ -80,8 +80,8 @@ static const struct {
         const char *resource;
         bool is_later; /* The denial follows a period of success and then an outage of the API server. */
         int times;
-        unsigned lines;
-} rights[] = {
+        unsigned n_log_lines;
+} denial_cases[] = {
         { "ipaddresspools", false, 5, 0 },
         { "ipaddresspools", false, 100000, 1 },
         { "ipaddresspools", true, 5, 0 },
@@ -90,7 +90,7 @@ static const struct {
         { "pods", false, 100000, 1 },
 };
 
-START_TEST(only_a_missing_right_is_said)
+START_TEST(only_permanent_denial_is_logged)
 {
         FILE *log = tmpfile();
         char line[1024];
@@ -103,24 +103,24 @@ START_TEST(only_a_missing_right_is_said)
         controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
         controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         s.method = "GET";
-        s.resource = rights[_i].resource;
-        s.fault = rights[_i].is_later ? 500 : 403;
-        s.faults_left = rights[_i].is_later ? 0 : rights[_i].times;
+        s.resource = denial_cases[_i].resource;
+        s.fault = denial_cases[_i].is_later ? 500 : 403;
+        s.faults_left = denial_cases[_i].is_later ? 0 : denial_cases[_i].times;
         controller_fixture_start(&s);
-        if (rights[_i].is_later) {
+        if (denial_cases[_i].is_later) {
                 controller_fixture_wait_idle(&s);
                 s.faults_left = 100000;
                 fake_cluster_close_watches(s.api, false);
                 fake_run_for(&s.loop, 1000);
                 s.fault = 403;
-                s.faults_left = rights[_i].times;
+                s.faults_left = denial_cases[_i].times;
         }
         fake_run_for(&s.loop, 15 * 60000);
-        ck_assert(s.faults_left < rights[_i].times);
+        ck_assert(s.faults_left < denial_cases[_i].times);
         rewind(log);
         while (fgets(line, sizeof(line), log))
-                n += strstr(line, "lacks a right") && strstr(line, rights[_i].resource);
-        ck_assert_uint_eq(n, rights[_i].lines);
+                n += strstr(line, "lacks a right") && strstr(line, denial_cases[_i].resource);
+        ck_assert_uint_eq(n, denial_cases[_i].n_log_lines);
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
@@ -130,7 +130,7 @@ END_TEST
 
 /* The watch is denied temporarily (case 0), permanently (case 1), or permanently after an outage of the API
  * server (case 2). */
-START_TEST(nodes_that_may_not_be_watched)
+START_TEST(denied_node_watch_falls_back_to_listing)
 {
         FILE *log = tmpfile();
         struct controller_fixture s;
@@ -170,10 +170,10 @@ int main(void)
         TCase *tc = tcase_create("nodes");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, nodes_that_may_not_be_listed, 0, 3);
-        tcase_add_loop_test(tc, nodes_that_may_not_be_watched, 0, 3);
-        tcase_add_loop_test(tc, nothing_is_granted_at_first, 0, 2);
-        tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, (int)ARRAY_LEN(rights));
+        tcase_add_loop_test(tc, denied_node_list_delays_startup, 0, 3);
+        tcase_add_loop_test(tc, denied_node_watch_falls_back_to_listing, 0, 3);
+        tcase_add_loop_test(tc, recovers_when_rbac_is_granted_late, 0, 2);
+        tcase_add_loop_test(tc, only_permanent_denial_is_logged, 0, (int)ARRAY_LEN(denial_cases));
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -10,11 +10,11 @@
 
 enum { N_MAX = 6 };
 
-struct ring {
+struct swap_test {
         struct controller_fixture s;
         int n;
         const int *to; /* Service i requests the address that Service to[i] had initially. */
-        bool has_pairs;
+        bool is_dual_stack;
 };
 
 static const char *ip_at(const struct controller_fixture *s, int svc, int i)
@@ -28,7 +28,7 @@ static const char *ip_at(const struct controller_fixture *s, int svc, int i)
                 "ip", "");
 }
 
-static void put(struct ring *r, int svc, int wish, int has)
+static void put(struct swap_test *r, int svc, int requested, int current)
 {
         char text[900];
 
@@ -38,26 +38,26 @@ static void put(struct ring *r, int svc, int wish, int has)
                 "\"p\"}},\"spec\":{\"type\":\"LoadBalancer\",\"ipFamilyPolicy\":\"%s\",\"clusterIP\":\"10.96.0.1\","
                 "\"clusterIPs\":[\"10.96.0.1\"%s],\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},\"status\":{\"loadBalancer\":"
                 "{\"ingress\":[{\"ip\":\"10.0.0.%d\"}%s%.0d%s]}}}",
-                svc, svc, 10 + wish, r->has_pairs ? ",fd00::" : "", r->has_pairs ? 10 + wish : 0,
-                r->has_pairs ? "RequireDualStack" : "SingleStack", r->has_pairs ? ",\"fd01::1\"" : "",
-                10 + has, r->has_pairs ? ",{\"ip\":\"fd00::" : "", r->has_pairs ? 10 + has : 0,
-                r->has_pairs ? "\"}" : "");
+                svc, svc, 10 + requested, r->is_dual_stack ? ",fd00::" : "", r->is_dual_stack ? 10 + requested : 0,
+                r->is_dual_stack ? "RequireDualStack" : "SingleStack", r->is_dual_stack ? ",\"fd01::1\"" : "",
+                10 + current, r->is_dual_stack ? ",{\"ip\":\"fd00::" : "", r->is_dual_stack ? 10 + current : 0,
+                r->is_dual_stack ? "\"}" : "");
         fake_cluster_put(r->s.api, "services", text);
 }
 
-static bool has_it(const struct ring *r, int svc, int which)
+static bool has_ip(const struct swap_test *r, int svc, int which)
 {
         char want[2][24];
 
         (void)snprintf(want[0], sizeof(want[0]), "10.0.0.%d", 10 + which);
         (void)snprintf(want[1], sizeof(want[1]), "fd00::%d", 10 + which);
         return strcmp(ip_at(&r->s, svc, 0), want[0]) == 0 &&
-                (!r->has_pairs || strcmp(ip_at(&r->s, svc, 1), want[1]) == 0);
+                (!r->is_dual_stack || strcmp(ip_at(&r->s, svc, 1), want[1]) == 0);
 }
 
-static bool is_exchanged(void *ctx)
+static bool is_swapped(void *ctx)
 {
-        const struct ring *r = ctx;
+        const struct swap_test *r = ctx;
         bool all = true;
 
         for (int i = 0; i < r->n; i++) {
@@ -66,14 +66,14 @@ static bool is_exchanged(void *ctx)
                                 ck_assert_msg(!*ip_at(&r->s, i, k) ||
                                                 strcmp(ip_at(&r->s, i, k), ip_at(&r->s, j, k)) != 0,
                                         "s%d and s%d both show %s", i, j, ip_at(&r->s, i, k));
-                all &= has_it(r, i, r->to[i]);
+                all &= has_ip(r, i, r->to[i]);
         }
         return all;
 }
 
 static const struct {
         int n, to[N_MAX];
-        bool has_pairs;
+        bool is_dual_stack;
         int fault;
         const char *contains; /* Substring of the URL of the writes that fail. */
 } cases[] = {
@@ -90,11 +90,11 @@ static const struct {
 
 /* Each case runs twice: with all requests changed at once, and changed one after another, as if by different
  * users. */
-START_TEST(exchange)
+START_TEST(swap_never_duplicates_an_ip)
 {
         const bool slowly = _i >= (int)ARRAY_LEN(cases);
         const size_t c = (size_t)_i % ARRAY_LEN(cases);
-        struct ring r = { .n = cases[c].n, .to = cases[c].to, .has_pairs = cases[c].has_pairs };
+        struct swap_test r = { .n = cases[c].n, .to = cases[c].to, .is_dual_stack = cases[c].is_dual_stack };
         uint64_t start_ms;
         static const int stay[N_MAX] = { 0, 1, 2, 3, 4, 5 };
 
@@ -107,7 +107,7 @@ START_TEST(exchange)
         controller_fixture_start(&r.s);
         controller_fixture_wait_idle(&r.s);
         r.to = stay;
-        ck_assert(is_exchanged(&r));
+        ck_assert(is_swapped(&r));
         r.to = cases[c].to;
         r.s.fault = cases[c].fault;
         r.s.faults_left = cases[c].fault ? 2 : 0;
@@ -120,7 +120,7 @@ START_TEST(exchange)
                         fake_run_for(&r.s.loop, 1000);
         }
         start_ms = uv_now(&r.s.loop);
-        ck_assert_msg(fake_run_until(&r.s.loop, is_exchanged, &r), "s0 has %s, s1 has %s", ip_at(&r.s, 0, 0),
+        ck_assert_msg(fake_run_until(&r.s.loop, is_swapped, &r), "s0 has %s, s1 has %s", ip_at(&r.s, 0, 0),
                 ip_at(&r.s, 1, 0));
         ck_assert_int_eq(r.s.faults_left, 0);
         ck_assert_uint_lt(uv_now(&r.s.loop) - start_ms, cases[c].fault ? 8000 : 1000);
@@ -134,7 +134,7 @@ int main(void)
         TCase *tc = tcase_create("exchange");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, exchange, 0, 2 * (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, swap_never_duplicates_an_ip, 0, 2 * (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

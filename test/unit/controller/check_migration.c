@@ -13,7 +13,7 @@
 
 static const struct {
         const char *name, *prefix, *pool_status; /* MetalLB 0.14 has no fields in the pool status. */
-} eras[] = {
+} metallb_versions[] = {
         { "0.14.5", "metallb.universe.tf/", "{}" },
         { "0.16.1", "metallb.io/",
                 "{'assignedIPv4':7,'assignedIPv6':1,'availableIPv4':18,'availableIPv6':15}" },
@@ -85,15 +85,15 @@ static char *ingress_of(const struct controller_fixture *s, const char *name)
         return text;
 }
 
-static const char *note_of(const struct controller_fixture *s, const char *name, const char *key)
+static const char *annotation_of(const struct controller_fixture *s, const char *name, const char *key)
 {
-        const cJSON *notes = json_at(fake_cluster_get(s->api, "services", "d", name), "metadata.annotations");
-        const char *v = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(notes, key));
+        const cJSON *annotations = json_at(fake_cluster_get(s->api, "services", "d", name), "metadata.annotations");
+        const char *v = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(annotations, key));
 
         return v ? v : "";
 }
 
-START_TEST(everybody_keeps_its_address)
+START_TEST(services_keep_ips_after_migration)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         CLEANUP(freep) char *first = NULL;
@@ -103,7 +103,7 @@ START_TEST(everybody_keeps_its_address)
         controller_fixture_init(&s);
         for (size_t i = 0; i < ARRAY_LEN(pools); i++) {
                 buf_reset(&text);
-                buf_addf(&text, "%s%s}", pools[i], eras[_i].pool_status);
+                buf_addf(&text, "%s%s}", pools[i], metallb_versions[_i].pool_status);
                 put(&s, "ipaddresspools", "", buf_str(&text));
         }
         controller_fixture_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
@@ -112,7 +112,7 @@ START_TEST(everybody_keeps_its_address)
                 buf_addf(&text,
                         "{'metadata':{'name':'%s','namespace':'d',%s},'status':{'loadBalancer':{'ingress':[%s]}}}",
                         services[i].name, services[i].text, services[i].ingress);
-                put(&s, "services", eras[_i].prefix, buf_str(&text));
+                put(&s, "services", metallb_versions[_i].prefix, buf_str(&text));
         }
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
@@ -121,12 +121,12 @@ START_TEST(everybody_keeps_its_address)
 
                 buf_reset(&text);
                 buf_addf(&text, "[%s]", services[i].ingress);
-                ck_assert_msg(strcmp(now, buf_str(&text)) == 0, "%s, %s: %s, not %s", eras[_i].name,
+                ck_assert_msg(strcmp(now, buf_str(&text)) == 0, "%s, %s: %s, not %s", metallb_versions[_i].name,
                         services[i].name, now, buf_str(&text));
                 ck_assert_str_eq(
-                        note_of(&s, services[i].name, "metallb.io/ip-allocated-from-pool"), services[i].pool);
+                        annotation_of(&s, services[i].name, "metallb.io/ip-allocated-from-pool"), services[i].pool);
                 ck_assert_str_eq(
-                        note_of(&s, services[i].name, "metallb.universe.tf/ip-allocated-from-pool"), "");
+                        annotation_of(&s, services[i].name, "metallb.universe.tf/ip-allocated-from-pool"), "");
         }
         first = ingress_of(&s, "waits");
         ck_assert_msg(first && strstr(first, "'10.0.0.0'"), "%s", first);
@@ -144,7 +144,7 @@ int main(void)
         Suite *s = suite_create("takeover");
         TCase *tc = tcase_create("takeover");
 
-        tcase_add_loop_test(tc, everybody_keeps_its_address, 0, (int)ARRAY_LEN(eras));
+        tcase_add_loop_test(tc, services_keep_ips_after_migration, 0, (int)ARRAY_LEN(metallb_versions));
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }
