@@ -17,7 +17,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-struct scene {
+struct fixture {
         uv_loop_t loop;
         struct fake_cluster *api;
         struct kube *k;
@@ -31,9 +31,9 @@ struct scene {
         unsigned slow_ms;
 };
 
-static int fault(void *ctx, const struct fake_cluster_request *q)
+static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         if (s->faults_left == 0 || (s->fault_method && strcmp(q->method, s->fault_method) != 0) ||
                 (s->fault_resource && strcmp(q->resource, s->fault_resource) != 0))
@@ -42,15 +42,15 @@ static int fault(void *ctx, const struct fake_cluster_request *q)
         return s->fault;
 }
 
-static void scene_init(struct scene *s)
+static void fixture_init(struct fixture *s)
 {
         struct kube_conf conf = { .server = NULL };
 
         ck_assert_int_eq(log_set_level("none"), 0);
-        *s = (struct scene){ .n_open = 0 };
+        *s = (struct fixture){ .n_open = 0 };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
-        fake_cluster_set_fault(s->api, fault, s);
+        fake_cluster_set_fault(s->api, inject_fault, s);
         conf.server = strdup(fake_cluster_url(s->api));
         ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
@@ -58,7 +58,7 @@ static void scene_init(struct scene *s)
 
 static void on_a(void *ctx, bool leading)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         ck_assert(s->a_leads != leading);
         s->a_leads = leading;
@@ -67,14 +67,14 @@ static void on_a(void *ctx, bool leading)
 
 static void on_b(void *ctx, bool leading)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         ck_assert(s->b_leads != leading);
         s->b_leads = leading;
         s->changes++;
 }
 
-static struct elector *lead(struct scene *s, const char *identity, void (*on_change)(void *, bool))
+static struct elector *start_elector(struct fixture *s, const char *identity, void (*on_change)(void *, bool))
 {
         const struct elector_conf conf = {
                 .kube = s->k, .ns = "lb", .identity = identity, .on_change = on_change, .ctx = s
@@ -88,27 +88,27 @@ static struct elector *lead(struct scene *s, const char *identity, void (*on_cha
 
 static void on_kube_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         fake_cluster_close(s->api);
 }
 
-static void on_part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         if (--s->n_open == 0)
                 kube_close(s->k, on_kube_closed, s);
 }
 
-static void scene_fini(struct scene *s)
+static void fixture_fini(struct fixture *s)
 {
         if (s->a)
-                elector_close(s->a, on_part_closed, s);
+                elector_close(s->a, on_child_closed, s);
         if (s->b)
-                elector_close(s->b, on_part_closed, s);
+                elector_close(s->b, on_child_closed, s);
         if (s->secret)
-                memberlist_secret_close(s->secret, on_part_closed, s);
+                memberlist_secret_close(s->secret, on_child_closed, s);
         s->a = s->b = NULL;
         s->secret = NULL;
         fake_finish_loop(&s->loop);
@@ -117,27 +117,27 @@ static void scene_fini(struct scene *s)
 
 static bool a_leads(void *ctx)
 {
-        return ((struct scene *)ctx)->a_leads;
+        return ((struct fixture *)ctx)->a_leads;
 }
 
 static bool b_leads(void *ctx)
 {
-        return ((struct scene *)ctx)->b_leads;
+        return ((struct fixture *)ctx)->b_leads;
 }
 
-static bool b_knows(void *ctx)
+static bool b_is_standby(void *ctx)
 {
-        return strcmp(elector_status_text(((struct scene *)ctx)->b), "standby, pod-a leads") == 0;
+        return strcmp(elector_status_text(((struct fixture *)ctx)->b), "standby, pod-a leads") == 0;
 }
 
 static bool is_released(void *ctx)
 {
-        return ((struct scene *)ctx)->released;
+        return ((struct fixture *)ctx)->released;
 }
 
 static void on_released(void *ctx)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         ck_assert(!s->released);
         s->released = true;
@@ -145,11 +145,11 @@ static void on_released(void *ctx)
 
 START_TEST(leads_then_hands_over)
 {
-        struct scene s;
+        struct fixture s;
         uint64_t began;
 
-        scene_init(&s);
-        s.a = lead(&s, "pod-a", on_a);
+        fixture_init(&s);
+        s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(!elector_is_leading(s.a));
         ck_assert_str_eq(elector_status_text(s.a), "looking for the lease");
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
@@ -158,8 +158,8 @@ START_TEST(leads_then_hands_over)
         ck_assert_str_eq(
                 json_str_at(fake_cluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME), "spec.holderIdentity", ""),
                 "pod-a");
-        s.b = lead(&s, "pod-b", on_b);
-        ck_assert(fake_run_until(&s.loop, b_knows, &s));
+        s.b = start_elector(&s, "pod-b", on_b);
+        ck_assert(fake_run_until(&s.loop, b_is_standby, &s));
         ck_assert(!elector_may_write(s.b, 0) && elector_is_healthy(s.b));
         elector_release(s.a, on_released, &s);
         ck_assert(!s.released && !elector_may_write(s.a, 0));
@@ -168,7 +168,7 @@ START_TEST(leads_then_hands_over)
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
         ck_assert_uint_le(uv_now(&s.loop) - began, 2000);
         ck_assert_uint_eq(s.changes, 2);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -178,17 +178,17 @@ END_TEST
 
 static bool no_faults_left(void *ctx)
 {
-        return ((struct scene *)ctx)->faults_left == 0;
+        return ((struct fixture *)ctx)->faults_left == 0;
 }
 
-START_TEST(a_standby_that_ends_leaves_the_lease)
+START_TEST(standby_release_does_not_write_lease)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "leases", LEASE_OF_A);
-        s.b = lead(&s, "pod-b", on_b);
-        ck_assert(fake_run_until(&s.loop, b_knows, &s));
+        s.b = start_elector(&s, "pod-b", on_b);
+        ck_assert(fake_run_until(&s.loop, b_is_standby, &s));
         s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
         ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
@@ -196,22 +196,22 @@ START_TEST(a_standby_that_ends_leaves_the_lease)
         fake_cluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(same_identity_leads_at_once)
 {
-        struct scene s;
+        struct fixture s;
         uint64_t began;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "leases", LEASE_OF_A);
         began = uv_now(&s.loop);
-        s.a = lead(&s, "pod-a", on_a);
+        s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert_uint_le(uv_now(&s.loop) - began, 5000);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -236,7 +236,7 @@ static int role_fault(void *ctx, const struct fake_cluster_request *q)
                 : FAKE_CLUSTER_NONE;
 }
 
-static const char *record(const struct scene *s)
+static const char *annotation_value(const struct fixture *s)
 {
         const cJSON *all = json_at(
                 fake_cluster_get(s->api, "configurationstates", "lb", "controller"), "metadata.annotations");
@@ -245,48 +245,48 @@ static const char *record(const struct scene *s)
         return text ? text : "";
 }
 
-START_TEST(leads_without_the_right_to_leases)
+START_TEST(leads_without_lease_permission)
 {
         struct role role = roles[_i];
-        bool by_record = role.states == 0;
-        struct scene s;
+        bool uses_annotation = role.states == 0;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_set_fault(s.api, role_fault, &role);
-        s.a = lead(&s, "pod-a", on_a);
+        s.a = start_elector(&s, "pod-a", on_a);
         fake_run_for(&s.loop, 4000);
         ck_assert(!s.a_leads);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        ck_assert_str_eq(elector_status_text(s.a), by_record ? "leading" : "leading without a lease");
+        ck_assert_str_eq(elector_status_text(s.a), uses_annotation ? "leading" : "leading without a lease");
         ck_assert(!elector_has_lease(s.a) && elector_may_write(s.a, 5000));
-        ck_assert(elector_may_write(s.a, 1000000) == !by_record);
-        if (by_record) {
-                s.b = lead(&s, "pod-b", on_b);
-                ck_assert(fake_run_until(&s.loop, b_knows, &s));
-                ck_assert_ptr_nonnull(strstr(record(&s), "\"holderIdentity\":\"pod-a\""));
+        ck_assert(elector_may_write(s.a, 1000000) == !uses_annotation);
+        if (uses_annotation) {
+                s.b = start_elector(&s, "pod-b", on_b);
+                ck_assert(fake_run_until(&s.loop, b_is_standby, &s));
+                ck_assert_ptr_nonnull(strstr(annotation_value(&s), "\"holderIdentity\":\"pod-a\""));
                 fake_run_for(&s.loop, 60000);
                 ck_assert_uint_eq(s.changes, 1);
         }
         elector_release(s.a, on_released, &s);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
-        if (by_record) {
+        if (uses_annotation) {
                 fake_run_for(&s.loop, 2000);
                 ck_assert(s.b_leads);
                 role.method = "none"; /* Grant the Lease permission. */
                 fake_run_for(&s.loop, 70000);
                 ck_assert_uint_eq(s.changes, 2);
                 ck_assert(elector_has_lease(s.b));
-                ck_assert_str_eq(record(&s), LEADER_LOCK_LEASE_MARKER);
+                ck_assert_str_eq(annotation_value(&s), LEADER_LOCK_LEASE_MARKER);
         }
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
 static const struct {
         int fault;
-        const char *said, *unsaid;
-} causes[] = {
+        const char *logged, *not_logged;
+} denial_cases[] = {
         { 403, "may not use Leases", "denied request" },
         { FAKE_CLUSTER_POLICY_403, "denied request", "may not use Leases" },
         /* As from an admission policy that sets no reason. */
@@ -295,43 +295,43 @@ static const struct {
 
 /* The annotation lock is also used if an admission policy rejects the Lease, but the log must not blame the
  * role in that case. */
-START_TEST(why_there_is_no_lease_is_said)
+START_TEST(lease_denial_reason_is_logged)
 {
         FILE *log = tmpfile();
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         ck_assert_ptr_nonnull(log);
         log_set_fd(fileno(log));
         ck_assert_int_eq(log_set_level("warn"), 0);
-        s.fault = causes[_i].fault;
+        s.fault = denial_cases[_i].fault;
         s.faults_left = 1000;
         s.fault_method = "POST";
         s.fault_resource = "leases";
-        s.a = lead(&s, "pod-a", on_a);
+        s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         fake_run_for(&s.loop, 1000);
-        ck_assert_uint_ge(unit_count_log_lines(log, causes[_i].said), 1);
-        ck_assert_uint_eq(unit_count_log_lines(log, causes[_i].unsaid), 0);
+        ck_assert_uint_ge(unit_count_log_lines(log, denial_cases[_i].logged), 1);
+        ck_assert_uint_eq(unit_count_log_lines(log, denial_cases[_i].not_logged), 0);
         ck_assert_uint_eq(unit_count_log_lines(log, "\"error\":\"\""), 0);
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-static const char *const passing_methods[] = { "GET", "PUT" };
+static const char *const denied_methods[] = { "GET", "PUT" };
 
-START_TEST(a_passing_denial_makes_no_unguarded_leader)
+START_TEST(transient_denial_causes_no_lockless_leader)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "leases", LEASE_OF_A);
         s.fault = 403;
-        s.fault_method = passing_methods[_i];
-        s.b = lead(&s, "pod-b", on_b);
+        s.fault_method = denied_methods[_i];
+        s.b = start_elector(&s, "pod-b", on_b);
         for (int i = 0; i < 2; i++) {
                 s.faults_left = 1;
                 ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
@@ -341,26 +341,26 @@ START_TEST(a_passing_denial_makes_no_unguarded_leader)
         }
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
         ck_assert_str_eq(elector_status_text(s.b), "leading");
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
 /* The Lease is denied for longer than a lease duration, as by a newly started API server. The current leader
  * has set the Lease marker in the annotation. */
-START_TEST(a_long_denial_makes_no_second_leader)
+START_TEST(long_denial_causes_no_second_leader)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "leases", LEASE_OF_A);
         fake_cluster_put(s.api, "configurationstates",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"controller\","
                 "\"annotations\":{\"" LEADER_LOCK_ANNOTATION "\":\"" LEADER_LOCK_LEASE_MARKER "\"}}}");
         s.fault = 403;
-        s.fault_method = passing_methods[_i];
+        s.fault_method = denied_methods[_i];
         s.fault_resource = "leases";
         s.faults_left = 1000;
-        s.b = lead(&s, "pod-b", on_b);
+        s.b = start_elector(&s, "pod-b", on_b);
         fake_run_for(&s.loop, _i == 0 ? 25000 : 35000);
         ck_assert(!s.b_leads);
         fake_cluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
@@ -368,32 +368,32 @@ START_TEST(a_long_denial_makes_no_second_leader)
         fake_run_for(&s.loop, 10000);
         ck_assert(!s.b_leads);
         ck_assert_str_eq(elector_status_text(s.b), "standby, pod-a leads");
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-static bool a_ended(void *ctx)
+static bool a_stopped_leading(void *ctx)
 {
-        return !((struct scene *)ctx)->a_leads;
+        return !((struct fixture *)ctx)->a_leads;
 }
 
-static bool b_is_refused(void *ctx)
+static bool b_is_denied(void *ctx)
 {
-        return strstr(elector_status_text(((struct scene *)ctx)->b), "refuses the lease") != NULL;
+        return strstr(elector_status_text(((struct fixture *)ctx)->b), "refuses the lease") != NULL;
 }
 
-static const int refusals[] = { 401, 403 };
+static const int denial_statuses[] = { 401, 403 };
 
-START_TEST(a_refused_leader_is_no_standby_of_itself)
+START_TEST(denied_leader_is_not_shown_as_standby)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
-        s.a = lead(&s, "pod-a", on_a);
+        fixture_init(&s);
+        s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        s.fault = refusals[_i];
+        s.fault = denial_statuses[_i];
         s.faults_left = 1000;
-        ck_assert(fake_run_until(&s.loop, a_ended, &s));
+        ck_assert(fake_run_until(&s.loop, a_stopped_leading, &s));
         fake_run_for(&s.loop, 1500);
         ck_assert_msg(strncmp(elector_status_text(s.a), "the API server refuses the lease", 32) == 0, "%s",
                 elector_status_text(s.a));
@@ -403,29 +403,29 @@ START_TEST(a_refused_leader_is_no_standby_of_itself)
         s.faults_left = 0;
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert_str_eq(elector_status_text(s.a), "leading");
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(a_refused_standby_says_so_once)
+START_TEST(denied_standby_logs_once)
 {
         FILE *log = tmpfile();
         char line[4096];
         unsigned n = 0;
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         ck_assert_ptr_nonnull(log);
         fake_cluster_put(s.api, "leases", LEASE_OF_A);
-        s.b = lead(&s, "pod-b", on_b);
-        ck_assert(fake_run_until(&s.loop, b_knows, &s));
+        s.b = start_elector(&s, "pod-b", on_b);
+        ck_assert(fake_run_until(&s.loop, b_is_standby, &s));
         ck_assert_int_eq(log_set_level("warn"), 0);
         log_set_fd(fileno(log));
-        s.fault = refusals[_i];
+        s.fault = denial_statuses[_i];
         s.faults_left = 1000;
-        ck_assert(fake_run_until(&s.loop, b_is_refused, &s));
+        ck_assert(fake_run_until(&s.loop, b_is_denied, &s));
         fake_run_for(&s.loop, 30000);
-        ck_assert(b_is_refused(&s));
+        ck_assert(b_is_denied(&s));
         log_set_fd(STDOUT_FILENO);
         rewind(log);
         while (fgets(line, sizeof(line), log))
@@ -434,31 +434,31 @@ START_TEST(a_refused_standby_says_so_once)
         ck_assert_uint_eq(n, 1);
         s.faults_left = 0;
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-static bool asked_often(void *ctx)
+static bool has_failed_three_times(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct fixture *s = ctx;
 
         return s->faults_left <= 997;
 }
 
-START_TEST(an_unwell_server_makes_no_leader)
+START_TEST(no_leader_while_server_fails)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         s.fault = _i == 0 ? 503 : FAKE_CLUSTER_RESET;
         s.faults_left = 1000;
-        s.a = lead(&s, "pod-a", on_a);
-        ck_assert(fake_run_until(&s.loop, asked_often, &s));
+        s.a = start_elector(&s, "pod-a", on_a);
+        ck_assert(fake_run_until(&s.loop, has_failed_three_times, &s));
         ck_assert(!s.a_leads && !elector_is_healthy(s.a));
         s.faults_left = 0;
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert(elector_is_healthy(s.a));
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -466,12 +466,12 @@ static const unsigned slow_ms[] = { 3500, 4400, 5000 }; /* Delay of each write. 
 
 static void on_slow(uv_timer_t *t)
 {
-        fake_cluster_release(((struct scene *)t->data)->api);
+        fake_cluster_release(((struct fixture *)t->data)->api);
 }
 
 static int slow_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         if (strcmp(q->method, "GET") == 0)
                 return FAKE_CLUSTER_NONE;
@@ -479,37 +479,37 @@ static int slow_fault(void *ctx, const struct fake_cluster_request *q)
         return FAKE_CLUSTER_DELAY_REQUEST;
 }
 
-START_TEST(a_slow_server_has_a_leader)
+START_TEST(leadership_is_stable_on_slow_server)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         s.slow_ms = slow_ms[_i];
         s.slow.data = &s;
         ck_assert_int_eq(uv_timer_init(&s.loop, &s.slow), 0);
         fake_cluster_set_fault(s.api, slow_fault, &s);
-        s.a = lead(&s, "pod-a", on_a);
+        s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         fake_run_for(&s.loop, 300000);
         ck_assert_uint_eq(s.changes, 1);
         uv_close((uv_handle_t *)&s.slow, NULL);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
 START_TEST(a_deleted_lease_is_noticed)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
-        s.a = lead(&s, "pod-a", on_a);
+        fixture_init(&s);
+        s.a = start_elector(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         fake_cluster_delete(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME);
         while (s.a_leads)
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert_uint_eq(s.changes, 3);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -518,19 +518,19 @@ START_TEST(leader_closes_at_every_step)
         static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403 };
 
         for (int steps = 0; steps < 25; steps++) {
-                struct scene s;
+                struct fixture s;
 
-                scene_init(&s);
+                fixture_init(&s);
                 s.fault = faults[_i];
                 s.faults_left = steps % 3;
-                s.a = lead(&s, "pod-a", on_a);
+                s.a = start_elector(&s, "pod-a", on_a);
                 for (int i = 0; i < steps; i++)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
                 if (steps % 2)
                         elector_release(s.a, on_released, &s);
                 if (steps % 5 == 0)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
-                scene_fini(&s);
+                fixture_fini(&s);
         }
 }
 END_TEST
@@ -539,10 +539,10 @@ END_TEST
 
 static bool secret_done(void *ctx)
 {
-        return memberlist_secret_exists(((struct scene *)ctx)->secret);
+        return memberlist_secret_exists(((struct fixture *)ctx)->secret);
 }
 
-static void make_secret(struct scene *s, const char *deployment)
+static void make_secret(struct fixture *s, const char *deployment)
 {
         const struct memberlist_secret_conf conf = {
                 .kube = s->k, .ns = "lb", .name = "memberlist", .deployment = deployment
@@ -576,13 +576,13 @@ static const struct {
         { "made, but the answer was lost", "controller", FAKE_CLUSTER_LOSE_RESPONSE, 1, "POST", "secrets", "dep-uid" },
 };
 
-START_TEST(makes_the_secret)
+START_TEST(creates_secret)
 {
-        struct scene s;
+        struct fixture s;
         const cJSON *o;
         const char *value;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "deployments",
                 "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\",\"uid\":\"dep-uid\"}}");
         s.fault = secret_cases[_i].fault;
@@ -600,15 +600,15 @@ START_TEST(makes_the_secret)
         ck_assert_uint_eq(strlen(value), 32); /* The base64 encoding of 22 characters. */
         ck_assert_str_eq(value + 30, "==");
         ck_assert_uint_eq(fake_cluster_count(s.api, "secrets"), 1);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(leaves_a_secret_alone)
+START_TEST(keeps_existing_secret)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "secrets",
                 "{\"metadata\":{\"name\":\"memberlist\",\"namespace\":\"lb\"},\"data\":{\"secretkey\":\"b2xk\"}}");
         make_secret(&s, "controller");
@@ -617,7 +617,7 @@ START_TEST(leaves_a_secret_alone)
                 json_str_at(fake_cluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", ""),
                 "b2xk");
         ck_assert_uint_eq(fake_cluster_requests(s.api, "POST", NULL), 0);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -626,17 +626,17 @@ START_TEST(secrets_differ)
         char first[64] = "";
 
         for (int i = 0; i < 2; i++) {
-                struct scene s;
+                struct fixture s;
                 const char *value;
 
-                scene_init(&s);
+                fixture_init(&s);
                 make_secret(&s, "");
                 ck_assert(fake_run_until(&s.loop, secret_done, &s));
                 value = json_str_at(
                         fake_cluster_get(s.api, "secrets", "lb", "memberlist"), "data.secretkey", "");
                 ck_assert_str_ne(value, first);
                 (void)snprintf(first, sizeof(first), "%s", value);
-                scene_fini(&s);
+                fixture_fini(&s);
         }
 }
 END_TEST
@@ -644,15 +644,15 @@ END_TEST
 START_TEST(secret_closes_at_every_step)
 {
         for (int steps = 0; steps < 25; steps++) {
-                struct scene s;
+                struct fixture s;
 
-                scene_init(&s);
+                fixture_init(&s);
                 s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
                 s.faults_left = steps % 4 == 3 ? 1 : 0;
                 make_secret(&s, "controller");
                 for (int i = 0; i < steps; i++)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
-                scene_fini(&s);
+                fixture_fini(&s);
         }
 }
 END_TEST
@@ -664,21 +664,21 @@ static Suite *suite(void)
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, leads_then_hands_over);
-        tcase_add_test(tc, a_standby_that_ends_leaves_the_lease);
+        tcase_add_test(tc, standby_release_does_not_write_lease);
         tcase_add_test(tc, same_identity_leads_at_once);
-        tcase_add_loop_test(tc, leads_without_the_right_to_leases, 0, (int)ARRAY_LEN(roles));
-        tcase_add_loop_test(tc, why_there_is_no_lease_is_said, 0, (int)ARRAY_LEN(causes));
+        tcase_add_loop_test(tc, leads_without_lease_permission, 0, (int)ARRAY_LEN(roles));
+        tcase_add_loop_test(tc, lease_denial_reason_is_logged, 0, (int)ARRAY_LEN(denial_cases));
         tcase_add_loop_test(
-                tc, a_passing_denial_makes_no_unguarded_leader, 0, (int)ARRAY_LEN(passing_methods));
-        tcase_add_loop_test(tc, a_long_denial_makes_no_second_leader, 0, (int)ARRAY_LEN(passing_methods));
-        tcase_add_loop_test(tc, a_refused_leader_is_no_standby_of_itself, 0, (int)ARRAY_LEN(refusals));
-        tcase_add_loop_test(tc, a_refused_standby_says_so_once, 0, (int)ARRAY_LEN(refusals));
-        tcase_add_loop_test(tc, an_unwell_server_makes_no_leader, 0, 2);
-        tcase_add_loop_test(tc, a_slow_server_has_a_leader, 0, (int)ARRAY_LEN(slow_ms));
+                tc, transient_denial_causes_no_lockless_leader, 0, (int)ARRAY_LEN(denied_methods));
+        tcase_add_loop_test(tc, long_denial_causes_no_second_leader, 0, (int)ARRAY_LEN(denied_methods));
+        tcase_add_loop_test(tc, denied_leader_is_not_shown_as_standby, 0, (int)ARRAY_LEN(denial_statuses));
+        tcase_add_loop_test(tc, denied_standby_logs_once, 0, (int)ARRAY_LEN(denial_statuses));
+        tcase_add_loop_test(tc, no_leader_while_server_fails, 0, 2);
+        tcase_add_loop_test(tc, leadership_is_stable_on_slow_server, 0, (int)ARRAY_LEN(slow_ms));
         tcase_add_test(tc, a_deleted_lease_is_noticed);
         tcase_add_loop_test(tc, leader_closes_at_every_step, 0, 4);
-        tcase_add_loop_test(tc, makes_the_secret, 0, (int)ARRAY_LEN(secret_cases));
-        tcase_add_test(tc, leaves_a_secret_alone);
+        tcase_add_loop_test(tc, creates_secret, 0, (int)ARRAY_LEN(secret_cases));
+        tcase_add_test(tc, keeps_existing_secret);
         tcase_add_test(tc, secrets_differ);
         tcase_add_test(tc, secret_closes_at_every_step);
         suite_add_tcase(s, tc);

@@ -63,7 +63,7 @@ static void start(struct lease *l, const char *identity, uint64_t now_ms)
 
 /* Performs the lease's next request against the server without delay. Returns false if the lease is
  * waiting. */
-static bool act(struct lease *l, struct server *s, uint64_t now_ms)
+static bool run_next_action(struct lease *l, struct server *s, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         CLEANUP(json_deletep) cJSON *seen = NULL;
@@ -95,7 +95,7 @@ static uint64_t run(struct lease *l, struct server *s, uint64_t from_ms, uint64_
         uint64_t held_ms = UINT64_MAX;
 
         for (uint64_t t = from_ms; t <= to_ms; t += 10) {
-                for (int i = 0; i < 20 && act(l, s, t); i++)
+                for (int i = 0; i < 20 && run_next_action(l, s, t); i++)
                         ck_assert_msg(i < 10, "does not settle");
                 if (held_ms == UINT64_MAX && lease_is_held(l, t))
                         held_ms = t;
@@ -123,7 +123,7 @@ START_TEST(init_validates)
 }
 END_TEST
 
-START_TEST(takes_a_missing_lease)
+START_TEST(creates_missing_lease)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -144,7 +144,7 @@ START_TEST(takes_a_missing_lease)
 }
 END_TEST
 
-START_TEST(renews_in_time_and_no_more)
+START_TEST(renews_once_per_interval)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -163,7 +163,7 @@ static const struct {
         const char *identity; /* Identity of the process that starts. */
         const char *lease; /* Spec of the existing Lease, as JSON. */
         uint64_t want_ms; /* Expected time until the process holds the Lease. */
-} find_cases[] = {
+} existing_lease_cases[] = {
         { "another's", "b", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":12}", 12000 },
         { "its own, left over", "a", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":12}", 0 },
         { "released", "b", "{\"holderIdentity\":\"\",\"leaseDurationSeconds\":1}", 0 },
@@ -177,22 +177,22 @@ static const struct {
         { "wrong types", "b", "{\"holderIdentity\":7,\"leaseDurationSeconds\":\"x\"}", 0 },
 };
 
-START_TEST(takes_what_it_finds)
+START_TEST(acquires_existing_lease_when_allowed)
 {
         struct server s = { .rv = 7 };
         struct lease l;
         char text[256];
 
         (void)snprintf(text, sizeof(text), "{\"metadata\":{\"name\":\"l\",\"resourceVersion\":\"7\"}%s%s}",
-                find_cases[_i].lease ? ",\"spec\":" : "", find_cases[_i].lease ? find_cases[_i].lease : "");
+                existing_lease_cases[_i].lease ? ",\"spec\":" : "", existing_lease_cases[_i].lease ? existing_lease_cases[_i].lease : "");
         ck_assert_int_eq(json_parse(&s.lease, text, strlen(text)), 0);
-        start(&l, find_cases[_i].identity, 0);
-        ck_assert_uint_eq(run(&l, &s, 0, 100000), find_cases[_i].want_ms);
+        start(&l, existing_lease_cases[_i].identity, 0);
+        ck_assert_uint_eq(run(&l, &s, 0, 100000), existing_lease_cases[_i].want_ms);
         server_fini(&s);
 }
 END_TEST
 
-START_TEST(waits_for_a_living_holder_then_takes_over)
+START_TEST(takes_over_only_after_holder_stops)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -238,7 +238,7 @@ START_TEST(release_hands_over_at_once)
 }
 END_TEST
 
-START_TEST(a_twin_takes_it_for_good)
+START_TEST(duplicate_identity_takes_over_once)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -264,7 +264,7 @@ START_TEST(a_twin_takes_it_for_good)
 }
 END_TEST
 
-START_TEST(answer_lost_but_carried_out)
+START_TEST(applied_write_with_lost_response_is_detected)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct server s = { .rv = 0 };
@@ -280,7 +280,7 @@ START_TEST(answer_lost_but_carried_out)
         ck_assert_uint_eq(lease_expiry(&l), 12000); /* An unconfirmed write does not extend the lease. */
         ck_assert_int_eq(lease_next(&l, 7999, &at_ms), LEASE_WAIT);
         ck_assert_uint_eq(at_ms, 8000);
-        ck_assert(act(&l, &s, 8000)); /* The read shows that the write was applied. */
+        ck_assert(run_next_action(&l, &s, 8000)); /* The read shows that the write was applied. */
         ck_assert_uint_eq(lease_expiry(&l), 16000);
         for (uint64_t t = 8000; t <= 30000; t += 10) {
                 (void)run(&l, &s, t, t);
@@ -290,7 +290,7 @@ START_TEST(answer_lost_but_carried_out)
 }
 END_TEST
 
-START_TEST(runs_from_the_sending_not_the_answer)
+START_TEST(lease_period_starts_when_write_is_sent)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         CLEANUP(json_deletep) cJSON *seen = NULL;
@@ -325,7 +325,7 @@ START_TEST(each_term_has_its_own_acquire_time)
 }
 END_TEST
 
-START_TEST(deleted_by_hand_is_made_again)
+START_TEST(deleted_lease_is_recreated)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -342,7 +342,7 @@ END_TEST
 
 /* Cases: the holder is alive (0), the holder is dead (1), or the holder is dead and the standby has missed
  * the last renewal (2). */
-START_TEST(deleted_by_hand_is_not_free_at_once)
+START_TEST(deleted_lease_is_not_free_immediately)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -363,7 +363,7 @@ START_TEST(deleted_by_hand_is_not_free_at_once)
 }
 END_TEST
 
-START_TEST(unreachable_server_is_asked_calmly)
+START_TEST(unreachable_server_is_retried_once_a_second)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -397,10 +397,10 @@ END_TEST
 
 /* ---- simulation ---- */
 
-#define WORLD_N 3
+#define N_PROCESSES 3
 
-struct flight { /* One request in flight. */
-        bool on;
+struct sim_request { /* One request in flight. */
+        bool active;
         enum lease_action what;
         char *body;
         uint64_t apply_ms, answer_ms; /* UINT64_MAX means that the request or the response is lost. */
@@ -411,20 +411,20 @@ struct flight { /* One request in flight. */
 
 struct process {
         struct lease l;
-        struct flight f;
-        struct flight late; /* A write that has timed out at the client but will still reach the server. */
+        struct sim_request f;
+        struct sim_request late; /* A write that has timed out at the client but will still reach the server. */
         uint64_t down_until_ms;
         uint64_t timeout_ms;
 };
 
-static void flight_drop(struct flight *f)
+static void request_drop(struct sim_request *f)
 {
         free(f->body);
         cJSON_Delete(f->seen);
-        *f = (struct flight){ .on = false };
+        *f = (struct sim_request){ .active = false };
 }
 
-static void flight_apply(struct flight *f, struct server *s)
+static void request_apply(struct sim_request *f, struct server *s)
 {
         f->applied = true;
         if (f->what == LEASE_READ)
@@ -433,7 +433,7 @@ static void flight_apply(struct flight *f, struct server *s)
                 f->seen = server_get(s);
 }
 
-static void flight_begin(struct process *p, struct rng *rng, uint64_t now_ms)
+static void request_begin(struct process *p, struct rng *rng, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         uint64_t at_ms;
@@ -444,8 +444,8 @@ static void flight_begin(struct process *p, struct rng *rng, uint64_t now_ms)
                 return;
         if (what != LEASE_READ)
                 lease_format_object(&p->l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
-        p->f = (struct flight){
-                .on = true,
+        p->f = (struct sim_request){
+                .active = true,
                 .what = what,
                 .body = what == LEASE_READ ? NULL : buf_take(&body),
                 .apply_ms =
@@ -457,7 +457,7 @@ static void flight_begin(struct process *p, struct rng *rng, uint64_t now_ms)
         p->timeout_ms = now_ms + (what == LEASE_READ ? 3000 : 4500);
 }
 
-static void flight_end(struct process *p, uint64_t now_ms)
+static void request_end(struct process *p, uint64_t now_ms)
 {
         if (p->f.answer_ms > now_ms && p->timeout_ms > now_ms)
                 return;
@@ -470,20 +470,20 @@ static void flight_end(struct process *p, uint64_t now_ms)
         else
                 lease_write_done(&p->l, LEASE_FAILED, NULL, now_ms);
         if (!p->f.applied && p->f.what != LEASE_READ && p->f.apply_ms != UINT64_MAX) {
-                flight_drop(&p->late);
+                request_drop(&p->late);
                 p->late = p->f;
-                p->f = (struct flight){ .on = false };
+                p->f = (struct sim_request){ .active = false };
                 return;
         }
-        flight_drop(&p->f);
+        request_drop(&p->f);
 }
 
-static void world_step(
+static void process_step(
         struct process *p, const char *name, struct server *s, struct rng *rng, uint64_t now_ms)
 {
-        if (p->late.on && now_ms >= p->late.apply_ms) {
-                flight_apply(&p->late, s);
-                flight_drop(&p->late);
+        if (p->late.active && now_ms >= p->late.apply_ms) {
+                request_apply(&p->late, s);
+                request_drop(&p->late);
         }
         if (now_ms < p->down_until_ms)
                 return;
@@ -493,33 +493,33 @@ static void world_step(
         }
         if (rng_below(rng, 40000) == 0) {
                 p->down_until_ms = now_ms + 100 + rng_below(rng, 30000);
-                flight_drop(&p->f);
+                request_drop(&p->f);
                 return;
         }
-        if (!p->f.on)
-                flight_begin(p, rng, now_ms);
-        if (p->f.on && !p->f.applied && now_ms >= p->f.apply_ms)
-                flight_apply(&p->f, s);
-        if (p->f.on)
-                flight_end(p, now_ms);
+        if (!p->f.active)
+                request_begin(p, rng, now_ms);
+        if (p->f.active && !p->f.applied && now_ms >= p->f.apply_ms)
+                request_apply(&p->f, s);
+        if (p->f.active)
+                request_end(p, now_ms);
 }
 
-START_TEST(never_two_at_once)
+START_TEST(never_two_leaders)
 {
-        static const char *const names[WORLD_N] = { "a", "b", "c" };
-        struct process p[WORLD_N] = { { .down_until_ms = 0 } };
+        static const char *const names[N_PROCESSES] = { "a", "b", "c" };
+        struct process p[N_PROCESSES] = { { .down_until_ms = 0 } };
         struct rng rng = { .state = (uint64_t)_i + 1 };
         struct server s = { .rv = 0 };
         uint64_t led_ms = 0, took = 0;
         int last = -1;
 
-        for (int i = 0; i < WORLD_N; i++)
+        for (int i = 0; i < N_PROCESSES; i++)
                 start(&p[i].l, names[i], 1);
         for (uint64_t t = 1; t < 1000000; t += 5) {
                 int holder = -1;
 
-                for (int i = 0; i < WORLD_N; i++) {
-                        world_step(&p[i], names[i], &s, &rng, t);
+                for (int i = 0; i < N_PROCESSES; i++) {
+                        process_step(&p[i], names[i], &s, &rng, t);
                         if (t < p[i].down_until_ms || !lease_is_held(&p[i].l, t))
                                 continue;
                         /* Avoid ck_assert in this hot loop: libcheck sends a message even for an assertion
@@ -536,9 +536,9 @@ START_TEST(never_two_at_once)
         }
         ck_assert_msg(led_ms > 600000, "seed %d: led only %" PRIu64 " ms of 1,000,000", _i + 1, led_ms);
         ck_assert_msg(took >= 2, "seed %d: it never changed hands", _i + 1);
-        for (int i = 0; i < WORLD_N; i++) {
-                flight_drop(&p[i].f);
-                flight_drop(&p[i].late);
+        for (int i = 0; i < N_PROCESSES; i++) {
+                request_drop(&p[i].f);
+                request_drop(&p[i].late);
         }
         server_fini(&s);
 }
@@ -551,19 +551,19 @@ static Suite *suite(void)
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, init_validates, 0, (int)ARRAY_LEN(init_cases));
-        tcase_add_test(tc, takes_a_missing_lease);
-        tcase_add_test(tc, renews_in_time_and_no_more);
-        tcase_add_loop_test(tc, takes_what_it_finds, 0, (int)ARRAY_LEN(find_cases));
-        tcase_add_test(tc, waits_for_a_living_holder_then_takes_over);
+        tcase_add_test(tc, creates_missing_lease);
+        tcase_add_test(tc, renews_once_per_interval);
+        tcase_add_loop_test(tc, acquires_existing_lease_when_allowed, 0, (int)ARRAY_LEN(existing_lease_cases));
+        tcase_add_test(tc, takes_over_only_after_holder_stops);
         tcase_add_test(tc, release_hands_over_at_once);
-        tcase_add_test(tc, a_twin_takes_it_for_good);
-        tcase_add_test(tc, answer_lost_but_carried_out);
-        tcase_add_test(tc, runs_from_the_sending_not_the_answer);
+        tcase_add_test(tc, duplicate_identity_takes_over_once);
+        tcase_add_test(tc, applied_write_with_lost_response_is_detected);
+        tcase_add_test(tc, lease_period_starts_when_write_is_sent);
         tcase_add_test(tc, each_term_has_its_own_acquire_time);
-        tcase_add_test(tc, deleted_by_hand_is_made_again);
-        tcase_add_loop_test(tc, deleted_by_hand_is_not_free_at_once, 0, 3);
-        tcase_add_test(tc, unreachable_server_is_asked_calmly);
-        tcase_add_loop_test(tc, never_two_at_once, 0, 10);
+        tcase_add_test(tc, deleted_lease_is_recreated);
+        tcase_add_loop_test(tc, deleted_lease_is_not_free_immediately, 0, 3);
+        tcase_add_test(tc, unreachable_server_is_retried_once_a_second);
+        tcase_add_loop_test(tc, never_two_leaders, 0, 10);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -16,21 +16,21 @@
 #define STEP    5
 
 /* ROLE_NONE denies everything, like an API server that has just started. */
-enum role { OURS, METALLB, OLD_METALLB, NONE };
+enum role { ROLE_METALLB_C, ROLE_UPSTREAM, ROLE_UPSTREAM_0_14, ROLE_NONE };
 
 struct server {
-        cJSON *lease, *state;
+        cJSON *lease, *confstate;
         int rv;
         enum role role;
-        bool has_no_states; /* The installed CRDs predate ConfigurationState. */
-        unsigned refuses; /* Percentage of Lease requests that are denied although the role allows them. */
+        bool lacks_confstate_crd; /* The installed CRDs predate ConfigurationState. */
+        unsigned lease_denial_percent; /* Percentage of Lease requests that are denied although the role allows them. */
         struct rng rng;
-        unsigned n_refused, n_state_writes;
+        unsigned n_denied, n_state_writes;
 };
 
-struct flight {
-        bool on, applied;
-        struct leader_lock_op ask;
+struct sim_request {
+        bool active, applied;
+        struct leader_lock_op op;
         char *body;
         enum lease_result result;
         cJSON *json;
@@ -41,16 +41,16 @@ struct flight {
 struct process {
         const char *name;
         struct leader_lock l;
-        struct flight f, late;
+        struct sim_request f, late;
         uint64_t down_until_ms; /* UINT64_MAX means that the process is not running and will not restart. */
 };
 
-struct world {
+struct sim {
         struct server s;
         struct process p[N];
-        unsigned bad; /* Percentage of requests that are lost, and likewise of requests that are slow. */
+        unsigned fault_percent; /* Percentage of requests that are lost, and likewise of requests that are slow. */
         uint64_t now_ms;
-        int leads; /* Index of the leading process, or -1. */
+        int leader; /* Index of the leading process, or -1. */
         uint64_t led_ms;
 };
 
@@ -67,12 +67,12 @@ static void set_rv(struct server *s, cJSON *o)
 }
 
 /* Applies a POST, PUT or merge patch to the object *@at. */
-static enum lease_result put(struct server *s, cJSON **at, const struct flight *f)
+static enum lease_result put(struct server *s, cJSON **at, const struct sim_request *f)
 {
         cJSON *o = NULL, *annotations, *item;
 
         ck_assert_int_eq(json_parse(&o, f->body, strlen(f->body)), 0);
-        if ((f->ask.action == LEASE_CREATE) == (*at != NULL)) {
+        if ((f->op.action == LEASE_CREATE) == (*at != NULL)) {
                 cJSON_Delete(o);
                 return *at ? LEASE_CONFLICT : LEASE_MISSING;
         }
@@ -82,7 +82,7 @@ static enum lease_result put(struct server *s, cJSON **at, const struct flight *
                 cJSON_Delete(o);
                 return LEASE_CONFLICT;
         }
-        if (*at && f->ask.target == LEADER_LOCK_ON_CONFSTATE) {
+        if (*at && f->op.target == LEADER_LOCK_ON_CONFSTATE) {
                 annotations = cJSON_GetObjectItem(cJSON_GetObjectItem(*at, "metadata"), "annotations");
                 item = cJSON_DetachItemFromObject(
                         cJSON_GetObjectItem(cJSON_GetObjectItem(o, "metadata"), "annotations"),
@@ -107,35 +107,35 @@ static cJSON *list_of(const cJSON *o)
         return list;
 }
 
-static bool is_refused(struct server *s, enum leader_lock_target on)
+static bool is_denied(struct server *s, enum leader_lock_target on)
 {
         switch (s->role) {
-        case OURS: return on == LEADER_LOCK_ON_LEASE && rng_below(&s->rng, 100) < s->refuses;
-        case METALLB: return on == LEADER_LOCK_ON_LEASE;
-        case OLD_METALLB: return on != LEADER_LOCK_ON_POOLS;
-        case NONE: break;
+        case ROLE_METALLB_C: return on == LEADER_LOCK_ON_LEASE && rng_below(&s->rng, 100) < s->lease_denial_percent;
+        case ROLE_UPSTREAM: return on == LEADER_LOCK_ON_LEASE;
+        case ROLE_UPSTREAM_0_14: return on != LEADER_LOCK_ON_POOLS;
+        case ROLE_NONE: break;
         }
         return true;
 }
 
-static void apply(struct server *s, struct flight *f)
+static void apply(struct server *s, struct sim_request *f)
 {
-        cJSON **at = f->ask.target == LEADER_LOCK_ON_LEASE ? &s->lease : &s->state;
+        cJSON **at = f->op.target == LEADER_LOCK_ON_LEASE ? &s->lease : &s->confstate;
 
         f->applied = true;
         f->result = LEASE_DONE;
-        if (is_refused(s, f->ask.target)) {
+        if (is_denied(s, f->op.target)) {
                 f->result = LEASE_DENIED;
-                s->n_refused++;
-        } else if (f->ask.target == LEADER_LOCK_ON_POOLS) {
+                s->n_denied++;
+        } else if (f->op.target == LEADER_LOCK_ON_POOLS) {
                 f->json = list_of(NULL);
-        } else if (f->ask.target == LEADER_LOCK_ON_CONFSTATE && s->has_no_states) {
+        } else if (f->op.target == LEADER_LOCK_ON_CONFSTATE && s->lacks_confstate_crd) {
                 f->result = LEASE_MISSING;
-        } else if (f->ask.action != LEASE_READ) {
+        } else if (f->op.action != LEASE_READ) {
                 f->result = put(s, at, f);
-                s->n_state_writes += f->ask.target == LEADER_LOCK_ON_CONFSTATE;
+                s->n_state_writes += f->op.target == LEADER_LOCK_ON_CONFSTATE;
                 f->json = f->result == LEASE_DONE ? cJSON_Duplicate(*at, true) : NULL;
-        } else if (f->ask.target == LEADER_LOCK_ON_CONFSTATE) {
+        } else if (f->op.target == LEADER_LOCK_ON_CONFSTATE) {
                 f->json = list_of(*at);
         } else {
                 f->result = *at ? LEASE_DONE : LEASE_MISSING;
@@ -145,173 +145,173 @@ static void apply(struct server *s, struct flight *f)
 
 /* With @remove, deletes the ConfigurationState, as the garbage collector does when the owning Pod is gone.
  * Otherwise simulates a write by another client. */
-static void touch_state(struct server *s, bool remove)
+static void modify_confstate(struct server *s, bool remove)
 {
         if (remove) {
-                cJSON_Delete(s->state);
-                s->state = NULL;
-        } else if (s->state) {
-                set_rv(s, s->state);
+                cJSON_Delete(s->confstate);
+                s->confstate = NULL;
+        } else if (s->confstate) {
+                set_rv(s, s->confstate);
         }
 }
 
-static const char *said(const struct server *s)
+static const char *annotation_value(const struct server *s)
 {
-        const cJSON *all = json_at(s->state, "metadata.annotations");
+        const cJSON *all = json_at(s->confstate, "metadata.annotations");
         const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(all, LEADER_LOCK_ANNOTATION));
 
         return text ? text : "";
 }
 
 /* Sets the Lease marker, as the controller's confstate writer does while the process leads by the Lease. */
-static void say_lease(struct server *s)
+static void set_lease_marker(struct server *s)
 {
         cJSON *meta, *all;
 
-        if (s->role == NONE || strcmp(said(s), LEADER_LOCK_LEASE_MARKER) == 0)
+        if (s->role == ROLE_NONE || strcmp(annotation_value(s), LEADER_LOCK_LEASE_MARKER) == 0)
                 return;
-        if (!s->state) {
-                s->state = cJSON_CreateObject();
-                meta = cJSON_AddObjectToObject(s->state, "metadata");
+        if (!s->confstate) {
+                s->confstate = cJSON_CreateObject();
+                meta = cJSON_AddObjectToObject(s->confstate, "metadata");
                 cJSON_AddStringToObject(meta, "name", LEADER_LOCK_CONFSTATE_NAME);
                 cJSON_AddObjectToObject(meta, "annotations");
         }
-        all = cJSON_GetObjectItem(cJSON_GetObjectItem(s->state, "metadata"), "annotations");
+        all = cJSON_GetObjectItem(cJSON_GetObjectItem(s->confstate, "metadata"), "annotations");
         cJSON_DeleteItemFromObject(all, LEADER_LOCK_ANNOTATION);
         cJSON_AddStringToObject(all, LEADER_LOCK_ANNOTATION, LEADER_LOCK_LEASE_MARKER);
-        set_rv(s, s->state);
+        set_rv(s, s->confstate);
 }
 
 /* ---- processes ---- */
 
-static void drop(struct flight *f)
+static void request_drop(struct sim_request *f)
 {
         free(f->body);
         cJSON_Delete(f->json);
-        *f = (struct flight){ .on = false };
+        *f = (struct sim_request){ .active = false };
 }
 
-static void begin(struct world *w, struct process *p)
+static void request_begin(struct sim *w, struct process *p)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct rng *rng = &w->s.rng;
         uint64_t at_ms, t = w->now_ms;
-        struct leader_lock_op ask = leader_lock_next(&p->l, t, &at_ms);
-        bool slow = rng_below(rng, 100) < w->bad;
+        struct leader_lock_op op = leader_lock_next(&p->l, t, &at_ms);
+        bool slow = rng_below(rng, 100) < w->fault_percent;
 
-        if (ask.action == LEASE_WAIT) {
+        if (op.action == LEASE_WAIT) {
                 /* Avoid ck_assert in this hot loop: libcheck sends a message even for an assertion that
                  * passes. */
                 if (at_ms <= t)
                         ck_abort_msg("%s waits for the past", p->name);
                 return;
         }
-        if (ask.action != LEASE_READ)
-                leader_lock_format_body(&p->l, ask, &body, "n", t, WALL_US + (int64_t)t * 1000);
-        p->f = (struct flight){ .on = true,
-                .ask = ask,
-                .body = ask.action == LEASE_READ ? NULL : buf_take(&body),
-                .apply_ms = rng_below(rng, 100) < w->bad ? UINT64_MAX : t + rng_below(rng, slow ? 20000 : 50),
-                .timeout_ms = t + (ask.action == LEASE_READ ? 3000 : 4500) };
-        p->f.answer_ms = p->f.apply_ms == UINT64_MAX || rng_below(rng, 100) < w->bad
+        if (op.action != LEASE_READ)
+                leader_lock_format_body(&p->l, op, &body, "n", t, WALL_US + (int64_t)t * 1000);
+        p->f = (struct sim_request){ .active = true,
+                .op = op,
+                .body = op.action == LEASE_READ ? NULL : buf_take(&body),
+                .apply_ms = rng_below(rng, 100) < w->fault_percent ? UINT64_MAX : t + rng_below(rng, slow ? 20000 : 50),
+                .timeout_ms = t + (op.action == LEASE_READ ? 3000 : 4500) };
+        p->f.answer_ms = p->f.apply_ms == UINT64_MAX || rng_below(rng, 100) < w->fault_percent
                 ? UINT64_MAX
                 : p->f.apply_ms + rng_below(rng, slow ? 5000 : 50);
 }
 
-static void end(struct process *p, uint64_t now_ms)
+static void request_end(struct process *p, uint64_t now_ms)
 {
         bool is_answered = p->f.applied && p->f.answer_ms <= now_ms;
 
         if (!is_answered && p->f.timeout_ms > now_ms)
                 return;
-        leader_lock_handle_result(&p->l, p->f.ask, is_answered ? p->f.result : LEASE_FAILED, is_answered ? p->f.json : NULL,
+        leader_lock_handle_result(&p->l, p->f.op, is_answered ? p->f.result : LEASE_FAILED, is_answered ? p->f.json : NULL,
                 now_ms);
         if (!p->f.applied && p->f.body && p->f.apply_ms != UINT64_MAX) {
                 /* The write has timed out at the client but will still reach the server. */
-                drop(&p->late);
+                request_drop(&p->late);
                 p->late = p->f;
-                p->f = (struct flight){ .on = false };
+                p->f = (struct sim_request){ .active = false };
                 return;
         }
-        drop(&p->f);
+        request_drop(&p->f);
 }
 
-static void start(struct world *w, int i, const char *name)
+static void start(struct sim *w, int i, const char *name)
 {
-        drop(&w->p[i].f);
+        request_drop(&w->p[i].f);
         w->p[i].name = name;
         w->p[i].down_until_ms = 0;
         ck_assert_int_eq(leader_lock_init(&w->p[i].l, name, w->now_ms), 0);
 }
 
-static void kill_it(struct world *w, int i, uint64_t until_ms)
+static void kill_process(struct sim *w, int i, uint64_t until_ms)
 {
-        drop(&w->p[i].f);
+        request_drop(&w->p[i].f);
         w->p[i].down_until_ms = until_ms;
 }
 
-static void turn(struct world *w, struct process *p)
+static void process_step(struct sim *w, struct process *p)
 {
-        if (p->late.on && w->now_ms >= p->late.apply_ms) {
+        if (p->late.active && w->now_ms >= p->late.apply_ms) {
                 apply(&w->s, &p->late);
-                drop(&p->late);
+                request_drop(&p->late);
         }
         if (w->now_ms < p->down_until_ms)
                 return;
         if (p->down_until_ms > 0)
                 start(w, (int)(p - w->p), p->name);
-        if (!p->f.on)
-                begin(w, p);
-        if (p->f.on && !p->f.applied && w->now_ms >= p->f.apply_ms)
+        if (!p->f.active)
+                request_begin(w, p);
+        if (p->f.active && !p->f.applied && w->now_ms >= p->f.apply_ms)
                 apply(&w->s, &p->f);
-        if (p->f.on)
-                end(p, w->now_ms);
+        if (p->f.active)
+                request_end(p, w->now_ms);
 }
 
-static void step(struct world *w)
+static void step(struct sim *w)
 {
         w->now_ms += STEP;
-        w->leads = -1;
+        w->leader = -1;
         for (int i = 0; i < N; i++) {
-                turn(w, &w->p[i]);
+                process_step(w, &w->p[i]);
                 if (w->now_ms < w->p[i].down_until_ms || !leader_lock_may_write(&w->p[i].l, w->now_ms, 0))
                         continue;
-                if (w->leads >= 0)
-                        ck_abort_msg("%s and %s at %" PRIu64, w->p[w->leads].name, w->p[i].name, w->now_ms);
-                w->leads = i;
+                if (w->leader >= 0)
+                        ck_abort_msg("%s and %s at %" PRIu64, w->p[w->leader].name, w->p[i].name, w->now_ms);
+                w->leader = i;
         }
-        w->led_ms += w->leads >= 0 ? STEP : 0;
+        w->led_ms += w->leader >= 0 ? STEP : 0;
 }
 
 /* Runs for up to @for_ms, until process @i leads; with @i of -1, runs for the whole time. Returns the elapsed
  * time, or UINT64_MAX if process @i did not become the leader. */
-static uint64_t run(struct world *w, int i, uint64_t for_ms)
+static uint64_t run(struct sim *w, int i, uint64_t for_ms)
 {
         uint64_t began_ms = w->now_ms;
 
         while (w->now_ms < began_ms + for_ms) {
                 step(w);
-                if (i >= 0 && w->leads == i)
+                if (i >= 0 && w->leader == i)
                         return w->now_ms - began_ms;
         }
         return UINT64_MAX;
 }
 
-static void world_init(struct world *w, enum role role, uint64_t seed)
+static void sim_init(struct sim *w, enum role role, uint64_t seed)
 {
-        *w = (struct world){ .s = { .role = role, .rng = { .state = seed } }, .now_ms = 1000, .leads = -1 };
+        *w = (struct sim){ .s = { .role = role, .rng = { .state = seed } }, .now_ms = 1000, .leader = -1 };
         for (int i = 0; i < N; i++)
                 w->p[i].down_until_ms = UINT64_MAX;
 }
 
-static void world_fini(struct world *w)
+static void sim_fini(struct sim *w)
 {
         for (int i = 0; i < N; i++) {
-                drop(&w->p[i].f);
-                drop(&w->p[i].late);
+                request_drop(&w->p[i].f);
+                request_drop(&w->p[i].late);
         }
         cJSON_Delete(w->s.lease);
-        cJSON_Delete(w->s.state);
+        cJSON_Delete(w->s.confstate);
 }
 
 /* ---- scenarios ---- */
@@ -319,101 +319,101 @@ static void world_fini(struct world *w)
 static const struct {
         const char *name;
         enum role role;
-        bool has_no_states;
+        bool lacks_confstate_crd;
         uint64_t least_ms, most_ms; /* Expected range of the time until the process leads. */
-        bool by_record, unguarded;
-} starts[] = {
-        { "our roles", OURS, false, 0, 500, false, false },
-        { "our roles, old kinds", OURS, true, 0, 500, false, false },
-        { "MetalLB's", METALLB, false, 5000, 9000, true, false },
-        { "MetalLB's, old kinds", METALLB, true, 5000, 9000, false, true },
-        { "those of 0.14", OLD_METALLB, false, 5000, 9000, false, true },
-        { "an API server that knows none", NONE, false, UINT64_MAX, UINT64_MAX, false, false },
+        bool uses_annotation, lockless;
+} start_cases[] = {
+        { "our roles", ROLE_METALLB_C, false, 0, 500, false, false },
+        { "our roles, old kinds", ROLE_METALLB_C, true, 0, 500, false, false },
+        { "MetalLB's", ROLE_UPSTREAM, false, 5000, 9000, true, false },
+        { "MetalLB's, old kinds", ROLE_UPSTREAM, true, 5000, 9000, false, true },
+        { "those of 0.14", ROLE_UPSTREAM_0_14, false, 5000, 9000, false, true },
+        { "an API server that knows none", ROLE_NONE, false, UINT64_MAX, UINT64_MAX, false, false },
 };
 
-START_TEST(starts_alone)
+START_TEST(single_process_picks_expected_lock)
 {
-        struct world w;
+        struct sim w;
         uint64_t took_ms;
 
-        world_init(&w, starts[_i].role, 1);
-        w.s.has_no_states = starts[_i].has_no_states;
+        sim_init(&w, start_cases[_i].role, 1);
+        w.s.lacks_confstate_crd = start_cases[_i].lacks_confstate_crd;
         start(&w, 0, "a");
         took_ms = run(&w, 0, 300000);
-        ck_assert_msg(took_ms >= starts[_i].least_ms && took_ms <= starts[_i].most_ms, "%s: %" PRIu64,
-                starts[_i].name, took_ms);
-        ck_assert_int_eq(w.p[0].l.uses_annotation, starts[_i].by_record);
-        ck_assert_int_eq(w.p[0].l.lockless, starts[_i].unguarded);
-        if (starts[_i].role != NONE) {
-                w.s.n_refused = 0;
+        ck_assert_msg(took_ms >= start_cases[_i].least_ms && took_ms <= start_cases[_i].most_ms, "%s: %" PRIu64,
+                start_cases[_i].name, took_ms);
+        ck_assert_int_eq(w.p[0].l.uses_annotation, start_cases[_i].uses_annotation);
+        ck_assert_int_eq(w.p[0].l.lockless, start_cases[_i].lockless);
+        if (start_cases[_i].role != ROLE_NONE) {
+                w.s.n_denied = 0;
                 w.led_ms = 0;
                 (void)run(&w, -1, 600000);
                 ck_assert_uint_eq(w.led_ms, 600000); /* Leadership is never interrupted. */
-                ck_assert_uint_le(w.s.n_refused, 22); /* About two denied requests per minute. */
+                ck_assert_uint_le(w.s.n_denied, 22); /* About two denied requests per minute. */
         }
-        if (starts[_i].role == OURS)
+        if (start_cases[_i].role == ROLE_METALLB_C)
                 ck_assert_uint_eq(w.s.n_state_writes, 0);
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
-START_TEST(knows_the_roles_late)
+START_TEST(uses_lease_when_roles_load_late)
 {
-        struct world w;
+        struct sim w;
 
-        world_init(&w, NONE, 1);
+        sim_init(&w, ROLE_NONE, 1);
         start(&w, 0, "a");
         ck_assert_uint_eq(run(&w, 0, 180000), UINT64_MAX);
-        w.s.role = OURS;
+        w.s.role = ROLE_METALLB_C;
         ck_assert_uint_le(run(&w, 0, 10000), 5000);
         ck_assert(!w.p[0].l.uses_annotation);
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
 /* With either lock, one process leads and the other stands by and takes over. */
-START_TEST(two_of_them)
+START_TEST(one_of_two_processes_leads)
 {
-        struct world w;
+        struct sim w;
 
-        world_init(&w, _i ? METALLB : OURS, 1);
+        sim_init(&w, _i ? ROLE_UPSTREAM : ROLE_METALLB_C, 1);
         start(&w, 0, "a");
         ck_assert_uint_lt(run(&w, 0, 60000), 60000);
         start(&w, 1, "b");
         ck_assert_uint_eq(run(&w, 1, 100000), UINT64_MAX);
         ck_assert_str_eq(leader_lock_holder(&w.p[1].l, w.now_ms), "a");
 
-        kill_it(&w, 0, w.now_ms + 100); /* The leader's container is restarted. */
+        kill_process(&w, 0, w.now_ms + 100); /* The leader's container is restarted. */
         ck_assert_uint_le(run(&w, 0, 60000), 1000);
 
         /* The ConfigurationState's status is written frequently, so the release hits a conflict. */
-        touch_state(&w.s, false);
+        modify_confstate(&w.s, false);
         leader_lock_release(&w.p[0].l);
         ck_assert_uint_le(run(&w, 1, 60000), 2000);
-        kill_it(&w, 0, UINT64_MAX);
-        touch_state(&w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
+        kill_process(&w, 0, UINT64_MAX);
+        modify_confstate(&w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
         w.led_ms = 0;
         (void)run(&w, -1, 60000);
         ck_assert_uint_eq(w.led_ms, 60000);
 
         start(&w, 2, "c");
         (void)run(&w, -1, 31000);
-        kill_it(&w, 1, UINT64_MAX); /* The leader crashes. */
-        touch_state(&w.s, true);
+        kill_process(&w, 1, UINT64_MAX); /* The leader crashes. */
+        modify_confstate(&w.s, true);
         ck_assert_uint_le(run(&w, 2, 60000), 15000);
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
 /* A rolling update that changes the roles. The new Pod starts alongside the old Pod, which is terminated once
  * the new Pod is ready. */
-START_TEST(roles_are_replaced)
+START_TEST(rolling_update_changes_roles)
 {
-        static const enum role roles[] = { METALLB, OURS, METALLB };
+        static const enum role roles[] = { ROLE_UPSTREAM, ROLE_METALLB_C, ROLE_UPSTREAM };
         static const char *const names[] = { "a", "b", "c" };
-        struct world w;
+        struct sim w;
 
-        world_init(&w, roles[0], (uint64_t)_i);
+        sim_init(&w, roles[0], (uint64_t)_i);
         start(&w, 0, names[0]);
         ck_assert_uint_lt(run(&w, 0, 60000), 60000);
         for (int i = 1; i < N; i++) {
@@ -422,45 +422,45 @@ START_TEST(roles_are_replaced)
                 (void)run(&w, -1, 500 + rng_below(&w.s.rng, 100000));
                 leader_lock_release(&w.p[i - 1].l);
                 (void)run(&w, -1, 500);
-                kill_it(&w, i - 1, UINT64_MAX);
-                ck_assert_uint_le(run(&w, i, 60000), roles[i] == OURS ? 15000 : 40000);
-                ck_assert_int_eq(w.p[i].l.uses_annotation, roles[i] == METALLB);
-                if (roles[i] == OURS)
-                        ck_assert_str_eq(said(&w.s), "leases/metallb-controller");
+                kill_process(&w, i - 1, UINT64_MAX);
+                ck_assert_uint_le(run(&w, i, 60000), roles[i] == ROLE_METALLB_C ? 15000 : 40000);
+                ck_assert_int_eq(w.p[i].l.uses_annotation, roles[i] == ROLE_UPSTREAM);
+                if (roles[i] == ROLE_METALLB_C)
+                        ck_assert_str_eq(annotation_value(&w.s), "leases/metallb-controller");
         }
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
 /* Only the roles change. The leader switches to the Lease without interruption. */
-START_TEST(gets_the_right_while_it_leads)
+START_TEST(leader_switches_to_lease_when_permitted)
 {
-        struct world w;
+        struct sim w;
 
-        world_init(&w, _i ? OLD_METALLB : METALLB, 1);
+        sim_init(&w, _i ? ROLE_UPSTREAM_0_14 : ROLE_UPSTREAM, 1);
         start(&w, 0, "a");
         ck_assert_uint_lt(run(&w, 0, 60000), 60000);
-        w.s.role = OURS;
+        w.s.role = ROLE_METALLB_C;
         w.led_ms = 0;
         (void)run(&w, -1, 70000);
         ck_assert_uint_eq(w.led_ms, 70000);
         ck_assert(!w.p[0].l.uses_annotation && !w.p[0].l.lockless && w.p[0].l.leads_by_lease);
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
-START_TEST(loses_the_right_for_good)
+START_TEST(revoked_lease_falls_back_to_annotation)
 {
-        struct world w;
+        struct sim w;
 
-        world_init(&w, OURS, 1);
+        sim_init(&w, ROLE_METALLB_C, 1);
         start(&w, 0, "a");
         ck_assert_uint_lt(run(&w, 0, 60000), 60000);
-        w.s.role = METALLB;
+        w.s.role = ROLE_UPSTREAM;
         (void)run(&w, -1, 12000);
         ck_assert_uint_ge(run(&w, 0, 700000), 580000);
         ck_assert(w.p[0].l.uses_annotation);
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
@@ -468,7 +468,7 @@ END_TEST
 
 /* True if a running process holds a lock. That process's Pod owns the ConfigurationState, so the object is
  * not garbage-collected. */
-static bool has_owner(const struct world *w)
+static bool has_owner(const struct sim *w)
 {
         bool found = false;
 
@@ -478,39 +478,39 @@ static bool has_owner(const struct world *w)
         return found;
 }
 
-START_TEST(never_two_at_once)
+START_TEST(never_two_leaders)
 {
         static const char *const names[N] = { "a", "b", "c" };
-        struct world w;
+        struct sim w;
         struct rng rng = { .state = (uint64_t)_i + 1 };
-        uint64_t young_until_ms = 0;
-        enum role role = OURS;
+        uint64_t denies_all_until_ms = 0;
+        enum role role = ROLE_METALLB_C;
 
-        world_init(&w, OURS, (uint64_t)_i + 100);
-        w.bad = 10;
-        w.s.refuses = (unsigned)_i % 3 * 10;
+        sim_init(&w, ROLE_METALLB_C, (uint64_t)_i + 100);
+        w.fault_percent = 10;
+        w.s.lease_denial_percent = (unsigned)_i % 3 * 10;
         for (int i = 0; i < N; i++)
                 start(&w, i, names[i]);
         for (uint64_t t = 0; t < 1000000; t += STEP) {
                 int i = (int)rng_below(&rng, N);
 
                 if (rng_below(&rng, 40000) == 0)
-                        kill_it(&w, i, w.now_ms + 100 + rng_below(&rng, 30000));
+                        kill_process(&w, i, w.now_ms + 100 + rng_below(&rng, 30000));
                 if (rng_below(&rng, 40000) == 0)
-                        young_until_ms = w.now_ms + rng_below(&rng, 90000);
+                        denies_all_until_ms = w.now_ms + rng_below(&rng, 90000);
                 if (rng_below(&rng, 40000) == 0)
-                        role = role == OURS ? METALLB : OURS;
+                        role = role == ROLE_METALLB_C ? ROLE_UPSTREAM : ROLE_METALLB_C;
                 if (rng_below(&rng, 10000) == 0)
-                        touch_state(&w.s, !has_owner(&w) && rng_below(&rng, 2) == 0);
-                w.s.role = w.now_ms < young_until_ms ? NONE : role;
+                        modify_confstate(&w.s, !has_owner(&w) && rng_below(&rng, 2) == 0);
+                w.s.role = w.now_ms < denies_all_until_ms ? ROLE_NONE : role;
                 step(&w);
-                if (w.leads >= 0 && w.p[w.leads].l.leads_by_lease && rng_below(&rng, 100) == 0)
-                        say_lease(&w.s);
+                if (w.leader >= 0 && w.p[w.leader].l.leads_by_lease && rng_below(&rng, 100) == 0)
+                        set_lease_marker(&w.s);
         }
         /* The threshold is low, because a process that once had the Lease permission takes a long time to
          * conclude that it was revoked. */
         ck_assert_msg(w.led_ms > 100000, "seed %d: led only %" PRIu64 " ms of 1,000,000", _i, w.led_ms);
-        world_fini(&w);
+        sim_fini(&w);
 }
 END_TEST
 
@@ -520,13 +520,13 @@ int main(void)
         TCase *tc = tcase_create("locks");
 
         tcase_set_timeout(tc, 120);
-        tcase_add_loop_test(tc, starts_alone, 0, (int)ARRAY_LEN(starts));
-        tcase_add_test(tc, knows_the_roles_late);
-        tcase_add_loop_test(tc, two_of_them, 0, 2);
-        tcase_add_loop_test(tc, roles_are_replaced, 0, 10);
-        tcase_add_loop_test(tc, gets_the_right_while_it_leads, 0, 2);
-        tcase_add_test(tc, loses_the_right_for_good);
-        tcase_add_loop_test(tc, never_two_at_once, 0, 60);
+        tcase_add_loop_test(tc, single_process_picks_expected_lock, 0, (int)ARRAY_LEN(start_cases));
+        tcase_add_test(tc, uses_lease_when_roles_load_late);
+        tcase_add_loop_test(tc, one_of_two_processes_leads, 0, 2);
+        tcase_add_loop_test(tc, rolling_update_changes_roles, 0, 10);
+        tcase_add_loop_test(tc, leader_switches_to_lease_when_permitted, 0, 2);
+        tcase_add_test(tc, revoked_lease_falls_back_to_annotation);
+        tcase_add_loop_test(tc, never_two_leaders, 0, 60);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
