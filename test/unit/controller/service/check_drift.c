@@ -5,7 +5,7 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-static uint64_t owner(const char *meta, const char *spec, const char *status, const char *announced)
+static uint64_t inputs_hash(const char *meta, const char *spec, const char *status, const char *announced)
 {
         const struct patch_announced w = { announced ? PATCH_SET : PATCH_KEEP, true, "", announced };
         struct object *o =
@@ -17,22 +17,22 @@ static uint64_t owner(const char *meta, const char *spec, const char *status, co
 }
 
 /* The controller's own writes must not look like an edit by the user. */
-START_TEST(a_wish_is_another_content_and_our_own_write_is_not)
+START_TEST(inputs_hash_ignores_controller_writes)
 {
         const char *lb = "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]";
-        uint64_t h = owner("'annotations':{'metallb.io/x':'b'}", lb, NULL, NULL);
+        uint64_t h = inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL, NULL);
 
         ck_assert(h ==
-                owner("'annotations':{'metallb.io/x':'b','metallb.io/ip-allocated-from-pool':'p'}", lb,
+                inputs_hash("'annotations':{'metallb.io/x':'b','metallb.io/ip-allocated-from-pool':'p'}", lb,
                         "'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}", NULL));
-        ck_assert(h != owner("'annotations':{'metallb.io/x':'c'}", lb, NULL, NULL));
-        ck_assert(h != owner("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, NULL, NULL));
-        ck_assert(h != owner("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", NULL, NULL));
-        ck_assert(h != owner("'annotations':{'metallb.io/x':'b'}", lb, NULL, "announced by n1"));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'c'}", lb, NULL, NULL));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, NULL, NULL));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", NULL, NULL));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL, "announced by n1"));
 }
 END_TEST
 
-START_TEST(a_plan_is_what_it_leaves_in_the_object)
+START_TEST(plan_hash_covers_only_resulting_content)
 {
         const struct patch_announced keep = { .action = PATCH_KEEP },
                                      set = { PATCH_SET, true, "", "announced by n1" };
@@ -56,13 +56,13 @@ START_TEST(a_plan_is_what_it_leaves_in_the_object)
 }
 END_TEST
 
-static unsigned next(struct drift_tracker *f, const char *ip, const char *there)
+static unsigned check_and_record_write(struct drift_tracker *f, const char *ip, const char *status)
 {
         const struct patch_announced keep = { .action = PATCH_KEEP };
         const struct service_ingress in = { .ip = ip, .ip_mode = "" };
         const struct plan p = { .ingress = &in, .n_ingress = 1 };
         struct object *o =
-                object_make(service_decode, &(struct object_text){ "d", "x", 1, NULL, NULL, there });
+                object_make(service_decode, &(struct object_text){ "d", "x", 1, NULL, NULL, status });
         uint64_t hash = drift_hash_plan(&p, &keep);
         unsigned n = drift_check_write(f, service_of(o), &keep, hash, 1000);
 
@@ -73,22 +73,22 @@ static unsigned next(struct drift_tracker *f, const char *ip, const char *there)
 
 #define HAS(ip) "'loadBalancer':{'ingress':[{'ip':'" ip "','ipMode':'VIP'}]}"
 
-START_TEST(only_what_others_change_back_is_a_fight)
+START_TEST(only_reverts_count_as_conflict)
 {
         struct drift_tracker f = { 0 };
 
         for (int i = 0; i < 10; i++)
                 ck_assert_uint_eq(
-                        next(&f, i % 2 ? "10.0.0.1" : "10.0.0.2", i % 2 ? HAS("10.0.0.2") : HAS("10.0.0.1")),
+                        check_and_record_write(&f, i % 2 ? "10.0.0.1" : "10.0.0.2", i % 2 ? HAS("10.0.0.2") : HAS("10.0.0.1")),
                         0);
         ck_assert(!drift_is_conflict(&f));
         for (unsigned i = 0; i < 10; i++)
-                ck_assert_uint_eq(next(&f, "10.0.0.1", HAS("10.0.0.9")), i < 3 ? 0 : i - 2);
+                ck_assert_uint_eq(check_and_record_write(&f, "10.0.0.1", HAS("10.0.0.9")), i < 3 ? 0 : i - 2);
         ck_assert(drift_is_conflict(&f));
         /* Another part of the Service is reverted, such as a deprecated annotation. */
         f = (struct drift_tracker){ 0 };
         for (unsigned i = 0; i < 10; i++)
-                ck_assert_uint_eq(next(&f, "10.0.0.1", HAS("10.0.0.1")), i < 4 ? 0 : i - 3);
+                ck_assert_uint_eq(check_and_record_write(&f, "10.0.0.1", HAS("10.0.0.1")), i < 4 ? 0 : i - 3);
 }
 END_TEST
 
@@ -98,8 +98,8 @@ int main(void)
         TCase *tc = tcase_create("content");
 
         suite_add_tcase(s, tc);
-        tcase_add_test(tc, a_wish_is_another_content_and_our_own_write_is_not);
-        tcase_add_test(tc, a_plan_is_what_it_leaves_in_the_object);
-        tcase_add_test(tc, only_what_others_change_back_is_a_fight);
+        tcase_add_test(tc, inputs_hash_ignores_controller_writes);
+        tcase_add_test(tc, plan_hash_covers_only_resulting_content);
+        tcase_add_test(tc, only_reverts_count_as_conflict);
         return unit_main(s);
 }

@@ -17,7 +17,7 @@
 
 /* Services and namespaces have separate watches, so objects that are created together can arrive in any
  * order. In the last case, the namespace never arrives. */
-START_TEST(a_service_may_come_before_its_namespace)
+START_TEST(service_waits_for_its_namespace)
 {
         struct controller_fixture s;
 
@@ -43,7 +43,7 @@ START_TEST(a_service_may_come_before_its_namespace)
 END_TEST
 
 /* The write of an address is rejected. The Service is then deleted, or changed to another type. */
-START_TEST(what_never_came_true_is_not_said)
+START_TEST(no_event_for_unwritten_address)
 {
         struct controller_fixture s;
 
@@ -67,15 +67,15 @@ START_TEST(what_never_came_true_is_not_said)
 }
 END_TEST
 
-struct refusal {
+struct rejection_case {
         int fault;
-        const char *words;
+        const char *message;
 };
 
-static const struct refusal refusals[] = { { FAKE_CLUSTER_POLICY_403, "ValidatingAdmissionPolicy 'p'" },
+static const struct rejection_case rejection_cases[] = { { FAKE_CLUSTER_POLICY_403, "ValidatingAdmissionPolicy 'p'" },
         { 403, "cannot" } };
 
-static void count_refusals(void *ctx, const char *resource, cJSON *object)
+static void count_rejection_events(void *ctx, const char *resource, cJSON *object)
 {
         struct controller_fixture *s = ctx;
 
@@ -88,18 +88,18 @@ static void count_refusals(void *ctx, const char *resource, cJSON *object)
 
 /* A temporary rejection causes no event. A persistent rejection causes one event per hour, which is how long
  * the API server keeps events. */
-START_TEST(a_lasting_refusal_is_said_to_the_owner)
+START_TEST(persistent_rejection_records_event)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
         controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
-        s.fault = refusals[_i].fault;
-        s.want_name = refusals[_i].words;
+        s.fault = rejection_cases[_i].fault;
+        s.want_name = rejection_cases[_i].message;
         s.faults_left = 100000;
         s.contains = "/services/s0/status";
-        fake_cluster_set_mutator(s.api, count_refusals, &s);
+        fake_cluster_set_mutator(s.api, count_rejection_events, &s);
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 25000);
         ck_assert_uint_eq(s.reverts, 0);
@@ -116,7 +116,7 @@ START_TEST(a_lasting_refusal_is_said_to_the_owner)
 END_TEST
 
 /* Deletes the Service just before the controller's write, and delays the response to that write. */
-static int deletes_it(void *ctx, const struct fake_cluster_request *q)
+static int delete_before_write(void *ctx, const struct fake_cluster_request *q)
 {
         struct controller_fixture *s = ctx;
 
@@ -127,7 +127,7 @@ static int deletes_it(void *ctx, const struct fake_cluster_request *q)
         return FAKE_CLUSTER_DELAY_RESPONSE;
 }
 
-START_TEST(a_service_made_again_during_its_write_gets_its_address_at_once)
+START_TEST(service_recreated_during_write_gets_ip_immediately)
 {
         struct controller_fixture s;
 
@@ -135,7 +135,7 @@ START_TEST(a_service_made_again_during_its_write_gets_its_address_at_once)
         controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.faults_left = 1;
-        fake_cluster_set_fault(s.api, deletes_it, &s);
+        fake_cluster_set_fault(s.api, delete_before_write, &s);
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 500);
         ck_assert_int_eq(s.faults_left, 0);
@@ -160,7 +160,7 @@ static void wipe(void *ctx, const char *resource, cJSON *object)
                 cJSON_GetObjectItem(object, "status"), "others", cJSON_CreateNumber(++s->reverts));
 }
 
-START_TEST(a_fight_does_not_delay_what_the_owner_asks_for)
+START_TEST(write_conflict_does_not_delay_user_edit)
 {
         struct controller_fixture s;
 
@@ -197,7 +197,7 @@ static void write_node(void *ctx, const char *resource, cJSON *object)
         }
 }
 
-START_TEST(a_fight_is_said_with_what_the_other_one_writes)
+START_TEST(write_conflict_event_names_foreign_ip)
 {
         struct controller_fixture s;
 
@@ -214,13 +214,13 @@ END_TEST
 
 static const char *pool_of_s0(const struct controller_fixture *s)
 {
-        const cJSON *notes = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations");
+        const cJSON *annotations = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations");
 
         return cJSON_GetStringValue(
-                cJSON_GetObjectItemCaseSensitive(notes, "metallb.io/ip-allocated-from-pool"));
+                cJSON_GetObjectItemCaseSensitive(annotations, "metallb.io/ip-allocated-from-pool"));
 }
 
-START_TEST(a_pool_that_is_renamed_again_and_again_is_no_fight)
+START_TEST(repeated_pool_rename_is_not_a_conflict)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         static const char *const names[] = { "p", "q" };
@@ -243,7 +243,7 @@ START_TEST(a_pool_that_is_renamed_again_and_again_is_no_fight)
 }
 END_TEST
 
-static void keeps_its_address(void *ctx, const char *resource, cJSON *object)
+static void assert_ip_unchanged(void *ctx, const char *resource, cJSON *object)
 {
         const cJSON *list = json_at(object, "status.loadBalancer.ingress");
 
@@ -258,7 +258,7 @@ static const char *validity_of(const struct controller_fixture *s, const char *p
 }
 
 /* Renames a pool as `helm upgrade` does: the new pool is created before the old one is deleted. */
-START_TEST(a_pool_may_have_its_new_name_beside_the_old_one)
+START_TEST(pool_rename_by_create_then_delete_keeps_ip)
 {
         const char *old = _i == 0 ? "a" : "z";
         struct controller_fixture s;
@@ -268,7 +268,7 @@ START_TEST(a_pool_may_have_its_new_name_beside_the_old_one)
         controller_fixture_put_pool(&s, old, "10.0.0.8/31");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
-        fake_cluster_set_mutator(s.api, keeps_its_address, NULL);
+        fake_cluster_set_mutator(s.api, assert_ip_unchanged, NULL);
         controller_fixture_put_pool(&s, "new", "10.0.0.8/31");
         fake_run_for(&s.loop, 10000);
         controller_fixture_restart(&s);
@@ -286,7 +286,7 @@ START_TEST(a_pool_may_have_its_new_name_beside_the_old_one)
 }
 END_TEST
 
-static void put_one(struct controller_fixture *s, const char *name, const char *type, const char *wish, const char *has)
+static void put_one(struct controller_fixture *s, const char *name, const char *type, const char *requested_ip, const char *status_ip)
 {
         char text[640];
 
@@ -294,11 +294,11 @@ static void put_one(struct controller_fixture *s, const char *name, const char *
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\",\"annotations\":{\"metallb.io/loadBalancerIPs\":"
                 "\"%s\"}},\"spec\":{\"type\":\"%s\",\"clusterIPs\":[\"10.96.0.1\"],\"ports\":[{\"port\":80}]},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"%s\"}]}}}",
-                name, wish, type, has);
+                name, requested_ip, type, status_ip);
         fake_cluster_put(s->api, "services", text);
 }
 
-static const char *words_of(const struct controller_fixture *s, const char *name)
+static const char *condition_message_of(const struct controller_fixture *s, const char *name)
 {
         return condition_field(
                 fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
@@ -307,9 +307,9 @@ static const char *words_of(const struct controller_fixture *s, const char *name
 /* s0 must give up its address, but all updates to its status are rejected, for example by an admission
  * policy. s1 waits for that address, either explicitly or as the only address of the pool. In the end the
  * updates succeed, or s0 is deleted (cases 2 and 3). */
-START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
+START_TEST(ip_stuck_in_status_is_not_reused)
 {
-        bool moves = _i % 2 == 0, goes = _i > 1;
+        bool moves = _i % 2 == 0, is_deleted = _i > 1;
         struct controller_fixture s;
 
         controller_fixture_init(&s);
@@ -329,14 +329,14 @@ START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_str_eq(service_ip(&s, "s1"), "");
         ck_assert_msg(
-                strstr(words_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0") != NULL,
-                "s1: %s", words_of(&s, "s1"));
+                strstr(condition_message_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0") != NULL,
+                "s1: %s", condition_message_of(&s, "s1"));
         s.faults_left = 0;
-        if (goes)
+        if (is_deleted)
                 fake_cluster_delete(s.api, "services", "d", "s0");
-        fake_run_for(&s.loop, goes ? 500 : 400000);
+        fake_run_for(&s.loop, is_deleted ? 500 : 400000);
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
-        if (!goes)
+        if (!is_deleted)
                 ck_assert_str_eq(service_ip(&s, "s0"), moves ? "10.0.0.11" : "");
         controller_fixture_fini(&s);
 }
@@ -344,7 +344,7 @@ END_TEST
 
 /* The Service is planned three times: the first write is rejected, the second succeeds, and the watch event
  * for it causes a third plan. */
-START_TEST(counted_by_the_names_of_metallbs_libraries)
+START_TEST(exports_controller_runtime_metrics)
 {
         static const char *const lines[] = {
                 "controller_runtime_reconcile_total{controller=\"service\",result=\"error\"} 1\n",
@@ -380,13 +380,13 @@ static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
         struct controller_fixture *s = ctx;
         const cJSON *old = fake_cluster_get(s->api, "services", "d", "s0");
 
-        count_refusals(ctx, resource, object);
+        count_rejection_events(ctx, resource, object);
         if (strcmp(resource, "services") == 0 && strcmp(json_str_at(object, "metadata.name", ""), "s0") == 0)
                 cJSON_ReplaceItemInObject(object, "status", cJSON_Duplicate(json_at(old, "status"), true));
 }
 
 /* Starts the manager with a pool of @range, and with 10.0.0.11 assigned to s0. */
-static void settled(struct controller_fixture *s, const char *range)
+static void start_with_assigned_s0(struct controller_fixture *s, const char *range)
 {
         controller_fixture_init(s);
         controller_fixture_put_pool(s, "p", range);
@@ -396,11 +396,11 @@ static void settled(struct controller_fixture *s, const char *range)
 }
 
 /* The API server responds with 200 but stores nothing. */
-START_TEST(a_write_that_a_policy_undoes_frees_nothing)
+START_TEST(write_undone_by_policy_releases_nothing)
 {
         struct controller_fixture s;
 
-        settled(&s, "10.0.0.10/31");
+        start_with_assigned_s0(&s, "10.0.0.10/31");
         s.want_name = "accepted but not stored";
         fake_cluster_set_mutator(s.api, undo_status_of_s0, &s);
         put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.11");
@@ -419,11 +419,11 @@ START_TEST(a_write_that_a_policy_undoes_frees_nothing)
 END_TEST
 
 /* The annotation with the new pool is stored, but the new address is not. */
-START_TEST(nor_does_one_that_is_undone_in_part)
+START_TEST(partly_undone_write_releases_nothing)
 {
         struct controller_fixture s;
 
-        settled(&s, "10.0.0.11/32");
+        start_with_assigned_s0(&s, "10.0.0.11/32");
         controller_fixture_put_pool(&s, "q", "10.0.0.20/32");
         put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "");
         fake_run_for(&s.loop, 1000);
@@ -437,11 +437,11 @@ START_TEST(nor_does_one_that_is_undone_in_part)
 }
 END_TEST
 
-START_TEST(a_status_that_is_changed_twice_is_put_back)
+START_TEST(status_changed_twice_is_restored)
 {
         struct controller_fixture s;
 
-        settled(&s, "10.0.0.8/29");
+        start_with_assigned_s0(&s, "10.0.0.8/29");
         s.fault = 409;
         s.faults_left = 1;
         s.contains = "/s0/status";
@@ -455,21 +455,21 @@ START_TEST(a_status_that_is_changed_twice_is_put_back)
 END_TEST
 
 /* After the controller's writes were rejected for a long time, another client corrects the status. */
-START_TEST(old_refusals_are_forgotten)
+START_TEST(backoff_resets_once_status_is_correct)
 {
-        CLEANUP(freep) char *right = NULL;
+        CLEANUP(freep) char *correct = NULL;
         struct controller_fixture s;
 
-        settled(&s, "10.0.0.8/29");
+        start_with_assigned_s0(&s, "10.0.0.8/29");
         /* Wait until the condition reports that no node announces the address. */
         fake_run_for(&s.loop, 10000);
-        right = cJSON_PrintUnformatted(fake_cluster_get(s.api, "services", "d", "s0"));
+        correct = cJSON_PrintUnformatted(fake_cluster_get(s.api, "services", "d", "s0"));
         s.fault = 422;
         s.faults_left = 1000;
         s.contains = "/s0/status";
         put_one(&s, "s0", "LoadBalancer", "", "");
         fake_run_for(&s.loop, 60000);
-        fake_cluster_put(s.api, "services", right);
+        fake_cluster_put(s.api, "services", correct);
         fake_run_for(&s.loop, 2000);
         s.faults_left = 1;
         put_one(&s, "s0", "LoadBalancer", "", "");
@@ -480,7 +480,7 @@ START_TEST(old_refusals_are_forgotten)
 END_TEST
 
 /* s0 has been written, but the watch has not delivered that write yet, and its pool stops allowing s0. */
-START_TEST(what_was_just_written_has_to_leave_too)
+START_TEST(unobserved_write_is_tracked_as_pending_release)
 {
         struct controller_fixture s;
 
@@ -517,11 +517,11 @@ START_TEST(what_was_just_written_has_to_leave_too)
 }
 END_TEST
 
-START_TEST(a_long_fight_never_starts_over)
+START_TEST(long_write_conflict_stays_at_max_backoff)
 {
         struct controller_fixture s;
 
-        settled(&s, "10.0.0.8/29");
+        start_with_assigned_s0(&s, "10.0.0.8/29");
         fake_cluster_set_mutator(s.api, wipe, &s);
         put_one(&s, "s0", "LoadBalancer", "", "");
         fake_run_for(&s.loop, 120000);
@@ -532,7 +532,7 @@ START_TEST(a_long_fight_never_starts_over)
 }
 END_TEST
 
-static void count_words(void *ctx, const char *resource, cJSON *object)
+static void count_matching_events(void *ctx, const char *resource, cJSON *object)
 {
         struct controller_fixture *s = ctx;
 
@@ -541,13 +541,13 @@ static void count_words(void *ctx, const char *resource, cJSON *object)
 }
 
 /* The pool is renamed so often that the writes are throttled. */
-START_TEST(nobody_is_blamed_for_our_own_changes)
+START_TEST(own_changes_record_no_conflict_event)
 {
         struct controller_fixture s;
 
-        settled(&s, "10.0.0.11/32");
+        start_with_assigned_s0(&s, "10.0.0.11/32");
         s.want_name = "keeps changing";
-        fake_cluster_set_mutator(s.api, count_words, &s);
+        fake_cluster_set_mutator(s.api, count_matching_events, &s);
         for (int i = 0; i < 40; i++) {
                 fake_cluster_delete(s.api, "ipaddresspools", "lb", i % 2 ? "q" : "p");
                 controller_fixture_put_pool(&s, i % 2 ? "p" : "q", "10.0.0.11/32");
@@ -560,7 +560,7 @@ END_TEST
 
 /* The pool is created while the controller is idle (case 0), or while it is removing its condition from the
  * Service (case 1). */
-START_TEST(who_wrote_a_foreign_address_is_named)
+START_TEST(event_names_writer_of_foreign_ip)
 {
         struct controller_fixture s;
 
@@ -574,7 +574,7 @@ START_TEST(who_wrote_a_foreign_address_is_named)
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]},"
                 "\"conditions\":[{\"type\":\"metallb.io/IPAllocated\",\"status\":\"False\"}]}}");
         s.want_name = "192.0.2.1 was written by cilium-lb-ipam. ";
-        fake_cluster_set_mutator(s.api, count_words, &s);
+        fake_cluster_set_mutator(s.api, count_matching_events, &s);
         s.fault = FAKE_CLUSTER_DELAY_REQUEST;
         s.faults_left = _i;
         s.contains = "/s0/status";
@@ -592,7 +592,7 @@ END_TEST
 
 /* Two Services request each other's addresses, but the status of s1 cannot be updated. s0 keeps its old
  * address in its status and gets an event. */
-START_TEST(an_exchange_with_one_that_cannot_be_written)
+START_TEST(swap_waits_for_unwritable_member)
 {
         struct controller_fixture s;
         size_t n_events;
@@ -625,7 +625,7 @@ START_TEST(an_exchange_with_one_that_cannot_be_written)
 }
 END_TEST
 
-static bool is_back(void *ctx)
+static bool ips_are_restored(void *ctx)
 {
         struct controller_fixture *s = ctx;
         const char *here = service_ip(s, "s0"), *there = service_ip(s, "s1");
@@ -635,7 +635,7 @@ static bool is_back(void *ctx)
 }
 
 /* The first write fails with a conflict, so each Service waits for the other's status update. */
-START_TEST(statuses_that_somebody_swapped)
+START_TEST(externally_swapped_statuses_are_restored)
 {
         struct controller_fixture s;
 
@@ -645,7 +645,7 @@ START_TEST(statuses_that_somebody_swapped)
         put_one(&s, "s1", "LoadBalancer", "", "10.0.0.11");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
-        ck_assert(is_back(&s));
+        ck_assert(ips_are_restored(&s));
         s.fault = 409;
         s.faults_left = 1;
         s.method = "PATCH";
@@ -653,10 +653,10 @@ START_TEST(statuses_that_somebody_swapped)
         s.contains = "/s0/";
         put_one(&s, "s0", "LoadBalancer", "", "10.0.0.11");
         put_one(&s, "s1", "LoadBalancer", "", "10.0.0.10");
-        ck_assert(fake_run_until(&s.loop, is_back, &s));
+        ck_assert(fake_run_until(&s.loop, ips_are_restored, &s));
         ck_assert_int_eq(s.faults_left, 0);
         controller_fixture_wait_idle(&s);
-        ck_assert(is_back(&s));
+        ck_assert(ips_are_restored(&s));
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -668,7 +668,7 @@ END_TEST
 
 /* e0 exists before the controller starts. e1 lists an address that s0 already has, and gets a warning
  * event. */
-START_TEST(an_external_ip_is_given_to_nobody_else)
+START_TEST(external_ip_is_not_allocated_to_others)
 {
         struct controller_fixture s;
         size_t n_events;
@@ -695,7 +695,7 @@ START_TEST(an_external_ip_is_given_to_nobody_else)
 }
 END_TEST
 
-START_TEST(a_pool_that_was_gone_for_a_minute)
+START_TEST(recreated_pool_restores_previous_ip)
 {
         struct controller_fixture s;
 
@@ -716,25 +716,25 @@ START_TEST(a_pool_that_was_gone_for_a_minute)
 }
 END_TEST
 
-#define FOR_WHO_ASKS(generation, auto_assign) \
+#define POOL_WITH_AUTO_ASSIGN(generation, auto_assign) \
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":" generation \
         "},\"spec\":{\"addresses\":" \
         "[\"10.0.0.10/32\"],\"autoAssign\":" auto_assign "}}"
 
-START_TEST(another_load_balancer_is_left_alone_until_a_pool_serves)
+START_TEST(foreign_status_is_kept_until_a_pool_can_serve)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
-        fake_cluster_put(s.api, "ipaddresspools", FOR_WHO_ASKS("1", "false"));
+        fake_cluster_put(s.api, "ipaddresspools", POOL_WITH_AUTO_ASSIGN("1", "false"));
         controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}");
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 60000);
         ck_assert_str_eq(service_ip(&s, "s0"), "192.0.2.1");
-        ck_assert_str_eq(words_of(&s, "s0"), "");
+        ck_assert_str_eq(condition_message_of(&s, "s0"), "");
         ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 0);
-        fake_cluster_put(s.api, "ipaddresspools", FOR_WHO_ASKS("2", "true"));
+        fake_cluster_put(s.api, "ipaddresspools", POOL_WITH_AUTO_ASSIGN("2", "true"));
         fake_run_for(&s.loop, 1000);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 2);
@@ -742,7 +742,7 @@ START_TEST(another_load_balancer_is_left_alone_until_a_pool_serves)
 }
 END_TEST
 
-START_TEST(who_has_none_comes_before_who_has_another_load_balancers)
+START_TEST(pending_service_precedes_service_with_foreign_ip)
 {
         struct controller_fixture s;
 
@@ -766,7 +766,7 @@ END_TEST
 
 /* The Service of the other class exists before the controller starts. After a restart, too, its address is
  * reserved before the pending Service is planned. */
-START_TEST(what_another_class_shows_is_given_to_nobody)
+START_TEST(ip_of_other_class_is_not_allocated)
 {
         struct controller_fixture s;
 
@@ -780,7 +780,7 @@ START_TEST(what_another_class_shows_is_given_to_nobody)
                 ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
                 ck_assert_str_eq(service_ip(&s, "s1"), "");
                 ck_assert_ptr_nonnull(
-                        strstr(words_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0"));
+                        strstr(condition_message_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0"));
                 controller_fixture_restart(&s);
         }
         fake_run_for(&s.loop, 1000);
@@ -797,31 +797,31 @@ static Suite *suite(void)
         TCase *tc = tcase_create("services");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, a_service_may_come_before_its_namespace, 0, 3);
-        tcase_add_loop_test(tc, a_lasting_refusal_is_said_to_the_owner, 0, (int)ARRAY_LEN(refusals));
-        tcase_add_loop_test(tc, what_never_came_true_is_not_said, 0, 2);
-        tcase_add_test(tc, a_service_made_again_during_its_write_gets_its_address_at_once);
-        tcase_add_test(tc, a_fight_does_not_delay_what_the_owner_asks_for);
-        tcase_add_test(tc, a_fight_is_said_with_what_the_other_one_writes);
-        tcase_add_test(tc, a_pool_that_is_renamed_again_and_again_is_no_fight);
-        tcase_add_loop_test(tc, a_pool_may_have_its_new_name_beside_the_old_one, 0, 2);
-        tcase_add_loop_test(tc, an_address_that_cannot_leave_is_shown_nowhere_else, 0, 4);
-        tcase_add_test(tc, an_exchange_with_one_that_cannot_be_written);
-        tcase_add_test(tc, statuses_that_somebody_swapped);
-        tcase_add_test(tc, an_external_ip_is_given_to_nobody_else);
-        tcase_add_test(tc, a_pool_that_was_gone_for_a_minute);
-        tcase_add_test(tc, another_load_balancer_is_left_alone_until_a_pool_serves);
-        tcase_add_test(tc, who_has_none_comes_before_who_has_another_load_balancers);
-        tcase_add_test(tc, what_another_class_shows_is_given_to_nobody);
-        tcase_add_test(tc, counted_by_the_names_of_metallbs_libraries);
-        tcase_add_test(tc, a_write_that_a_policy_undoes_frees_nothing);
-        tcase_add_test(tc, nor_does_one_that_is_undone_in_part);
-        tcase_add_test(tc, a_status_that_is_changed_twice_is_put_back);
-        tcase_add_test(tc, old_refusals_are_forgotten);
-        tcase_add_test(tc, what_was_just_written_has_to_leave_too);
-        tcase_add_test(tc, a_long_fight_never_starts_over);
-        tcase_add_test(tc, nobody_is_blamed_for_our_own_changes);
-        tcase_add_loop_test(tc, who_wrote_a_foreign_address_is_named, 0, 2);
+        tcase_add_loop_test(tc, service_waits_for_its_namespace, 0, 3);
+        tcase_add_loop_test(tc, persistent_rejection_records_event, 0, (int)ARRAY_LEN(rejection_cases));
+        tcase_add_loop_test(tc, no_event_for_unwritten_address, 0, 2);
+        tcase_add_test(tc, service_recreated_during_write_gets_ip_immediately);
+        tcase_add_test(tc, write_conflict_does_not_delay_user_edit);
+        tcase_add_test(tc, write_conflict_event_names_foreign_ip);
+        tcase_add_test(tc, repeated_pool_rename_is_not_a_conflict);
+        tcase_add_loop_test(tc, pool_rename_by_create_then_delete_keeps_ip, 0, 2);
+        tcase_add_loop_test(tc, ip_stuck_in_status_is_not_reused, 0, 4);
+        tcase_add_test(tc, swap_waits_for_unwritable_member);
+        tcase_add_test(tc, externally_swapped_statuses_are_restored);
+        tcase_add_test(tc, external_ip_is_not_allocated_to_others);
+        tcase_add_test(tc, recreated_pool_restores_previous_ip);
+        tcase_add_test(tc, foreign_status_is_kept_until_a_pool_can_serve);
+        tcase_add_test(tc, pending_service_precedes_service_with_foreign_ip);
+        tcase_add_test(tc, ip_of_other_class_is_not_allocated);
+        tcase_add_test(tc, exports_controller_runtime_metrics);
+        tcase_add_test(tc, write_undone_by_policy_releases_nothing);
+        tcase_add_test(tc, partly_undone_write_releases_nothing);
+        tcase_add_test(tc, status_changed_twice_is_restored);
+        tcase_add_test(tc, backoff_resets_once_status_is_correct);
+        tcase_add_test(tc, unobserved_write_is_tracked_as_pending_release);
+        tcase_add_test(tc, long_write_conflict_stays_at_max_backoff);
+        tcase_add_test(tc, own_changes_record_no_conflict_event);
+        tcase_add_loop_test(tc, event_names_writer_of_foreign_ip, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -11,7 +11,7 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static const char *words_of(const struct controller_fixture *s, const char *name)
+static const char *condition_message_of(const struct controller_fixture *s, const char *name)
 {
         return condition_field(
                 fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
@@ -33,12 +33,12 @@ static void put(
         fake_cluster_put(s->api, "services", text);
 }
 
-static void put_wish(struct controller_fixture *s, const char *name, const char *ip)
+static void put_requesting_ip(struct controller_fixture *s, const char *name, const char *ip)
 {
         put(s, name, "loadBalancerIPs", ip, "\"ports\":[{\"port\":80}]");
 }
 
-static double plans(const struct controller_fixture *s)
+static double n_plans(const struct controller_fixture *s)
 {
         static const char name[] = "\nmetallb_k8s_client_updates_total ";
         CLEANUP(buf_fini) struct buf page = BUF_INIT;
@@ -51,66 +51,66 @@ static double plans(const struct controller_fixture *s)
 }
 
 /* s0 requests the address of s1, and then s1 requests the address of s0. */
-static void begin_exchange(struct controller_fixture *s, unsigned n_refused)
+static void begin_swap(struct controller_fixture *s, unsigned n_rejected)
 {
         controller_fixture_init(s);
         controller_fixture_put_pool(s, "p", "10.0.0.10-10.0.0.20");
-        put_wish(s, "s0", "10.0.0.10");
-        put_wish(s, "s1", "10.0.0.11");
+        put_requesting_ip(s, "s0", "10.0.0.10");
+        put_requesting_ip(s, "s1", "10.0.0.11");
         controller_fixture_start(s);
         controller_fixture_wait_idle(s);
         ck_assert_str_eq(service_ip(s, "s0"), "10.0.0.10");
-        put_wish(s, "s0", "10.0.0.11");
+        put_requesting_ip(s, "s0", "10.0.0.11");
         fake_run_for(&s->loop, 1000);
-        s->fault = n_refused > 1 ? 422 : 409;
-        s->faults_left = n_refused;
+        s->fault = n_rejected > 1 ? 422 : 409;
+        s->faults_left = n_rejected;
         s->method = "PATCH";
         s->resource = "services";
         s->contains = "/s1/";
-        put_wish(s, "s1", "10.0.0.10");
+        put_requesting_ip(s, "s1", "10.0.0.10");
 }
 
 static const struct {
-        unsigned n_refused;
+        unsigned n_rejected;
         uint64_t after_ms;
-        const char *wish;
+        const char *requested_ip;
 } edits[] = { { 0, 0, "10.0.9.9" }, { 0, 1, "10.0.9.9" }, { 1, 1, "10.0.9.9" }, { 1000, 30000, "10.0.9.9" },
         { 1000, 30000, "nonsense" } };
 
-START_TEST(a_wish_that_cannot_be_met_ends_an_exchange)
+START_TEST(unsatisfiable_request_ends_swap)
 {
         struct controller_fixture s;
         double before;
 
-        begin_exchange(&s, edits[_i].n_refused);
+        begin_swap(&s, edits[_i].n_rejected);
         fake_run_for(&s.loop, edits[_i].after_ms);
-        before = plans(&s);
-        put_wish(&s, "s1", edits[_i].wish);
+        before = n_plans(&s);
+        put_requesting_ip(&s, "s1", edits[_i].requested_ip);
         controller_fixture_put_service(&s, "new", "LoadBalancer", "{}");
         fake_run_for(&s.loop, 5000);
         ck_assert_str_ne(service_ip(&s, "new"), "");
         fake_run_for(&s.loop, 10000);
-        ck_assert_double_lt(plans(&s) - before, 50);
+        ck_assert_double_lt(n_plans(&s) - before, 50);
         ck_assert_str_ne(service_ip(&s, "s0"), service_ip(&s, "s1"));
         controller_fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(who_waits_for_a_status_still_listens_to_its_owner)
+START_TEST(blocked_service_reacts_to_user_edit)
 {
         struct controller_fixture s;
 
-        begin_exchange(&s, 1000);
+        begin_swap(&s, 1000);
         fake_run_for(&s.loop, 60000);
         ck_assert_str_ne(service_ip(&s, "s0"), "10.0.0.11");
-        put_wish(&s, "s0", "10.0.0.12");
+        put_requesting_ip(&s, "s0", "10.0.0.12");
         fake_run_for(&s.loop, 15000);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.12");
         controller_fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(one_takes_the_place_of_another_at_a_shared_address)
+START_TEST(service_replaces_another_on_shared_ip)
 {
         struct controller_fixture s;
 
@@ -131,7 +131,7 @@ START_TEST(one_takes_the_place_of_another_at_a_shared_address)
 }
 END_TEST
 
-START_TEST(external_ips_given_twice)
+START_TEST(duplicate_external_ips_cause_no_loop)
 {
         struct controller_fixture s;
 
@@ -143,12 +143,12 @@ START_TEST(external_ips_given_twice)
                 "\"externalIPs\":[\"10.0.0.11\",\"10.0.0.11\"],\"ports\":[{\"port\":80}]");
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 5000);
-        ck_assert_double_lt(plans(&s), 20);
+        ck_assert_double_lt(n_plans(&s), 20);
         controller_fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(its_own_external_ip_comes_first)
+START_TEST(own_external_ip_is_preferred)
 {
         struct controller_fixture s;
 
@@ -165,44 +165,44 @@ END_TEST
 
 static const struct {
         /* s1 requests the address explicitly. Otherwise s1 accepts any address, and the pool has no other. */
-        bool by_name;
+        bool is_explicit;
         int fault; /* Failure injected into writes to the status that still has the address. */
         uint64_t silent_ms;
-} passing[] = { { true, 0, 0 }, { false, 0, 0 }, { true, 500, 9000 }, { false, 500, 9000 },
+} release_cases[] = { { true, 0, 0 }, { false, 0, 0 }, { true, 500, 9000 }, { false, 500, 9000 },
         { true, 422, 0 } };
 
 /* s0 gives up its address, and s1 is created to take it at the same time. */
-START_TEST(an_address_that_is_about_to_leave_a_status_is_no_refusal)
+START_TEST(pending_release_is_not_reported_as_failure)
 {
         struct controller_fixture s;
         size_t n_events;
 
         controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", passing[_i].by_name ? "10.0.0.10-10.0.0.20" : "10.0.0.10/32");
-        put_wish(&s, "s0", "10.0.0.10");
+        controller_fixture_put_pool(&s, "p", release_cases[_i].is_explicit ? "10.0.0.10-10.0.0.20" : "10.0.0.10/32");
+        put_requesting_ip(&s, "s0", "10.0.0.10");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         n_events = fake_cluster_count(s.api, "events");
-        s.fault = passing[_i].fault;
+        s.fault = release_cases[_i].fault;
         s.faults_left = s.fault ? 1000 : 0;
         s.method = "PATCH";
         s.resource = "services";
         s.contains = "/s0/";
-        if (passing[_i].by_name)
-                put_wish(&s, "s0", "10.0.0.11");
+        if (release_cases[_i].is_explicit)
+                put_requesting_ip(&s, "s0", "10.0.0.11");
         else
                 controller_fixture_put_service(
                         &s, "s0", "ClusterIP", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]}}");
-        put_wish(&s, "s1", passing[_i].by_name ? "10.0.0.10" : "");
-        fake_run_for(&s.loop, s.fault ? passing[_i].silent_ms : 1000);
+        put_requesting_ip(&s, "s1", release_cases[_i].is_explicit ? "10.0.0.10" : "");
+        fake_run_for(&s.loop, s.fault ? release_cases[_i].silent_ms : 1000);
         if (!s.fault) {
                 ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
-                ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events + 1 + passing[_i].by_name);
+                ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events + 1 + release_cases[_i].is_explicit);
         } else {
                 ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events);
                 fake_run_for(&s.loop, 2000);
                 ck_assert_ptr_nonnull(
-                        strstr(words_of(&s, "s1"), "still stands in the status of Service d/s0"));
+                        strstr(condition_message_of(&s, "s1"), "still stands in the status of Service d/s0"));
                 s.faults_left = 0;
                 fake_run_for(&s.loop, 400000);
                 ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
@@ -221,13 +221,13 @@ static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
 
 /* The Service requests another address, the write is rejected, and the Service requests its old address
  * again. No event may mention the address that it never had. */
-START_TEST(what_was_refused_is_not_said_with_the_next_write)
+START_TEST(events_of_rejected_write_are_dropped)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
         controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
-        put_wish(&s, "s0", "10.0.0.10");
+        put_requesting_ip(&s, "s0", "10.0.0.10");
         fake_cluster_set_mutator(s.api, count_assigned_11, &s);
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
@@ -235,10 +235,10 @@ START_TEST(what_was_refused_is_not_said_with_the_next_write)
         s.faults_left = 1000;
         s.method = "PATCH";
         s.resource = "services";
-        put_wish(&s, "s0", "10.0.0.11");
+        put_requesting_ip(&s, "s0", "10.0.0.11");
         fake_run_for(&s.loop, 5000);
         s.faults_left = 0;
-        put_wish(&s, "s0", "10.0.0.10");
+        put_requesting_ip(&s, "s0", "10.0.0.10");
         fake_run_for(&s.loop, 50000);
         ck_assert_uint_eq(s.want, 0);
         controller_fixture_fini(&s);
@@ -246,25 +246,25 @@ START_TEST(what_was_refused_is_not_said_with_the_next_write)
 END_TEST
 
 /* Simulates a status update that a killed controller had sent, and that the API server stores only now. */
-static int late(void *ctx, const struct fake_cluster_request *q)
+static int inject_late_write(void *ctx, const struct fake_cluster_request *q)
 {
         static const char status[] = "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.15\"}]}}";
         struct controller_fixture *s = ctx;
-        bool has_wish;
+        bool has_request;
 
         if (s->faults_left == 0 || strcmp(q->method, "PATCH") != 0 || strcmp(q->resource, "services") != 0)
                 return FAKE_CLUSTER_NONE;
         s->faults_left = 0;
-        has_wish = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
+        has_request = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
         controller_fixture_put_service(s, "s0", "LoadBalancer", status);
-        if (has_wish)
-                put_wish(s, "s0", "10.0.0.12"); /* This keeps the status. */
+        if (has_request)
+                put_requesting_ip(s, "s0", "10.0.0.12"); /* This keeps the status. */
         return FAKE_CLUSTER_NONE;
 }
 
 /* The late address is kept, unless the user requests another one (case 1). The requested address was never in
  * use, so the reuse delay does not apply to it. */
-START_TEST(what_a_killed_controller_gave_out_stays)
+START_TEST(late_write_by_previous_leader_is_kept)
 {
         struct controller_fixture s;
 
@@ -274,9 +274,9 @@ START_TEST(what_a_killed_controller_gave_out_stays)
         if (_i == 0)
                 controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         else
-                put_wish(&s, "s0", "10.0.0.12");
+                put_requesting_ip(&s, "s0", "10.0.0.12");
         s.faults_left = 1;
-        fake_cluster_set_fault(s.api, late, &s);
+        fake_cluster_set_fault(s.api, inject_late_write, &s);
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 5000);
         ck_assert_int_eq(s.faults_left, 0);
@@ -288,7 +288,7 @@ END_TEST
 /* With MetalLB's RBAC role, PATCH is denied and the controller uses PUT. s1 is sent back as the watch
  * delivered it, including fields that the cache drops, and without a GET. A large object (case 1) is read
  * again first. */
-START_TEST(what_has_just_come_is_put_without_reading_it)
+START_TEST(put_reuses_watch_event_without_get)
 {
         CLEANUP(buf_fini) struct buf s1 = BUF_INIT;
         const int digits = _i == 0 ? 10 : 10000;
@@ -326,16 +326,16 @@ static Suite *suite(void)
         TCase *tc = tcase_create("moves");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, a_wish_that_cannot_be_met_ends_an_exchange, 0, (int)ARRAY_LEN(edits));
+        tcase_add_loop_test(tc, unsatisfiable_request_ends_swap, 0, (int)ARRAY_LEN(edits));
         tcase_add_loop_test(
-                tc, an_address_that_is_about_to_leave_a_status_is_no_refusal, 0, (int)ARRAY_LEN(passing));
-        tcase_add_test(tc, who_waits_for_a_status_still_listens_to_its_owner);
-        tcase_add_test(tc, one_takes_the_place_of_another_at_a_shared_address);
-        tcase_add_test(tc, external_ips_given_twice);
-        tcase_add_test(tc, its_own_external_ip_comes_first);
-        tcase_add_test(tc, what_was_refused_is_not_said_with_the_next_write);
-        tcase_add_loop_test(tc, what_a_killed_controller_gave_out_stays, 0, 2);
-        tcase_add_loop_test(tc, what_has_just_come_is_put_without_reading_it, 0, 2);
+                tc, pending_release_is_not_reported_as_failure, 0, (int)ARRAY_LEN(release_cases));
+        tcase_add_test(tc, blocked_service_reacts_to_user_edit);
+        tcase_add_test(tc, service_replaces_another_on_shared_ip);
+        tcase_add_test(tc, duplicate_external_ips_cause_no_loop);
+        tcase_add_test(tc, own_external_ip_is_preferred);
+        tcase_add_test(tc, events_of_rejected_write_are_dropped);
+        tcase_add_loop_test(tc, late_write_by_previous_leader_is_kept, 0, 2);
+        tcase_add_loop_test(tc, put_reuses_watch_event_without_get, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }
