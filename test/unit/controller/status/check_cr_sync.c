@@ -19,48 +19,48 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-struct world {
+struct fixture {
         uv_loop_t loop;
         struct fake_cluster *api;
         struct kube *k;
         struct writer *writer;
         struct informer *pools;
-        struct cr_sync *keeper;
+        struct cr_sync *sync;
         struct events *events;
-        int refuses; /* The fault that the API server injects into every write; 0 for none. */
-        const char *only; /* Limits the fault to the object with this name; NULL for all objects. */
-        int64_t want; /* The desired status.assignedIPv4. */
-        unsigned writes; /* The number of writes that has_written() waits for. */
+        int write_fault; /* The fault that the API server injects into every write; 0 for none. */
+        const char *fault_name; /* Limits the fault to the object with this name; NULL for all objects. */
+        int64_t desired; /* The desired status.assignedIPv4. */
+        unsigned expected_writes; /* The number of writes that has_written() waits for. */
         unsigned n_closed;
 };
 
 static const struct object *find(void *ctx, const char *name)
 {
-        const struct world *w = ctx;
+        const struct fixture *w = ctx;
 
         return informer_get(w->pools, "lb", name);
 }
 
-static bool differs(void *ctx, const struct object *o, bool extended, struct buf *body)
+static bool build_patch(void *ctx, const struct object *o, bool extended, struct buf *body)
 {
-        const struct world *w = ctx;
+        const struct fixture *w = ctx;
 
-        if (!extended || pool_of(o)->assigned4 == w->want)
+        if (!extended || pool_of(o)->assigned4 == w->desired)
                 return false;
         buf_addf(body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"status\":{\"assignedIPv4\":%d}}", o->resource_version,
-                (int)w->want);
+                (int)w->desired);
         return true;
 }
 
 static void on_change(void *ctx, const struct object *old, const struct object *o)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
-        if (w->keeper)
-                cr_sync_enqueue(w->keeper, (o ? o : old)->name, false);
+        if (w->sync)
+                cr_sync_enqueue(w->sync, (o ? o : old)->name, false);
 }
 
-static void put_as(struct world *w, const char *name, const char *uid, int assigned)
+static void put_as(struct fixture *w, const char *name, const char *uid, int assigned)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -71,38 +71,38 @@ static void put_as(struct world *w, const char *name, const char *uid, int assig
         fake_cluster_put(w->api, "ipaddresspools", buf_str(&b));
 }
 
-static void put(struct world *w, int assigned)
+static void put(struct fixture *w, int assigned)
 {
         put_as(w, "p", "first", assigned);
 }
 
-static unsigned n_writes(const struct world *w)
+static unsigned n_writes(const struct fixture *w)
 {
         return fake_cluster_requests(w->api, "PATCH", "ipaddresspools/status");
 }
 
 static bool has_written(void *ctx)
 {
-        const struct world *w = ctx;
+        const struct fixture *w = ctx;
 
-        return n_writes(w) >= w->writes;
+        return n_writes(w) >= w->expected_writes;
 }
 
 static bool is_synced(void *ctx)
 {
-        return informer_is_synced(((struct world *)ctx)->pools);
+        return informer_is_synced(((struct fixture *)ctx)->pools);
 }
 
-static int fault(void *ctx, const struct fake_cluster_request *q)
+static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        const struct world *w = ctx;
+        const struct fixture *w = ctx;
 
         bool is_write = strcmp(q->method, "GET") != 0 && strcmp(q->resource, "ipaddresspools") == 0;
 
-        return is_write && (!w->only || strcmp(q->name, w->only) == 0) ? w->refuses : FAKE_CLUSTER_NONE;
+        return is_write && (!w->fault_name || strcmp(q->name, w->fault_name) == 0) ? w->write_fault : FAKE_CLUSTER_NONE;
 }
 
-static void world_open(struct world *w, unsigned again_ms)
+static void fixture_open(struct fixture *w, unsigned retry_ms)
 {
         struct kube_conf conf = { .server = NULL };
         const struct writer_conf writer_conf = { .seed = 1 };
@@ -111,39 +111,39 @@ static void world_open(struct world *w, unsigned again_ms)
                 .decode = pool_decode,
                 .on_change = on_change,
                 .ctx = w };
-        struct cr_sync_conf keeper = { .ns = "lb",
+        struct cr_sync_conf sync_conf = { .ns = "lb",
                 .resource = "ipaddresspools",
                 .kind = "IPAddressPool",
                 .find = find,
-                .build_patch = differs,
+                .build_patch = build_patch,
                 .ctx = w,
-                .retry_ms = again_ms };
+                .retry_ms = retry_ms };
 
-        *w = (struct world){ .want = 1, .writes = 1 };
+        *w = (struct fixture){ .desired = 1, .expected_writes = 1 };
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         w->api = fake_cluster_new(&w->loop);
-        fake_cluster_set_fault(w->api, fault, w);
+        fake_cluster_set_fault(w->api, inject_fault, w);
         put(w, 0);
         conf.server = strdup(fake_cluster_url(w->api));
         ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(writer_new(&w->writer, w->k, &writer_conf), 0);
         ck_assert_int_eq(informer_new(&w->pools, w->k, &pools), 0);
-        keeper.kube = w->k;
-        keeper.writer = w->writer;
+        sync_conf.kube = w->k;
+        sync_conf.writer = w->writer;
         ck_assert_int_eq(events_new(&w->events, w->k, "metallb-controller", "h", NULL), 0);
-        keeper.events = w->events;
-        ck_assert_int_eq(cr_sync_new(&w->keeper, &keeper), 0);
+        sync_conf.events = w->events;
+        ck_assert_int_eq(cr_sync_new(&w->sync, &sync_conf), 0);
         ck_assert(fake_run_until(&w->loop, is_synced, w));
-        cr_sync_enqueue(w->keeper, "p", true);
+        cr_sync_enqueue(w->sync, "p", true);
         ck_assert(fake_run_until(&w->loop, has_written, w));
         fake_run_for(&w->loop, 100); /* Let the watch deliver the write. */
 }
 
 static void on_kube_closed(void *ctx)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
         w->n_closed++;
         fake_cluster_close(w->api);
@@ -151,7 +151,7 @@ static void on_kube_closed(void *ctx)
 
 static void on_closed(void *ctx)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
         if (++w->n_closed == 3)
                 kube_close(w->k, on_kube_closed, w);
@@ -159,16 +159,16 @@ static void on_closed(void *ctx)
 
 static void on_writer_closed(void *ctx)
 {
-        struct world *w = ctx;
+        struct fixture *w = ctx;
 
-        cr_sync_close(TAKE(w->keeper), on_closed, w);
+        cr_sync_close(TAKE(w->sync), on_closed, w);
         events_close(w->events, on_closed, w);
         informer_close(TAKE(w->pools), on_closed, w);
 }
 
-static void world_close(struct world *w)
+static void fixture_close(struct fixture *w)
 {
-        cr_sync_stop(w->keeper);
+        cr_sync_stop(w->sync);
         writer_close(w->writer, on_writer_closed, w);
         fake_finish_loop(&w->loop);
         ck_assert_uint_eq(w->n_closed, 4);
@@ -176,113 +176,113 @@ static void world_close(struct world *w)
 
 /* Users try editing a status by hand. If the revert took a minute, they would conclude that it never
  * happens. */
-START_TEST(what_somebody_changes_is_put_back)
+START_TEST(drift_is_reverted_immediately)
 {
-        struct world w;
+        struct fixture w;
 
-        world_open(&w, 60000);
+        fixture_open(&w, 60000);
         put(&w, 9);
-        w.writes = 2;
+        w.expected_writes = 2;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
-START_TEST(what_somebody_keeps_changing_waits)
+START_TEST(repeated_drift_is_rate_limited)
 {
-        struct world w;
-        uint64_t mended_ms;
+        struct fixture w;
+        uint64_t reverted_ms;
 
-        world_open(&w, 2500);
+        fixture_open(&w, 2500);
         put(&w, 9);
-        w.writes = 2;
+        w.expected_writes = 2;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
-        mended_ms = uv_now(&w.loop);
+        reverted_ms = uv_now(&w.loop);
         fake_run_for(&w.loop, 100); /* Let the watch deliver the write. */
         put(&w, 9);
         fake_run_for(&w.loop, 1500);
         ck_assert_uint_eq(n_writes(&w), 2);
-        w.writes = 3;
+        w.expected_writes = 3;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
-        ck_assert_uint_ge(uv_now(&w.loop) - mended_ms, 2400);
+        ck_assert_uint_ge(uv_now(&w.loop) - reverted_ms, 2400);
         fake_run_for(&w.loop, 300);
         ck_assert_int_eq(
                 json_at(fake_cluster_get(w.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
                 1);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
 /* Repeated drift has rate-limited an object, which is then replaced by a new object of the same name. The
  * first status write of the new object must not wait for that limit. */
-START_TEST(what_was_made_anew_does_not_wait)
+START_TEST(recreated_object_is_not_rate_limited)
 {
-        struct world w;
+        struct fixture w;
 
-        world_open(&w, 60000);
+        fixture_open(&w, 60000);
         put(&w, 9);
-        w.writes = 2;
+        w.expected_writes = 2;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         fake_run_for(&w.loop, 100); /* Let the watch deliver the write. */
         put(&w, 9);
         fake_run_for(&w.loop, 500);
         ck_assert_uint_eq(n_writes(&w), 2);
         put_as(&w, "p", "second", 9);
-        w.writes = 3;
+        w.expected_writes = 3;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
-START_TEST(what_its_owner_wants_does_not_wait)
+START_TEST(desired_change_is_written_promptly)
 {
-        struct world w;
+        struct fixture w;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         put(&w, 9);
         fake_run_for(&w.loop, 300);
-        w.want = 2;
-        w.writes = 2;
-        cr_sync_enqueue(w.keeper, "p", true);
+        w.desired = 2;
+        w.expected_writes = 2;
+        cr_sync_enqueue(w.sync, "p", true);
         ck_assert(fake_run_until(&w.loop, has_written, &w));
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
-START_TEST(nor_while_somebody_keeps_changing_it)
+START_TEST(desired_change_bypasses_drift_limit)
 {
-        struct world w;
+        struct fixture w;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         for (int i = 0; i < 2; i++) {
                 put(&w, 9);
                 fake_run_for(&w.loop, 3000);
         }
         ck_assert_uint_eq(n_writes(&w), 2);
-        w.want = 2;
-        cr_sync_enqueue(w.keeper, "p", true);
+        w.desired = 2;
+        cr_sync_enqueue(w.sync, "p", true);
         fake_run_for(&w.loop, 1000);
         ck_assert_uint_eq(n_writes(&w), 3);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
 /* Enqueueing an object whose status is already correct causes no write. */
-START_TEST(what_is_right_is_not_written)
+START_TEST(correct_status_is_not_rewritten)
 {
-        struct world w;
+        struct fixture w;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         for (unsigned i = 0; i < 5; i++) {
-                cr_sync_enqueue(w.keeper, "p", true);
+                cr_sync_enqueue(w.sync, "p", true);
                 fake_run_for(&w.loop, 300);
         }
         ck_assert_uint_eq(n_writes(&w), 1);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
-static int64_t written(const struct world *w, const char *name)
+static int64_t stored_count(const struct fixture *w, const char *name)
 {
         return json_at(fake_cluster_get(w->api, "ipaddresspools", "lb", name), "status.assignedIPv4")
                 ->valueint;
@@ -290,25 +290,25 @@ static int64_t written(const struct world *w, const char *name)
 
 /* Writes are denied for half a minute (case 0) or permanently (case 1). Only the permanent denial is
  * logged. */
-START_TEST(only_a_missing_right_is_said)
+START_TEST(only_persistent_denial_is_logged)
 {
         FILE *log = tmpfile();
-        struct world w;
+        struct fixture w;
         unsigned n;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         ck_assert_ptr_nonnull(log);
         log_set_fd(fileno(log));
         ck_assert_int_eq(log_set_level("warn"), 0);
-        w.refuses = 403;
-        w.want = 2;
-        cr_sync_enqueue(w.keeper, "p", true);
+        w.write_fault = 403;
+        w.desired = 2;
+        cr_sync_enqueue(w.sync, "p", true);
         fake_run_for(&w.loop, 28000);
         ck_assert_uint_eq(unit_count_log_lines(log, "may not write the status"), 0);
         if (_i == 0) {
-                w.refuses = 0;
+                w.write_fault = 0;
                 fake_run_for(&w.loop, 6000);
-                ck_assert_int_eq(written(&w, "p"), 2);
+                ck_assert_int_eq(stored_count(&w, "p"), 2);
         }
         /* A permission that worked earlier takes a long time to be confirmed as missing. */
         fake_run_for(&w.loop, 15 * 60000);
@@ -319,7 +319,7 @@ START_TEST(only_a_missing_right_is_said)
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
@@ -327,32 +327,32 @@ static const int denials[] = { FAKE_CLUSTER_WEBHOOK_403, FAKE_CLUSTER_POLICY_403
 
 /* An admission webhook, a policy or an invalid spec blocks the writes to one object. An event is recorded on
  * that object, and other objects are written as usual. */
-START_TEST(a_refusal_hurts_one_object_alone)
+START_TEST(rejection_affects_only_one_object)
 {
-        struct world w;
+        struct fixture w;
         unsigned n;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         put_as(&w, "q", "other", 1);
-        w.refuses = denials[_i];
-        w.only = "p";
-        w.want = 2;
-        cr_sync_enqueue(w.keeper, "p", true);
+        w.write_fault = denials[_i];
+        w.fault_name = "p";
+        w.desired = 2;
+        cr_sync_enqueue(w.sync, "p", true);
         for (int i = 0; i < 30; i++) { /* The rejections must not delay writes to the other object. */
                 fake_run_for(&w.loop, 30000);
-                w.want++;
-                cr_sync_enqueue(w.keeper, "q", true);
+                w.desired++;
+                cr_sync_enqueue(w.sync, "q", true);
                 fake_run_for(&w.loop, 3000);
-                ck_assert_int_eq(written(&w, "q"), w.want);
+                ck_assert_int_eq(stored_count(&w, "q"), w.desired);
         }
-        ck_assert_int_eq(written(&w, "p"), 1);
+        ck_assert_int_eq(stored_count(&w, "p"), 1);
         ck_assert_uint_eq(fake_cluster_requests(w.api, "POST", "events"), 1);
         n = n_writes(&w);
-        w.refuses = 0;
+        w.write_fault = 0;
         fake_run_for(&w.loop, 61000);
-        ck_assert_int_eq(written(&w, "p"), w.want);
+        ck_assert_int_eq(stored_count(&w, "p"), w.desired);
         ck_assert_uint_eq(n_writes(&w), n + 1);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
@@ -366,22 +366,22 @@ static double cpu_ms(void)
 
 /* The cost of an enqueue does not depend on the number of queued items. This matters because a new Service
  * can enqueue all pools at once. */
-START_TEST(a_touch_is_cheap)
+START_TEST(enqueue_does_not_scan_all_items)
 {
-        struct world w;
+        struct fixture w;
         char name[16];
         double began, took;
 
-        world_open(&w, 0);
+        fixture_open(&w, 0);
         began = cpu_ms();
         for (int i = 0; i < 30000; i++) {
                 (void)snprintf(name, sizeof(name), "x%d", i);
-                cr_sync_enqueue(w.keeper, name, true);
+                cr_sync_enqueue(w.sync, name, true);
         }
         took = cpu_ms() - began;
         /* Typically 50 ms; about 10,000 ms if each enqueue scans all items. */
         ck_assert_msg(took < 1000, "%.0f ms", took);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
@@ -391,15 +391,15 @@ static Suite *suite(void)
         TCase *tc = tcase_create("keeper");
 
         tcase_set_timeout(tc, 30);
-        tcase_add_test(tc, what_somebody_changes_is_put_back);
-        tcase_add_test(tc, what_somebody_keeps_changing_waits);
-        tcase_add_test(tc, what_was_made_anew_does_not_wait);
-        tcase_add_test(tc, what_its_owner_wants_does_not_wait);
-        tcase_add_test(tc, nor_while_somebody_keeps_changing_it);
-        tcase_add_test(tc, what_is_right_is_not_written);
-        tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, 2);
-        tcase_add_loop_test(tc, a_refusal_hurts_one_object_alone, 0, (int)ARRAY_LEN(denials));
-        tcase_add_test(tc, a_touch_is_cheap);
+        tcase_add_test(tc, drift_is_reverted_immediately);
+        tcase_add_test(tc, repeated_drift_is_rate_limited);
+        tcase_add_test(tc, recreated_object_is_not_rate_limited);
+        tcase_add_test(tc, desired_change_is_written_promptly);
+        tcase_add_test(tc, desired_change_bypasses_drift_limit);
+        tcase_add_test(tc, correct_status_is_not_rewritten);
+        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 2);
+        tcase_add_loop_test(tc, rejection_affects_only_one_object, 0, (int)ARRAY_LEN(denials));
+        tcase_add_test(tc, enqueue_does_not_scan_all_items);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -14,14 +14,14 @@
 
 #define OLD_ANNOTATION "the annotation of the old prefix goes"
 
-static const struct service_ingress one[] = { { "10.0.0.1", "", "", NULL } };
-static const struct service_ingress rich[] = {
+static const struct service_ingress single_ingress[] = { { "10.0.0.1", "", "", NULL } };
+static const struct service_ingress full_ingress[] = {
         { "10.0.0.1", "", "VIP", NULL },
         { "fd00::1", "a.example", "Proxy", "[{\"port\":80,\"protocol\":\"TCP\"}]" },
         { "", "only.example", "", NULL },
 };
-static const struct plan_condition yes = { "True", "Allocated", "10.4.11.0 from pool \"p\"" };
-static const struct plan_condition no = { "False", "PoolFull", "a\\b" };
+static const struct plan_condition allocated_condition = { "True", "Allocated", "10.4.11.0 from pool \"p\"" };
+static const struct plan_condition pool_full_condition = { "False", "PoolFull", "a\\b" };
 
 static const struct {
         const char *name;
@@ -33,10 +33,10 @@ static const struct {
                 { .ingress_differs = true,
                         .pool_differs = true,
                         .condition_differs = true,
-                        .ingress = one,
+                        .ingress = single_ingress,
                         .n_ingress = 1,
                         .pool = "p",
-                        .condition = &yes },
+                        .condition = &allocated_condition },
                 NULL,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":\"p\"}},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]},\"conditions\":[{\"type\":"
@@ -46,7 +46,7 @@ static const struct {
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":null}},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":null},\"conditions\":[{\"$patch\":\"delete\",\"type\":"
                 "\"metallb.io/IPAllocated\"}]}}" },
-        { "addresses with all their fields", { .ingress_differs = true, .ingress = rich, .n_ingress = 3 },
+        { "addresses with all their fields", { .ingress_differs = true, .ingress = full_ingress, .n_ingress = 3 },
                 NULL,
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"loadBalancer\":{\"ingress\":["
                 "{\"ip\":\"10.0.0.1\",\"ipMode\":\"VIP\"},{\"ip\":\"fd00::1\",\"hostname\":\"a.example\",\"ipMode\":"
@@ -57,12 +57,12 @@ static const struct {
         { OLD_ANNOTATION, { .pool_differs = true, .pool = "p" }, NULL,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":"
                 "\"p\",\"metallb.universe.tf/ip-allocated-from-pool\":null}}}" },
-        { "condition alone, same status: the time stays", { .condition_differs = true, .condition = &no },
+        { "condition alone, same status: the time stays", { .condition_differs = true, .condition = &pool_full_condition },
                 "False",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
                 "\"metallb.io/IPAllocated\",\"status\":\"False\",\"reason\":\"PoolFull\",\"message\":\"a\\\\b\","
                 "\"lastTransitionTime\":\"2001-09-09T01:46:40Z\"}]}}" },
-        { "condition alone, other status", { .condition_differs = true, .condition = &no }, "True",
+        { "condition alone, other status", { .condition_differs = true, .condition = &pool_full_condition }, "True",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
                 "\"metallb.io/IPAllocated\",\"status\":\"False\",\"reason\":\"PoolFull\",\"message\":\"a\\\\b\","
                 "\"lastTransitionTime\":\"2025-11-22T01:46:40Z\"}]}}" },
@@ -73,9 +73,9 @@ START_TEST(builds_service_patches)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(json_deletep) cJSON *parsed = NULL;
         struct condition old = { PLAN_CONDITION, service_cases[_i].old_status, "R", "m", 0, 1000000000 };
-        struct kv note = { PLAN_OLD_POOL_ANNOTATION, "q" };
-        bool noted = strcmp(service_cases[_i].name, OLD_ANNOTATION) == 0;
-        struct service s = { .meta = { .resource_version = "77", .annotations = { &note, noted ? 1 : 0 } },
+        struct kv old_annotation = { PLAN_OLD_POOL_ANNOTATION, "q" };
+        bool has_old_annotation = strcmp(service_cases[_i].name, OLD_ANNOTATION) == 0;
+        struct service s = { .meta = { .resource_version = "77", .annotations = { &old_annotation, has_old_annotation ? 1 : 0 } },
                 .conditions = { &old, service_cases[_i].old_status ? 1 : 0 } };
 
         patch_service(&out, &s, &service_cases[_i].plan, NULL, NOW_S);
@@ -106,7 +106,7 @@ static const struct {
                 "\"2025-11-22T01:46:40Z\"}]" },
 };
 
-START_TEST(builds_announced)
+START_TEST(builds_announced_condition_patches)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct condition old = { ANNOUNCED_CONDITION, announced_cases[_i].old_status, "R", "m", 0,
@@ -131,10 +131,10 @@ END_TEST
                 .assigned = { a4, a6 }, .available = { v4, v6 }, .reserved = { w4, w6 } \
         }
 
-static const struct patch_condition valid[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
+static const struct patch_condition valid_conditions[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
         { PATCH_CONDITION_ADVERTISED, false, "NotAdvertised", "by nobody" } };
-static const struct patch_condition bad[] = { { PATCH_CONDITION_VALID, false, "Overlap", "overlaps" } };
-static const struct patch_pool_status good = { COUNTS(3, 1, 5, 9007199254740991, 2, 0), true, valid, 1 };
+static const struct patch_condition invalid_conditions[] = { { PATCH_CONDITION_VALID, false, "Overlap", "overlaps" } };
+static const struct patch_pool_status extended_status = { COUNTS(3, 1, 5, 9007199254740991, 2, 0), true, valid_conditions, 1 };
 
 static struct condition pool_conditions[] = {
         { "other/Writer", "True", "X", "kept", 4, 1000000000 },
@@ -147,46 +147,46 @@ static const struct {
         struct patch_pool_status want;
         bool differs;
 } pool_cases[] = {
-        { "never written", { .has_status = false }, { COUNTS(0, 0, 0, 0, 0, 0), false, valid, 1 }, true },
+        { "never written", { .has_status = false }, { COUNTS(0, 0, 0, 0, 0, 0), false, valid_conditions, 1 }, true },
         { "equal, old CRD", { .has_status = true, .assigned4 = 1, .available4 = 2 },
-                { COUNTS(1, 0, 2, 0, 9, 9), false, valid, 1 }, false },
+                { COUNTS(1, 0, 2, 0, 9, 9), false, valid_conditions, 1 }, false },
         { "equal counters, but no condition", { .has_status = true, .assigned4 = 1, .available4 = 2 },
-                { COUNTS(1, 0, 2, 0, 0, 0), true, valid, 1 }, true },
+                { COUNTS(1, 0, 2, 0, 0, 0), true, valid_conditions, 1 }, true },
         { "equal",
                 { .has_status = true, .assigned4 = 1, .reserved6 = 4, .conditions = { pool_conditions, 2 } },
-                { COUNTS(1, 0, 0, 0, 0, 4), true, valid, 1 }, false },
+                { COUNTS(1, 0, 0, 0, 0, 4), true, valid_conditions, 1 }, false },
         { "said of this generation",
                 { .meta = { .generation = 7 }, .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 0, 0, 0), true, valid, 1 }, false },
+                { COUNTS(0, 0, 0, 0, 0, 0), true, valid_conditions, 1 }, false },
         { "said of an older one",
                 { .meta = { .generation = 8 }, .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 0, 0, 0), true, valid, 1 }, true },
+                { COUNTS(0, 0, 0, 0, 0, 0), true, valid_conditions, 1 }, true },
         { "an older one, old CRD", { .meta = { .generation = 8 }, .has_status = true },
-                { COUNTS(0, 0, 0, 0, 0, 0), false, valid, 1 }, false },
+                { COUNTS(0, 0, 0, 0, 0, 0), false, valid_conditions, 1 }, false },
         { "assigned v4", { .has_status = true, .assigned4 = 1, .conditions = { pool_conditions, 2 } },
-                { COUNTS(2, 0, 0, 0, 0, 0), true, valid, 1 }, true },
+                { COUNTS(2, 0, 0, 0, 0, 0), true, valid_conditions, 1 }, true },
         { "assigned v6", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 1, 0, 0, 0, 0), true, valid, 1 }, true },
+                { COUNTS(0, 1, 0, 0, 0, 0), true, valid_conditions, 1 }, true },
         { "available v4", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 1, 0, 0, 0), true, valid, 1 }, true },
+                { COUNTS(0, 0, 1, 0, 0, 0), true, valid_conditions, 1 }, true },
         { "available v6", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 1, 0, 0), true, valid, 1 }, true },
+                { COUNTS(0, 0, 0, 1, 0, 0), true, valid_conditions, 1 }, true },
         { "withheld v4", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 0, 1, 0), true, valid, 1 }, true },
+                { COUNTS(0, 0, 0, 0, 1, 0), true, valid_conditions, 1 }, true },
         { "withheld v6", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 0, 0, 1), true, valid, 1 }, true },
+                { COUNTS(0, 0, 0, 0, 0, 1), true, valid_conditions, 1 }, true },
         { "became bad", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 0, 0, 0), true, bad, 1 }, true },
+                { COUNTS(0, 0, 0, 0, 0, 0), true, invalid_conditions, 1 }, true },
         { "one more condition", { .has_status = true, .conditions = { pool_conditions, 2 } },
-                { COUNTS(0, 0, 0, 0, 0, 0), true, valid, 2 }, true },
+                { COUNTS(0, 0, 0, 0, 0, 0), true, valid_conditions, 2 }, true },
         { "another message",
                 { .has_status = true,
                         .conditions = { (struct condition[]){
                                                 { PATCH_CONDITION_VALID, "False", "Overlap", "x", 1, 1 } },
                                 1 } },
-                { COUNTS(0, 0, 0, 0, 0, 0), true, bad, 1 }, true },
+                { COUNTS(0, 0, 0, 0, 0, 0), true, invalid_conditions, 1 }, true },
         { "bad, but the CRD cannot say so", { .has_status = true },
-                { COUNTS(0, 0, 0, 0, 0, 0), false, bad, 1 }, false },
+                { COUNTS(0, 0, 0, 0, 0, 0), false, invalid_conditions, 1 }, false },
 };
 
 START_TEST(compares_pool_statuses)
@@ -201,7 +201,7 @@ START_TEST(builds_pool_patches)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct pool p = { .meta = { .resource_version = "9", .generation = 5 }, .conditions = { pool_conditions, 2 } };
-        struct patch_pool_status want = good;
+        struct patch_pool_status want = extended_status;
 
         patch_pool(&out, &p, &want, NOW_S);
         ck_assert_str_eq(buf_str(&out),
@@ -224,14 +224,14 @@ END_TEST
  * preserved, wherever they are in the list. */
 START_TEST(builds_advertisement_patches)
 {
-        static struct condition there[] = { { PATCH_CONDITION_EFFECTIVE, "True", "Effective", "old", 6,
+        static struct condition current[] = { { PATCH_CONDITION_EFFECTIVE, "True", "Effective", "old", 6,
                                                     1000000000 },
                 { PATCH_CONDITION_VALID, "False", "InvalidSpec", "x", 6, 1000000000 },
                 { "other/Writer", "Unknown", "X", "kept", 4, 1000000000 } };
         static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
                 { PATCH_CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 }, .conditions = { there, 3 } };
+        struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 }, .conditions = { current, 3 } };
 
         ck_assert(patch_conditions_differ(&l.conditions, l.meta.generation, want, 2));
         patch_l2adv(&out, &l, want, 2, NOW_S);
@@ -310,7 +310,7 @@ START_TEST(applies_patches)
 }
 END_TEST
 
-START_TEST(refuses_what_is_no_object)
+START_TEST(rejects_non_object_target)
 {
         CLEANUP(freep) char *text = NULL;
 
@@ -362,12 +362,12 @@ static Suite *suite(void)
         TCase *tc = tcase_create("patch");
 
         tcase_add_loop_test(tc, builds_service_patches, 0, (int)ARRAY_LEN(service_cases));
-        tcase_add_loop_test(tc, builds_announced, 0, (int)ARRAY_LEN(announced_cases));
+        tcase_add_loop_test(tc, builds_announced_condition_patches, 0, (int)ARRAY_LEN(announced_cases));
         tcase_add_loop_test(tc, compares_pool_statuses, 0, (int)ARRAY_LEN(pool_cases));
         tcase_add_test(tc, builds_pool_patches);
         tcase_add_test(tc, builds_advertisement_patches);
         tcase_add_loop_test(tc, applies_patches, 0, (int)ARRAY_LEN(apply_cases));
-        tcase_add_test(tc, refuses_what_is_no_object);
+        tcase_add_test(tc, rejects_non_object_target);
         tcase_add_test(tc, survives_failing_allocations);
         suite_add_tcase(s, tc);
         return s;

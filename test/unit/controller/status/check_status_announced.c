@@ -17,7 +17,7 @@ static const cJSON *service(const struct controller_fixture *s)
         return fake_cluster_get(s->api, "services", "d", "s0");
 }
 
-static bool says(void *ctx)
+static bool has_expected_message(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
@@ -27,11 +27,11 @@ static bool says(void *ctx)
 static void wait_for(struct controller_fixture *s, const char *message)
 {
         s->want_name = message;
-        ck_assert_msg(fake_run_until(&s->loop, says, s), "\"%s\" instead of \"%s\"",
+        ck_assert_msg(fake_run_until(&s->loop, has_expected_message, s), "\"%s\" instead of \"%s\"",
                 condition_field(service(s), ANNOUNCED_CONDITION, "message"), message);
 }
 
-static void put_l2(struct controller_fixture *s, const char *name, const char *node)
+static void put_l2status(struct controller_fixture *s, const char *name, const char *node)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -43,7 +43,7 @@ static void put_l2(struct controller_fixture *s, const char *name, const char *n
 }
 
 /* Stores the node report of the speaker on @node in its ConfigurationState. */
-static void put_state(struct controller_fixture *s, const char *node, const char *report)
+static void put_node_report(struct controller_fixture *s, const char *node, const char *report)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -55,7 +55,7 @@ static void put_state(struct controller_fixture *s, const char *node, const char
         fake_cluster_put(s->api, "configurationstates", buf_str(&b));
 }
 
-static void begin(struct controller_fixture *s)
+static void setup(struct controller_fixture *s)
 {
         controller_fixture_init(s);
         controller_fixture_put_pool(s, "p", "10.0.0.10-10.0.0.12");
@@ -63,7 +63,7 @@ static void begin(struct controller_fixture *s)
         fake_cluster_put(s->api, "endpointslices",
                 "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s0-x\",\"labels\":{\"kubernetes.io/service-name\":"
                 "\"s0\"}},\"endpoints\":[{\"addresses\":[\"10.9.0.1\"],\"nodeName\":\"n1\"}]}");
-        put_state(s, "n1", "{\"v\":1}");
+        put_node_report(s, "n1", "{\"v\":1}");
 }
 
 static void put_node(struct controller_fixture *s, const char *name, const char *ready)
@@ -77,34 +77,34 @@ static void put_node(struct controller_fixture *s, const char *name, const char 
         fake_cluster_put(s->api, "nodes", buf_str(&b));
 }
 
-#define NO_AD "10.0.0.10 is not announced: no L2Advertisement covers pool \"p\""
+#define NO_L2ADV "10.0.0.10 is not announced: no L2Advertisement covers pool \"p\""
 
-START_TEST(follows_what_speakers_say)
+START_TEST(condition_follows_l2statuses)
 {
         struct controller_fixture s;
         unsigned writes;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n2", "True");
-        put_state(&s, "n2", "{\"v\":1}");
+        put_node_report(&s, "n2", "{\"v\":1}");
         controller_fixture_start(&s);
-        wait_for(&s, NO_AD);
+        wait_for(&s, NO_L2ADV);
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
-        put_l2(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-a", "n1");
         wait_for(&s, "announced by node \"n1\"");
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
         ck_assert_str_eq(condition_field(service(&s), "metallb.io/IPAllocated", "status"), "True");
         writes = fake_cluster_requests(s.api, "PATCH", "services/status");
 
         /* Handover: the condition names the new node only after the old node's object is deleted. */
-        put_l2(&s, "l2-b", "n2");
+        put_l2status(&s, "l2-b", "n2");
         fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         wait_for(&s, "announced by node \"n2\"");
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes + 1);
 
         fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-b");
-        wait_for(&s, NO_AD);
+        wait_for(&s, NO_L2ADV);
         writes = fake_cluster_requests(s.api, "PATCH", "services/status");
         controller_fixture_restart(&s);
         controller_fixture_wait_idle(&s);
@@ -118,12 +118,12 @@ START_TEST(follows_what_speakers_say)
 END_TEST
 
 /* Stores a node report in which n2 sees n1 in the memberlist state @state. */
-static void put_vote(struct controller_fixture *s, const char *life)
+static void put_n2_view_of_n1(struct controller_fixture *s, const char *state)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        buf_addf(&b, "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n1\",\"s\":\"%s\"}]}}", life);
-        put_state(s, "n2", buf_str(&b));
+        buf_addf(&b, "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n1\",\"s\":\"%s\"}]}}", state);
+        put_node_report(s, "n2", buf_str(&b));
 }
 
 #define BY_N1 "announced by node \"n1\""
@@ -132,39 +132,39 @@ static void put_vote(struct controller_fixture *s, const char *life)
 
 /* Only n1 may announce. Its objects stay in the API both when the node loses power and when only its kubelet
  * stops, so the memberlist state must distinguish the two cases. */
-START_TEST(a_dead_node_announces_nothing)
+START_TEST(l2status_of_dead_node_is_ignored)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{\"nodeSelectors\":[{\"matchLabels\":"
                 "{\"name\":\"n1\"}}]}}");
         put_node(&s, "n1", "True");
         put_node(&s, "n2", "True");
-        put_vote(&s, "alive");
-        put_l2(&s, "l2-a", "n1");
+        put_n2_view_of_n1(&s, "alive");
+        put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         put_node(&s, "n1", "Unknown");
         fake_run_for(&s.loop, 60000);
         wait_for(&s, BY_N1);
-        put_vote(&s, "dead");
+        put_n2_view_of_n1(&s, "dead");
         fake_run_for(&s.loop, 300000);
         wait_for(&s, N1_IS_DEAD);
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
         put_node(&s, "n1", "True");
-        put_vote(&s, "alive");
+        put_n2_view_of_n1(&s, "alive");
         wait_for(&s, BY_N1);
 
         put_node(&s, "n1", "Unknown");
-        put_vote(&s, "dead");
+        put_n2_view_of_n1(&s, "dead");
         wait_for(&s, N1_IS_DEAD);
-        put_l2(&s, "l2-b", "n2"); /* The stale object of n1 still exists. */
+        put_l2status(&s, "l2-b", "n2"); /* The stale object of n1 still exists. */
         wait_for(&s, "announced by node \"n2\"");
         /* If all Nodes are Unknown, the fault is not with the nodes, so both speakers count as alive. */
         put_node(&s, "n2", "Unknown");
-        put_vote(&s, "alive");
+        put_n2_view_of_n1(&s, "alive");
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
         controller_fixture_fini(&s);
 }
@@ -172,15 +172,15 @@ END_TEST
 
 /* If RBAC denies watching Nodes, they are known only briefly once a minute. That is not enough to declare a
  * speaker dead. */
-START_TEST(who_cannot_see_nodes_doubts_none)
+START_TEST(speakers_count_as_alive_without_node_watch)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n1", "Unknown");
         put_node(&s, "n2", "True");
-        put_vote(&s, "dead");
-        put_l2(&s, "l2-a", "n1");
+        put_n2_view_of_n1(&s, "dead");
+        put_l2status(&s, "l2-a", "n1");
         s.fault = 403;
         s.faults_left = 1000;
         s.resource = "nodes";
@@ -189,7 +189,7 @@ START_TEST(who_cannot_see_nodes_doubts_none)
         wait_for(&s, BY_N1);
         for (int i = 0; i < 200; i++) {
                 fake_run_for(&s.loop, 1000);
-                ck_assert(says(&s));
+                ck_assert(has_expected_message(&s));
         }
         controller_fixture_fini(&s);
 }
@@ -197,19 +197,19 @@ END_TEST
 
 /* A foreign host also replies for the address. The condition shows this for as long as the self-test reports
  * it. */
-START_TEST(what_the_lan_hears_counts)
+START_TEST(selftest_failure_sets_condition_false)
 {
         struct controller_fixture s;
         unsigned writes;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n1", "True");
         put_node(&s, "n2", "True");
-        put_state(&s, "n2", "{\"v\":1}");
-        put_l2(&s, "l2-a", "n1");
+        put_node_report(&s, "n2", "{\"v\":1}");
+        put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
         wait_for(&s, BY_N1);
-        put_state(&s, "n2",
+        put_node_report(&s, "n2",
                 "{\"v\":1,\"wrong\":[{\"ip\":\"10.0.0.10\",\"s\":\"more\",\"mac\":\"02:00:00:00:00:09\",\"if\":\"e\",\"node\":\"n1\"}]}");
         wait_for(&s,
                 "10.0.0.10 is announced by n1, but foreign MAC 02:00:00:00:00:09 answers for it too (heard by n2 on e)");
@@ -219,7 +219,7 @@ START_TEST(what_the_lan_hears_counts)
         put_node(&s, "n3", "True"); /* Triggers a full re-evaluation with the same result. */
         fake_run_for(&s.loop, 60000);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes);
-        put_state(&s, "n2", "{\"v\":1}");
+        put_node_report(&s, "n2", "{\"v\":1}");
         wait_for(&s, BY_N1);
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
         controller_fixture_fini(&s);
@@ -230,27 +230,27 @@ END_TEST
 
 /* The memberlist cluster is partitioned. Both speakers announce the address before their reports show the
  * partition. */
-START_TEST(two_that_do_not_hear_each_other)
+START_TEST(split_brain_is_reported)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n1", "True");
         put_node(&s, "n2", "True");
-        put_state(&s, "n1", N1_SEES("alive"));
-        put_vote(&s, "alive");
-        put_l2(&s, "l2-a", "n1");
-        put_l2(&s, "l2-b", "n2");
+        put_node_report(&s, "n1", N1_SEES("alive"));
+        put_n2_view_of_n1(&s, "alive");
+        put_l2status(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-b", "n2");
         controller_fixture_start(&s);
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
-        put_state(&s, "n1", N1_SEES("dead"));
-        put_vote(&s, "dead");
+        put_node_report(&s, "n1", N1_SEES("dead"));
+        put_n2_view_of_n1(&s, "dead");
         wait_for(&s,
                 "10.0.0.10 is announced by n1 and n2 at once, so connections may break: they do not hear each other, TCP "
                 "and UDP 7946 open?");
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        put_state(&s, "n1", N1_SEES("alive"));
-        put_vote(&s, "alive");
+        put_node_report(&s, "n1", N1_SEES("alive"));
+        put_n2_view_of_n1(&s, "alive");
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
         controller_fixture_fini(&s);
 }
@@ -269,16 +269,16 @@ static void put_pod(struct controller_fixture *s, const char *ready)
 
 /* In a single-node cluster, no peer can report that the speaker is down, and its objects stay for as long as
  * its Pod exists. The Pod's readiness decides. */
-START_TEST(a_speaker_that_ends_again_and_again)
+START_TEST(crash_looping_speaker_is_reported)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{}}");
         put_node(&s, "n1", "True");
         put_pod(&s, "True");
-        put_l2(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         put_pod(&s, "False");
@@ -301,12 +301,12 @@ static bool has_address(void *ctx)
 }
 
 /* The deadline also holds for a Service that is created just after other Services were diagnosed. */
-START_TEST(a_reason_stands_within_two_seconds)
+START_TEST(reason_is_set_within_two_seconds)
 {
         static const char *const names[] = { "s0", "s1", "s2" };
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         controller_fixture_start(&s);
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {
                 s.want_name = names[i];
@@ -323,7 +323,7 @@ START_TEST(a_reason_stands_within_two_seconds)
 }
 END_TEST
 
-static void put_ad(struct controller_fixture *s, const char *name, const char *pools)
+static void put_l2adv(struct controller_fixture *s, const char *name, const char *pools)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -335,18 +335,18 @@ static void put_ad(struct controller_fixture *s, const char *name, const char *p
 
 /* A speaker writes a ServiceL2Status as soon as it announces one of two addresses. The condition must still
  * report the other address. */
-START_TEST(one_address_of_two_is_not_all)
+START_TEST(partly_announced_dual_stack_is_reported)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         controller_fixture_put_pool(&s, "p6", "fd00::10-fd00::12");
         fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":["
                 "\"10.96.0.1\",\"fd96::1\"],\"ipFamilyPolicy\":\"RequireDualStack\",\"ports\":[{\"port\":80}]},\"status\":{"
                 "\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"},{\"ip\":\"fd00::10\"}]}}}");
-        put_ad(&s, "four", "p");
-        put_l2(&s, "l2-a", "n1");
+        put_l2adv(&s, "four", "p");
+        put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
         wait_for(&s, BY_N1 ", but not fd00::10: no L2Advertisement of pool \"p6\" takes this Service");
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
@@ -371,11 +371,11 @@ static bool has_no_condition(void *ctx)
 
 /* Until a speaker has reported, the speakers may still be starting. No condition is set, and no
  * EndpointSlices are listed. */
-START_TEST(is_quiet_while_speakers_start)
+START_TEST(no_condition_while_speakers_start)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
         fake_cluster_put(s.api, "pods",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\",\"labels\":{\"component\":\"speaker\"}}}");
@@ -390,18 +390,18 @@ START_TEST(is_quiet_while_speakers_start)
 END_TEST
 
 /* If there is no speaker Pod, the controller does not wait for speakers to start. */
-START_TEST(no_speaker_at_all_is_said)
+START_TEST(missing_speaker_pods_are_reported)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
         fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{}}");
         controller_fixture_start(&s);
         wait_for(&s, "10.0.0.10 is not announced: no speaker runs: namespace lb has no pod of one");
         ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoSpeaker");
-        put_l2(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-a", "n1");
         wait_for(&s, "announced by node \"n1\"");
         controller_fixture_fini(&s);
 }
@@ -409,40 +409,40 @@ END_TEST
 
 /* During a migration from MetalLB 0.14.5, the elected speaker may publish no status. The earlier condition is
  * removed, because the address may well be announced. */
-START_TEST(a_speaker_that_never_tells_is_not_blamed)
+START_TEST(no_condition_for_speaker_without_reports)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n1", "True");
         put_pod(&s, "True");
         controller_fixture_start(&s);
-        wait_for(&s, NO_AD);
+        wait_for(&s, NO_L2ADV);
         fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
-        put_state(&s, "n2", "{\"v\":1}");
-        put_ad(&s, "a", "p");
+        put_node_report(&s, "n2", "{\"v\":1}");
+        put_l2adv(&s, "a", "p");
         ck_assert(fake_run_until(&s.loop, has_no_condition, &s));
         fake_run_for(&s.loop, 300000);
         ck_assert(has_no_condition(&s));
-        put_l2(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-a", "n1");
         wait_for(&s, BY_N1);
         controller_fixture_fini(&s);
 }
 END_TEST
 
-static const int refusals[] = { 403, 404 };
+static const int list_errors[] = { 403, 404 };
 
 /* ServiceL2Status objects cannot be listed with upstream MetalLB's role (403) or with CRDs that predate the
  * kind (404). The condition left by an earlier controller is removed. */
-START_TEST(is_quiet_where_it_may_not_read)
+START_TEST(condition_is_removed_if_l2statuses_are_unreadable)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         controller_fixture_put_service(&s, "s0", "LoadBalancer",
                 "{\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":\"Announced\","
                 "\"message\":\"old\",\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}");
-        s.fault = refusals[_i];
+        s.fault = list_errors[_i];
         s.faults_left = 1000;
         s.resource = "servicel2statuses";
         controller_fixture_start(&s);
@@ -454,21 +454,21 @@ START_TEST(is_quiet_where_it_may_not_read)
 }
 END_TEST
 
-START_TEST(a_passing_refusal_takes_no_condition_away)
+START_TEST(transient_denial_keeps_condition)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         controller_fixture_put_service(&s, "s0", "LoadBalancer",
                 "{\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":\"Announced\","
                 "\"message\":\"old\",\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}");
-        put_l2(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-a", "n1");
         s.fault = 403;
         s.faults_left = 2;
         s.resource = "servicel2statuses";
         controller_fixture_start(&s);
         s.want_name = "announced by node \"n1\"";
-        while (!says(&s)) {
+        while (!has_expected_message(&s)) {
                 ck_assert(!has_no_condition(&s));
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
         }
@@ -477,11 +477,11 @@ START_TEST(a_passing_refusal_takes_no_condition_away)
 END_TEST
 
 /* With two installations in one cluster, neither changes the conditions on the other's Services. */
-START_TEST(another_class_is_left_alone)
+START_TEST(other_load_balancer_class_is_ignored)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s0\"},\"spec\":{\"type\":\"LoadBalancer\","
                 "\"loadBalancerClass\":\"other\",\"clusterIPs\":[\"10.96.0.9\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{"
@@ -498,13 +498,13 @@ END_TEST
 
 /* A temporary failure to list EndpointSlices (case 0: 503; case 2: a single 403) must not change the reason.
  * If the permission is missing (case 1), the diagnosis is made without EndpointSlices. */
-START_TEST(an_outage_changes_no_reason)
+START_TEST(endpointslice_outage_keeps_reason)
 {
         struct controller_fixture s;
         const char *no_endpoint;
 
-        begin(&s);
-        put_ad(&s, "a", "p");
+        setup(&s);
+        put_l2adv(&s, "a", "p");
         fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
         controller_fixture_start(&s);
         no_endpoint =
@@ -532,16 +532,16 @@ END_TEST
 
 /* A node that takes over many Services writes their ServiceL2Status objects one by one. The last Service is
  * not reported as unannounced meanwhile, but the wait is bounded. */
-START_TEST(a_node_that_takes_many_is_given_time)
+START_TEST(grace_period_extends_during_mass_takeover)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n1", "True");
-        put_state(&s, "n1", "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
-        put_ad(&s, "a", "p");
-        put_l2(&s, "l2-a", "n1");
+        put_node_report(&s, "n1", "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
+        put_l2adv(&s, "a", "p");
+        put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
@@ -563,19 +563,19 @@ START_TEST(a_node_that_takes_many_is_given_time)
 END_TEST
 
 /* An unannounced Service is rechecked less and less often, regardless of unrelated changes in the cluster. */
-START_TEST(silence_costs_little)
+START_TEST(unannounced_service_is_rechecked_rarely)
 {
         char text[256];
         struct controller_fixture s;
-        unsigned looks;
+        unsigned lists;
 
-        begin(&s);
-        put_l2(&s, "l2-a", "n1");
+        setup(&s);
+        put_l2status(&s, "l2-a", "n1");
         controller_fixture_put_service(&s, "silent", "LoadBalancer", "{}");
         controller_fixture_start(&s);
         wait_for(&s, BY_N1);
         fake_run_for(&s.loop, 900000);
-        looks = fake_cluster_requests(s.api, "GET", "endpointslices");
+        lists = fake_cluster_requests(s.api, "GET", "endpointslices");
         for (int i = 0; i < 60; i++) { /* The loop covers 10 minutes. */
                 (void)snprintf(
                         text, sizeof(text), "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"job-%d\"}}", i);
@@ -584,26 +584,26 @@ START_TEST(silence_costs_little)
                         "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"controller\",\"annotations\":{\"metallb.io/x\":\"%d\"}}}",
                         i);
                 fake_cluster_put(s.api, "configurationstates", text);
-                put_state(&s, "n1", "{\"v\":1}"); /* The report is unchanged. */
+                put_node_report(&s, "n1", "{\"v\":1}"); /* The report is unchanged. */
                 /* Changes the pool's counters. */
                 controller_fixture_put_service(&s, "s0", i % 2 ? "LoadBalancer" : "ClusterIP", "{}");
                 fake_run_for(&s.loop, 10000);
         }
-        looks = fake_cluster_requests(s.api, "GET", "endpointslices") - looks;
-        ck_assert_msg(looks <= 6, "%u", looks);
+        lists = fake_cluster_requests(s.api, "GET", "endpointslices") - lists;
+        ck_assert_msg(lists <= 6, "%u", lists);
         controller_fixture_fini(&s);
 }
 END_TEST
 
 /* Measures the longest loop iteration in CPU time, so that other processes do not affect the result. */
-struct turns {
+struct loop_timing {
         uv_check_t check;
         double began_ms, longest_ms;
 };
 
-static void on_turn(uv_check_t *h)
+static void on_loop_iteration(uv_check_t *h)
 {
-        struct turns *t = container_of(h, struct turns, check);
+        struct loop_timing *t = container_of(h, struct loop_timing, check);
         struct timespec cpu;
         double now_ms;
 
@@ -616,20 +616,20 @@ static void on_turn(uv_check_t *h)
 
 /* Many Services become unannounced at once, as when the speakers are removed. Diagnosing them must not block
  * the event loop. */
-START_TEST(many_judgements_take_turns)
+START_TEST(diagnoses_run_in_short_batches)
 {
         enum { NODES = 600, SERVICES = 400 };
-        struct turns turns = { .longest_ms = 0 };
+        struct loop_timing timing = { .longest_ms = 0 };
         char text[512];
         struct controller_fixture s;
 
-        begin(&s);
-        put_ad(&s, "a", "p");
+        setup(&s);
+        put_l2adv(&s, "a", "p");
         controller_fixture_put_pool(&s, "p", "10.0.0.0/16");
         for (int i = 0; i < NODES; i++) {
                 (void)snprintf(text, sizeof(text), "n%d", i);
                 put_node(&s, text, "True");
-                put_state(&s, text,
+                put_node_report(&s, text,
                         "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
         }
         for (int i = 0; i < SERVICES; i++) {
@@ -643,8 +643,8 @@ START_TEST(many_judgements_take_turns)
         }
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
-        ck_assert_int_eq(uv_check_init(&s.loop, &turns.check), 0);
-        ck_assert_int_eq(uv_check_start(&turns.check, on_turn), 0);
+        ck_assert_int_eq(uv_check_init(&s.loop, &timing.check), 0);
+        ck_assert_int_eq(uv_check_start(&timing.check, on_loop_iteration), 0);
         fake_run_for(&s.loop, 10000);
         for (int i = 0; i < SERVICES; i++) {
                 (void)snprintf(text, sizeof(text), "s%d", i);
@@ -653,8 +653,8 @@ START_TEST(many_judgements_take_turns)
                         "%s", text);
         }
         /* Typically 130 ms; about 510 ms without batching. */
-        ck_assert_msg(turns.longest_ms < 300, "%.0f ms", turns.longest_ms);
-        uv_close((uv_handle_t *)&turns.check, NULL);
+        ck_assert_msg(timing.longest_ms < 300, "%.0f ms", timing.longest_ms);
+        uv_close((uv_handle_t *)&timing.check, NULL);
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -664,8 +664,8 @@ START_TEST(closes_at_any_time)
         for (unsigned ms = 1950; ms < 2150; ms += 50) {
                 struct controller_fixture s;
 
-                begin(&s);
-                put_l2(&s, "l2-a", "n1");
+                setup(&s);
+                put_l2status(&s, "l2-a", "n1");
                 controller_fixture_start(&s);
                 fake_run_for(&s.loop, 100);
                 fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
@@ -686,9 +686,9 @@ START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
 {
         struct controller_fixture s;
 
-        begin(&s);
+        setup(&s);
         put_node(&s, "n1", "True");
-        put_l2(&s, "l2-a", "n1");
+        put_l2status(&s, "l2-a", "n1");
         s.resource = "servicel2statuses";
         s.fault = FAKE_CLUSTER_TRUNCATE;
         s.faults_left = 1;
@@ -699,7 +699,7 @@ START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
         ck_assert(fake_run_until(&s.loop, has_no_faults_left, &s));
         fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         fake_run_for(&s.loop, 70000);
-        wait_for(&s, NO_AD);
+        wait_for(&s, NO_L2ADV);
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -710,24 +710,24 @@ static Suite *suite(void)
         TCase *tc = tcase_create("announcer");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, follows_what_speakers_say);
-        tcase_add_test(tc, a_dead_node_announces_nothing);
-        tcase_add_test(tc, who_cannot_see_nodes_doubts_none);
-        tcase_add_test(tc, what_the_lan_hears_counts);
-        tcase_add_test(tc, two_that_do_not_hear_each_other);
-        tcase_add_test(tc, a_speaker_that_ends_again_and_again);
-        tcase_add_test(tc, a_reason_stands_within_two_seconds);
-        tcase_add_test(tc, one_address_of_two_is_not_all);
-        tcase_add_test(tc, is_quiet_while_speakers_start);
-        tcase_add_test(tc, no_speaker_at_all_is_said);
-        tcase_add_test(tc, a_speaker_that_never_tells_is_not_blamed);
-        tcase_add_loop_test(tc, is_quiet_where_it_may_not_read, 0, (int)ARRAY_LEN(refusals));
-        tcase_add_test(tc, a_passing_refusal_takes_no_condition_away);
-        tcase_add_test(tc, another_class_is_left_alone);
-        tcase_add_loop_test(tc, an_outage_changes_no_reason, 0, 3);
-        tcase_add_test(tc, a_node_that_takes_many_is_given_time);
-        tcase_add_test(tc, silence_costs_little);
-        tcase_add_test(tc, many_judgements_take_turns);
+        tcase_add_test(tc, condition_follows_l2statuses);
+        tcase_add_test(tc, l2status_of_dead_node_is_ignored);
+        tcase_add_test(tc, speakers_count_as_alive_without_node_watch);
+        tcase_add_test(tc, selftest_failure_sets_condition_false);
+        tcase_add_test(tc, split_brain_is_reported);
+        tcase_add_test(tc, crash_looping_speaker_is_reported);
+        tcase_add_test(tc, reason_is_set_within_two_seconds);
+        tcase_add_test(tc, partly_announced_dual_stack_is_reported);
+        tcase_add_test(tc, no_condition_while_speakers_start);
+        tcase_add_test(tc, missing_speaker_pods_are_reported);
+        tcase_add_test(tc, no_condition_for_speaker_without_reports);
+        tcase_add_loop_test(tc, condition_is_removed_if_l2statuses_are_unreadable, 0, (int)ARRAY_LEN(list_errors));
+        tcase_add_test(tc, transient_denial_keeps_condition);
+        tcase_add_test(tc, other_load_balancer_class_is_ignored);
+        tcase_add_loop_test(tc, endpointslice_outage_keeps_reason, 0, 3);
+        tcase_add_test(tc, grace_period_extends_during_mass_takeover);
+        tcase_add_test(tc, unannounced_service_is_rechecked_rarely);
+        tcase_add_test(tc, diagnoses_run_in_short_batches);
         tcase_add_test(tc, closes_at_any_time);
         tcase_add_loop_test(tc, objects_of_a_truncated_list_are_dropped_with_the_informer, 0, 2);
         suite_add_tcase(s, tc);

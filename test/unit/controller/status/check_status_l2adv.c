@@ -22,19 +22,19 @@ static void put(struct controller_fixture *s, const char *resource, const char *
         fake_cluster_put(s->api, resource, text);
 }
 
-static void put_ad(struct controller_fixture *s, const char *name, const char *spec)
+static void put_l2adv(struct controller_fixture *s, const char *name, const char *spec)
 {
         put(s, "l2advertisements", name, "{}", spec);
 }
 
-struct wanted {
+struct expected_condition {
         struct controller_fixture *s;
         const char *resource, *name, *type, *reason;
 };
 
-static bool says(void *ctx)
+static bool has_expected_reason(void *ctx)
 {
-        const struct wanted *w = ctx;
+        const struct expected_condition *w = ctx;
         const cJSON *o = fake_cluster_get(w->s->api, w->resource, "lb", w->name);
 
         return o && strcmp(condition_field(o, w->type, "reason"), w->reason) == 0;
@@ -43,23 +43,23 @@ static bool says(void *ctx)
 static void wait_for(
         struct controller_fixture *s, const char *resource, const char *name, const char *type, const char *reason)
 {
-        struct wanted w = { s, resource, name, type, reason };
+        struct expected_condition w = { s, resource, name, type, reason };
 
-        ck_assert_msg(fake_run_until(&s->loop, says, &w), "%s: no %s, but %s", name, reason,
+        ck_assert_msg(fake_run_until(&s->loop, has_expected_reason, &w), "%s: no %s, but %s", name, reason,
                 condition_field(fake_cluster_get(s->api, resource, "lb", name), type, "message"));
 }
 
-static void pool_is(struct controller_fixture *s, const char *name, const char *reason)
+static void expect_pool_advertised(struct controller_fixture *s, const char *name, const char *reason)
 {
         wait_for(s, "ipaddresspools", name, "metallb.io/Advertised", reason);
 }
 
-static void ad_is(struct controller_fixture *s, const char *name, const char *reason)
+static void expect_l2adv_effective(struct controller_fixture *s, const char *name, const char *reason)
 {
         wait_for(s, "l2advertisements", name, "metallb.io/Effective", reason);
 }
 
-static const char *ad_status(struct controller_fixture *s, const char *name, const char *type)
+static const char *l2adv_condition_status(struct controller_fixture *s, const char *name, const char *type)
 {
         return condition_field(fake_cluster_get(s->api, "l2advertisements", "lb", name), type, "status");
 }
@@ -74,7 +74,7 @@ static unsigned n_writes(const struct controller_fixture *s)
 #define ONE  "{\"addresses\":[\"10.0.1.0/24\"]}"
 #define TWO  "{\"addresses\":[\"10.0.2.0/24\"]}"
 
-START_TEST(says_what_is_in_vain)
+START_TEST(ineffective_l2advs_are_reported)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -82,20 +82,20 @@ START_TEST(says_what_is_in_vain)
         controller_fixture_init(&s);
         put(&s, "ipaddresspools", "one", GOLD, ONE);
         put(&s, "ipaddresspools", "two", "{}", TWO);
-        put_ad(&s, "gold", "{\"ipAddressPoolSelectors\":[{\"matchLabels\":{\"tier\":\"gold\"}}]}");
-        put_ad(&s, "lost", "{\"ipAddressPools\":[\"nine\"]}");
-        put_ad(&s, "bad", "{\"ipAddressPools\":[\"ten\",\"ten\"]}");
+        put_l2adv(&s, "gold", "{\"ipAddressPoolSelectors\":[{\"matchLabels\":{\"tier\":\"gold\"}}]}");
+        put_l2adv(&s, "lost", "{\"ipAddressPools\":[\"nine\"]}");
+        put_l2adv(&s, "bad", "{\"ipAddressPools\":[\"ten\",\"ten\"]}");
         controller_fixture_start(&s);
-        ad_is(&s, "gold", "Effective");
-        ad_is(&s, "lost", "NoPools");
-        ad_is(&s, "bad", "InvalidSpec");
-        pool_is(&s, "one", "Advertised");
-        pool_is(&s, "two", "NotAdvertised");
-        ck_assert_str_eq(ad_status(&s, "gold", "metallb.io/Valid"), "True");
-        ck_assert_str_eq(ad_status(&s, "gold", "metallb.io/Effective"), "True");
-        ck_assert_str_eq(ad_status(&s, "lost", "metallb.io/Valid"), "True");
-        ck_assert_str_eq(ad_status(&s, "lost", "metallb.io/Effective"), "False");
-        ck_assert_str_eq(ad_status(&s, "bad", "metallb.io/Valid"), "False");
+        expect_l2adv_effective(&s, "gold", "Effective");
+        expect_l2adv_effective(&s, "lost", "NoPools");
+        expect_l2adv_effective(&s, "bad", "InvalidSpec");
+        expect_pool_advertised(&s, "one", "Advertised");
+        expect_pool_advertised(&s, "two", "NotAdvertised");
+        ck_assert_str_eq(l2adv_condition_status(&s, "gold", "metallb.io/Valid"), "True");
+        ck_assert_str_eq(l2adv_condition_status(&s, "gold", "metallb.io/Effective"), "True");
+        ck_assert_str_eq(l2adv_condition_status(&s, "lost", "metallb.io/Valid"), "True");
+        ck_assert_str_eq(l2adv_condition_status(&s, "lost", "metallb.io/Effective"), "False");
+        ck_assert_str_eq(l2adv_condition_status(&s, "bad", "metallb.io/Valid"), "False");
         fake_run_for(&s.loop, 500);
         ck_assert_uint_eq(n_writes(&s), 5); /* One write per object. */
 
@@ -109,46 +109,46 @@ START_TEST(says_what_is_in_vain)
         /* Fix the problems one by one: create the missing pool, label another pool, and correct the invalid
          * L2Advertisement. */
         put(&s, "ipaddresspools", "nine", "{}", "{\"addresses\":[\"10.0.9.0/24\"]}");
-        ad_is(&s, "lost", "Effective");
-        pool_is(&s, "nine", "Advertised");
+        expect_l2adv_effective(&s, "lost", "Effective");
+        expect_pool_advertised(&s, "nine", "Advertised");
         put(&s, "ipaddresspools", "two", GOLD, TWO);
-        pool_is(&s, "two", "Advertised");
-        put_ad(&s, "bad", "{\"ipAddressPools\":[\"two\",\"ten\"]}");
-        ad_is(&s, "bad", "UnknownPools");
-        ck_assert_str_eq(ad_status(&s, "bad", "metallb.io/Valid"), "True");
+        expect_pool_advertised(&s, "two", "Advertised");
+        put_l2adv(&s, "bad", "{\"ipAddressPools\":[\"two\",\"ten\"]}");
+        expect_l2adv_effective(&s, "bad", "UnknownPools");
+        ck_assert_str_eq(l2adv_condition_status(&s, "bad", "metallb.io/Valid"), "True");
         fake_cluster_delete(s.api, "ipaddresspools", "lb", "nine");
-        ad_is(&s, "lost", "NoPools");
+        expect_l2adv_effective(&s, "lost", "NoPools");
         fake_cluster_delete(s.api, "l2advertisements", "lb", "gold");
-        pool_is(&s, "one", "NotAdvertised");
+        expect_pool_advertised(&s, "one", "NotAdvertised");
         controller_fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(nodes_come_and_go)
+START_TEST(conditions_follow_node_changes)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
         put(&s, "ipaddresspools", "one", "{}", ONE);
-        put_ad(&s, "rack", "{\"nodeSelectors\":[{\"matchLabels\":{\"rack\":\"1\"}}]}");
+        put_l2adv(&s, "rack", "{\"nodeSelectors\":[{\"matchLabels\":{\"rack\":\"1\"}}]}");
         controller_fixture_start(&s);
-        ad_is(&s, "rack", "NoNodes");
-        pool_is(&s, "one", "NotAdvertised");
+        expect_l2adv_effective(&s, "rack", "NoNodes");
+        expect_pool_advertised(&s, "one", "NotAdvertised");
         fake_cluster_put(s.api, "nodes", "{\"metadata\":{\"name\":\"n2\",\"labels\":{\"rack\":\"1\"}}}");
-        ad_is(&s, "rack", "Effective");
-        pool_is(&s, "one", "Advertised");
+        expect_l2adv_effective(&s, "rack", "Effective");
+        expect_pool_advertised(&s, "one", "Advertised");
         if (_i == 0)
                 fake_cluster_put(
                         s.api, "nodes", "{\"metadata\":{\"name\":\"n2\",\"labels\":{\"rack\":\"2\"}}}");
         else
                 fake_cluster_delete(s.api, "nodes", "", "n2");
-        ad_is(&s, "rack", "NoNodes");
-        pool_is(&s, "one", "NotAdvertised");
+        expect_l2adv_effective(&s, "rack", "NoNodes");
+        expect_pool_advertised(&s, "one", "NotAdvertised");
         controller_fixture_fini(&s);
 }
 END_TEST
 
-static void valid_is(struct controller_fixture *s, const char *reason, const char *message)
+static void expect_pool_valid(struct controller_fixture *s, const char *reason, const char *message)
 {
         const cJSON *o;
 
@@ -160,7 +160,7 @@ static void valid_is(struct controller_fixture *s, const char *reason, const cha
 
 /* A selector that matches nothing yet is not an error. The condition stays True, with the reason
  * "Waiting". */
-START_TEST(selectors_wait_for_what_they_select)
+START_TEST(unmatched_selectors_report_waiting)
 {
         struct controller_fixture s;
 
@@ -168,60 +168,60 @@ START_TEST(selectors_wait_for_what_they_select)
         put(&s, "ipaddresspools", "team", "{}",
                 "{\"addresses\":[\"10.0.1.0/24\"],\"serviceAllocation\":{\"namespaces\":[\"d\",\"e\"],\"namespaceSelectors\":[{"
                 "\"matchLabels\":{\"team\":\"y\"}}],\"serviceSelectors\":[{\"matchLabels\":{\"app\":\"web\"}}]}}");
-        put_ad(&s, "a", "{\"serviceSelectors\":[{\"matchLabels\":{\"app\":\"web\"}}]}");
+        put_l2adv(&s, "a", "{\"serviceSelectors\":[{\"matchLabels\":{\"app\":\"web\"}}]}");
         controller_fixture_start(&s);
-        valid_is(&s, "Waiting",
+        expect_pool_valid(&s, "Waiting",
                 "there is no namespace yet called \"e\"; no namespace matches its namespaceSelectors yet; no Service of type "
                 "LoadBalancer matches its serviceSelectors yet");
-        ad_is(&s, "a", "Waiting");
-        ck_assert_str_eq(ad_status(&s, "a", "metallb.io/Effective"), "True");
+        expect_l2adv_effective(&s, "a", "Waiting");
+        ck_assert_str_eq(l2adv_condition_status(&s, "a", "metallb.io/Effective"), "True");
         ck_assert_uint_eq(fake_cluster_requests(s.api, "POST", "events"), 0);
         fake_cluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"e\",\"labels\":{\"team\":\"y\"}}}");
         fake_run_for(&s.loop, 3000);
-        valid_is(&s, "Waiting", "no Service of type LoadBalancer matches its serviceSelectors yet");
+        expect_pool_valid(&s, "Waiting", "no Service of type LoadBalancer matches its serviceSelectors yet");
         fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"web\",\"namespace\":\"d\",\"labels\":{\"app\":\"web\"}},\"spec\":{\"type\":"
                 "\"LoadBalancer\",\"clusterIP\":\"10.96.0.9\",\"clusterIPs\":[\"10.96.0.9\"],\"ports\":[{\"port\":80}]}}");
-        valid_is(&s, "Valid", "");
-        ad_is(&s, "a", "Effective");
+        expect_pool_valid(&s, "Valid", "");
+        expect_l2adv_effective(&s, "a", "Effective");
         fake_cluster_delete(s.api, "services", "d", "web");
-        valid_is(&s, "Waiting", "no Service of type LoadBalancer matches its serviceSelectors yet");
-        ad_is(&s, "a", "Waiting");
+        expect_pool_valid(&s, "Waiting", "no Service of type LoadBalancer matches its serviceSelectors yet");
+        expect_l2adv_effective(&s, "a", "Waiting");
         controller_fixture_fini(&s);
 }
 END_TEST
 
-static void put_links(struct controller_fixture *s, const char *link)
+static void put_node_iface(struct controller_fixture *s, const char *iface)
 {
         char text[512];
 
         (void)snprintf(text, sizeof(text),
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-n1\",\"annotations\":{\"metallb.io/node-report\":"
                 "\"{\\\"v\\\":1,\\\"links\\\":[{\\\"n\\\":\\\"%s\\\",\\\"mac\\\":\\\"02:00:00:00:00:01\\\"}]}\"}}}",
-                link);
+                iface);
         fake_cluster_put(s->api, "configurationstates", text);
 }
 
-START_TEST(interfaces_come_and_go)
+START_TEST(conditions_follow_interface_changes)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
         put(&s, "ipaddresspools", "one", "{}", ONE);
-        put_ad(&s, "a", "{\"interfaces\":[\"eth7\"]}");
-        put_links(&s, "eth0");
+        put_l2adv(&s, "a", "{\"interfaces\":[\"eth7\"]}");
+        put_node_iface(&s, "eth0");
         controller_fixture_start(&s);
-        ad_is(&s, "a", "UnknownInterfaces");
-        ck_assert_str_eq(ad_status(&s, "a", "metallb.io/Effective"), "False");
-        pool_is(&s, "one", "NotAdvertised");
-        put_links(&s, "eth7");
-        ad_is(&s, "a", "Effective");
-        pool_is(&s, "one", "Advertised");
+        expect_l2adv_effective(&s, "a", "UnknownInterfaces");
+        ck_assert_str_eq(l2adv_condition_status(&s, "a", "metallb.io/Effective"), "False");
+        expect_pool_advertised(&s, "one", "NotAdvertised");
+        put_node_iface(&s, "eth7");
+        expect_l2adv_effective(&s, "a", "Effective");
+        expect_pool_advertised(&s, "one", "Advertised");
         controller_fixture_fini(&s);
 }
 END_TEST
 
-static void on_late(uv_timer_t *t)
+static void on_release_timer(uv_timer_t *t)
 {
         fake_cluster_release(((struct controller_fixture *)t->data)->api);
         uv_close((uv_handle_t *)t, NULL);
@@ -229,59 +229,59 @@ static void on_late(uv_timer_t *t)
 
 /* A restarted controller has to read the speakers' reports again. The existing conditions must not change
  * while it waits for them. */
-START_TEST(a_restart_changes_nothing)
+START_TEST(restart_causes_no_writes)
 {
         struct controller_fixture s;
-        uv_timer_t late;
+        uv_timer_t release_timer;
         unsigned writes;
 
         controller_fixture_init(&s);
         put(&s, "ipaddresspools", "one", "{}", ONE);
-        put_ad(&s, "a", "{\"interfaces\":[\"eth7\"]}");
-        put_links(&s, "eth0");
+        put_l2adv(&s, "a", "{\"interfaces\":[\"eth7\"]}");
+        put_node_iface(&s, "eth0");
         controller_fixture_start(&s);
-        ad_is(&s, "a", "UnknownInterfaces");
-        pool_is(&s, "one", "NotAdvertised");
+        expect_l2adv_effective(&s, "a", "UnknownInterfaces");
+        expect_pool_advertised(&s, "one", "NotAdvertised");
         fake_run_for(&s.loop, 5000);
         writes = n_writes(&s);
         s.fault = FAKE_CLUSTER_DELAY_REQUEST;
         s.faults_left = 1;
         s.resource = "configurationstates";
         controller_fixture_restart(&s);
-        ck_assert_int_eq(uv_timer_init(&s.loop, &late), 0);
-        late.data = &s;
-        ck_assert_int_eq(uv_timer_start(&late, on_late, 2000, 0), 0);
+        ck_assert_int_eq(uv_timer_init(&s.loop, &release_timer), 0);
+        release_timer.data = &s;
+        ck_assert_int_eq(uv_timer_start(&release_timer, on_release_timer, 2000, 0), 0);
         fake_run_for(&s.loop, 10000);
         ck_assert_uint_eq(n_writes(&s), writes);
-        put_links(&s, "eth7");
-        ad_is(&s, "a", "Effective");
+        put_node_iface(&s, "eth7");
+        expect_l2adv_effective(&s, "a", "Effective");
         controller_fixture_fini(&s);
 }
 END_TEST
 
 /* If RBAC denies listing ServiceL2Status objects, the controller neither reads the speakers' reports nor
  * waits for them. */
-START_TEST(who_may_not_ask_speakers_does_not_wait)
+START_TEST(conditions_are_set_without_speaker_reports)
 {
         struct controller_fixture s;
 
         controller_fixture_init(&s);
         put(&s, "ipaddresspools", "one", "{}", ONE);
-        put_ad(&s, "a", "{\"interfaces\":[\"eth7\"]}");
+        put_l2adv(&s, "a", "{\"interfaces\":[\"eth7\"]}");
         s.fault = 403;
         s.faults_left = 1000;
         s.resource = "servicel2statuses";
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 31000); /* After 30 s the permission is confirmed to be missing. */
-        ad_is(&s, "a", "Effective");
-        pool_is(&s, "one", "Advertised");
+        expect_l2adv_effective(&s, "a", "Effective");
+        expect_pool_advertised(&s, "one", "Advertised");
         controller_fixture_fini(&s);
 }
 END_TEST
 
 /* If another client removes the conditions, they are restored immediately the first time and then once a
  * minute. Conditions of other types are preserved. */
-START_TEST(no_war)
+START_TEST(repeated_drift_is_rate_limited)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -293,8 +293,8 @@ START_TEST(no_war)
                 "{\"type\":\"x/Mine\",\"status\":\"True\",\"reason\":\"R\",\"message\":\"m\",\"lastTransitionTime\":"
                 "\"2020-01-01T00:00:00Z\"}]}}");
         controller_fixture_start(&s);
-        ad_is(&s, "a", "Effective");
-        ck_assert_str_eq(ad_status(&s, "a", "x/Mine"), "True");
+        expect_l2adv_effective(&s, "a", "Effective");
+        ck_assert_str_eq(l2adv_condition_status(&s, "a", "x/Mine"), "True");
         for (int i = 0; i < 5; i++) {
                 fake_cluster_put(s.api, "l2advertisements",
                         "{\"metadata\":{\"name\":\"a\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{}}");
@@ -318,7 +318,7 @@ static void prune(void *ctx, const char *resource, cJSON *object)
         cJSON_DeleteItemFromObject(status, "withheldIPv6");
 }
 
-static bool pool_counts(void *ctx)
+static bool pool_has_one_assigned(void *ctx)
 {
         const struct controller_fixture *s = ctx;
         const cJSON *n =
@@ -333,14 +333,14 @@ static const struct {
          * instead. */
         int fault;
         unsigned writes;
-} old_cases[] = {
+} legacy_cases[] = {
         { "pruned", FAKE_CLUSTER_NONE, 1 },
         { "refused", 422, 1 },
         { "not allowed", 403, 1 },
         { "no such subresource", 404, 3 },
 };
 
-START_TEST(old_definitions_and_roles_are_left_in_peace)
+START_TEST(legacy_crds_and_roles_cause_few_writes)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -351,11 +351,11 @@ START_TEST(old_definitions_and_roles_are_left_in_peace)
         fake_cluster_put(s.api, "ipaddresspools",
                 "{\"metadata\":{\"name\":\"one\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{\"addresses\":[\"10.0.1.0/30\"]},"
                 "\"status\":{\"assignedIPv4\":0,\"assignedIPv6\":0,\"availableIPv4\":4,\"availableIPv6\":0}}");
-        put_ad(&s, "a", "{}");
-        put_ad(&s, "b", "{\"ipAddressPools\":[\"one\"]}");
-        if (old_cases[_i].fault == FAKE_CLUSTER_NONE)
+        put_l2adv(&s, "a", "{}");
+        put_l2adv(&s, "b", "{\"ipAddressPools\":[\"one\"]}");
+        if (legacy_cases[_i].fault == FAKE_CLUSTER_NONE)
                 fake_cluster_set_mutator(s.api, prune, &s);
-        s.fault = old_cases[_i].fault;
+        s.fault = legacy_cases[_i].fault;
         s.faults_left = s.fault ? 100 : 0;
         s.resource = "l2advertisements";
         s.contains = "/status";
@@ -363,21 +363,21 @@ START_TEST(old_definitions_and_roles_are_left_in_peace)
         controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 400);
         for (int i = 0; i < 2; i++) { /* Editing the L2Advertisements must not restart the failing writes. */
-                put_ad(&s, "a", "{\"interfaces\":[\"eth0\"]}");
+                put_l2adv(&s, "a", "{\"interfaces\":[\"eth0\"]}");
                 fake_run_for(&s.loop, 400);
         }
         writes = fake_cluster_requests(s.api, "PATCH", "l2advertisements/status");
-        ck_assert_msg(writes <= 1 + old_cases[_i].writes, "%s: %u writes", old_cases[_i].name, writes);
+        ck_assert_msg(writes <= 1 + legacy_cases[_i].writes, "%s: %u writes", legacy_cases[_i].name, writes);
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         ck_assert_msg(
-                fake_run_until(&s.loop, pool_counts, &s), "%s: the counters stand still", old_cases[_i].name);
+                fake_run_until(&s.loop, pool_has_one_assigned, &s), "%s: the counters stand still", legacy_cases[_i].name);
         controller_fixture_fini(&s);
 }
 END_TEST
 
 /* L2Advertisements are denied by RBAC or not served. Everything else works, and pools get no Advertised
  * condition. */
-START_TEST(without_advertisements)
+START_TEST(pools_work_when_l2advs_are_unreadable)
 {
         static const int faults[] = { 403, 404 };
         const cJSON *o;
@@ -390,23 +390,23 @@ START_TEST(without_advertisements)
         s.faults_left = 1000;
         s.resource = "l2advertisements";
         controller_fixture_start(&s);
-        ck_assert(fake_run_until(&s.loop, pool_counts, &s));
+        ck_assert(fake_run_until(&s.loop, pool_has_one_assigned, &s));
         o = fake_cluster_get(s.api, "ipaddresspools", "lb", "one");
         ck_assert_str_eq(condition_field(o, "metallb.io/Valid", "status"), "True");
         ck_assert_str_eq(condition_field(o, "metallb.io/Advertised", "status"), "");
         ck_assert(manager_is_ready(s.r, NULL));
-        put_ad(&s, "a", "{}");
+        put_l2adv(&s, "a", "{}");
         s.faults_left = _i == 0 ? 0 : 1000; /* In case 0, the permission is now granted. */
         if (_i == 0) {
-                pool_is(&s, "one", "Advertised");
-                ad_is(&s, "a", "Effective");
+                expect_pool_advertised(&s, "one", "Advertised");
+                expect_l2adv_effective(&s, "a", "Effective");
         }
         controller_fixture_fini(&s);
 }
 END_TEST
 
 /* All of many objects are written, although only a few writes run at a time. */
-START_TEST(a_hundred_pools)
+START_TEST(many_pools_are_each_written_once_per_change)
 {
         struct controller_fixture s;
         char name[32], spec[64];
@@ -420,12 +420,12 @@ START_TEST(a_hundred_pools)
         controller_fixture_start(&s);
         for (int i = 0; i < 100; i++) {
                 (void)snprintf(name, sizeof(name), "p%02d", i);
-                pool_is(&s, name, "NotAdvertised");
+                expect_pool_advertised(&s, name, "NotAdvertised");
         }
-        put_ad(&s, "all", "{}");
+        put_l2adv(&s, "all", "{}");
         for (int i = 0; i < 100; i++) {
                 (void)snprintf(name, sizeof(name), "p%02d", i);
-                pool_is(&s, name, "Advertised");
+                expect_pool_advertised(&s, name, "Advertised");
         }
         fake_run_for(&s.loop, 300);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status"), 200);
@@ -440,16 +440,16 @@ static Suite *suite(void)
         TCase *tc = tcase_create("adstatus");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, says_what_is_in_vain);
-        tcase_add_loop_test(tc, nodes_come_and_go, 0, 2);
-        tcase_add_test(tc, selectors_wait_for_what_they_select);
-        tcase_add_test(tc, interfaces_come_and_go);
-        tcase_add_test(tc, a_restart_changes_nothing);
-        tcase_add_test(tc, who_may_not_ask_speakers_does_not_wait);
-        tcase_add_test(tc, no_war);
-        tcase_add_loop_test(tc, old_definitions_and_roles_are_left_in_peace, 0, (int)ARRAY_LEN(old_cases));
-        tcase_add_loop_test(tc, without_advertisements, 0, 2);
-        tcase_add_test(tc, a_hundred_pools);
+        tcase_add_test(tc, ineffective_l2advs_are_reported);
+        tcase_add_loop_test(tc, conditions_follow_node_changes, 0, 2);
+        tcase_add_test(tc, unmatched_selectors_report_waiting);
+        tcase_add_test(tc, conditions_follow_interface_changes);
+        tcase_add_test(tc, restart_causes_no_writes);
+        tcase_add_test(tc, conditions_are_set_without_speaker_reports);
+        tcase_add_test(tc, repeated_drift_is_rate_limited);
+        tcase_add_loop_test(tc, legacy_crds_and_roles_cause_few_writes, 0, (int)ARRAY_LEN(legacy_cases));
+        tcase_add_loop_test(tc, pools_work_when_l2advs_are_unreadable, 0, 2);
+        tcase_add_test(tc, many_pools_are_each_written_once_per_change);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -15,39 +15,39 @@
 
 #define JOBS 40
 
-struct scene {
+struct fixture {
         uv_loop_t loop;
         struct fake_cluster *api;
         struct kube *k;
         struct writer *w;
         struct metrics *m;
         bool closed;
-        unsigned n_answers, n[5]; /* n counts the responses by enum writer_result. */
-        unsigned n_rooms;
-        bool gate;
+        unsigned n_responses, n[5]; /* n counts the responses by enum writer_result. */
+        unsigned n_capacity_calls;
+        bool may_send;
         int fault, faults_left;
         const char *fault_method;
-        unsigned flying, flying_max;
+        unsigned in_flight, in_flight_max;
 };
 
 static bool may_send(void *ctx, unsigned for_ms)
 {
-        const struct scene *s = ctx;
+        const struct fixture *s = ctx;
 
         ck_assert_uint_eq(for_ms, 5000);
-        return s->gate;
+        return s->may_send;
 }
 
-static void on_room(void *ctx)
+static void on_capacity(void *ctx)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
-        s->n_rooms++;
+        s->n_capacity_calls++;
 }
 
-static int fault(void *ctx, const struct fake_cluster_request *q)
+static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         if (s->faults_left == 0 || (s->fault_method && strcmp(q->method, s->fault_method) != 0))
                 return FAKE_CLUSTER_NONE;
@@ -55,18 +55,18 @@ static int fault(void *ctx, const struct fake_cluster_request *q)
         return s->fault;
 }
 
-static void scene_init(struct scene *s)
+static void fixture_init(struct fixture *s)
 {
         struct kube_conf conf = { .server = NULL };
         struct kube_limits limits = { .max_in_flight = 64 };
-        struct writer_conf wconf = { .may_send = may_send, .on_capacity = on_room, .ctx = s, .seed = 1 };
+        struct writer_conf wconf = { .may_send = may_send, .on_capacity = on_capacity, .ctx = s, .seed = 1 };
 
         log_set_fd(2);
         ck_assert_int_eq(log_set_level("none"), 0);
-        *s = (struct scene){ .gate = true };
+        *s = (struct fixture){ .may_send = true };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
-        fake_cluster_set_fault(s->api, fault, s);
+        fake_cluster_set_fault(s->api, inject_fault, s);
         ck_assert_int_eq(metrics_new(&s->m), 0);
         conf.server = strdup(fake_cluster_url(s->api));
         ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, &limits, s->m, NULL), 0);
@@ -76,7 +76,7 @@ static void scene_init(struct scene *s)
 
 static void on_kube_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         s->closed = true;
         fake_cluster_close(s->api);
@@ -84,12 +84,12 @@ static void on_kube_closed(void *ctx)
 
 static void on_writer_closed(void *ctx)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
         kube_close(s->k, on_kube_closed, s);
 }
 
-static void scene_fini(struct scene *s)
+static void fixture_fini(struct fixture *s)
 {
         writer_close(s->w, on_writer_closed, s);
         fake_finish_loop(&s->loop);
@@ -99,14 +99,14 @@ static void scene_fini(struct scene *s)
 
 static void on_done(void *ctx, const struct writer_response *a)
 {
-        struct scene *s = ctx;
+        struct fixture *s = ctx;
 
-        s->n_answers++;
+        s->n_responses++;
         s->n[a->result]++;
         ck_assert_uint_eq(strlen(a->text), a->len);
 }
 
-static void put_service(struct scene *s, const char *name)
+static void put_service(struct fixture *s, const char *name)
 {
         char text[256];
 
@@ -116,7 +116,7 @@ static void put_service(struct scene *s, const char *name)
         fake_cluster_put(s->api, "services", text);
 }
 
-static struct writer_job *send_rv(struct scene *s, const char *name, const char *rv)
+static struct writer_job *send_rv(struct fixture *s, const char *name, const char *rv)
 {
         struct writer_job *job = NULL;
         char body[256];
@@ -140,7 +140,7 @@ static struct writer_job *send_rv(struct scene *s, const char *name, const char 
         return job;
 }
 
-static struct writer_job *send_job(struct scene *s, const char *name)
+static struct writer_job *send_job(struct fixture *s, const char *name)
 {
         const cJSON *o = fake_cluster_get(s->api, "services", "d", name);
         char rv[32];
@@ -149,21 +149,21 @@ static struct writer_job *send_job(struct scene *s, const char *name)
         return send_rv(s, name, rv);
 }
 
-static bool all_answered(void *ctx)
+static bool any_job_done(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct fixture *s = ctx;
 
-        return s->n_answers > 0;
+        return s->n_responses > 0;
 }
 
-static bool jobs_answered(void *ctx)
+static bool all_jobs_done(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct fixture *s = ctx;
 
-        return s->n_answers == JOBS;
+        return s->n_responses == JOBS;
 }
 
-static bool is_written(const struct scene *s, const char *name)
+static bool is_written(const struct fixture *s, const char *name)
 {
         const cJSON *o = fake_cluster_get(s->api, "services", "d", name);
         const cJSON *ingress = json_at(o, "status.loadBalancer.ingress");
@@ -181,7 +181,7 @@ static const struct {
         enum writer_result want;
         bool written;
         unsigned patches, puts;
-} one_cases[] = {
+} result_cases[] = {
         { "plain", "a", NULL, 0, 0, NULL, WRITER_DONE, true, 1, 0 },
         { "stale", "a", "1", 0, 0, NULL, WRITER_CONFLICT, false, 1, 0 },
         { "not there", "b", "1", 0, 0, NULL, WRITER_NOT_FOUND, false, 1, 0 },
@@ -201,95 +201,95 @@ static const struct {
         { "no right to patch, and gone", "b", "1", 403, 1, "PATCH", WRITER_NOT_FOUND, false, 1, 0 },
 };
 
-START_TEST(answers_the_truth)
+START_TEST(result_matches_server_state)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
-        put_service(&s, one_cases[_i].object);
-        s.fault = one_cases[_i].fault;
-        s.faults_left = one_cases[_i].n_faults;
-        s.fault_method = one_cases[_i].fault_method;
-        if (one_cases[_i].rv)
-                (void)send_rv(&s, "a", one_cases[_i].rv);
+        fixture_init(&s);
+        put_service(&s, result_cases[_i].object);
+        s.fault = result_cases[_i].fault;
+        s.faults_left = result_cases[_i].n_faults;
+        s.fault_method = result_cases[_i].fault_method;
+        if (result_cases[_i].rv)
+                (void)send_rv(&s, "a", result_cases[_i].rv);
         else
                 (void)send_job(&s, "a");
-        ck_assert_msg(fake_run_until(&s.loop, all_answered, &s), "%s: no answer", one_cases[_i].name);
+        ck_assert_msg(fake_run_until(&s.loop, any_job_done, &s), "%s: no answer", result_cases[_i].name);
         ck_assert_msg(
-                s.n[one_cases[_i].want] == 1 && s.n_answers == 1, "%s: other answer", one_cases[_i].name);
-        ck_assert_msg(is_written(&s, "a") == one_cases[_i].written, "%s", one_cases[_i].name);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), one_cases[_i].patches);
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", "services/status"), one_cases[_i].puts);
+                s.n[result_cases[_i].want] == 1 && s.n_responses == 1, "%s: other answer", result_cases[_i].name);
+        ck_assert_msg(is_written(&s, "a") == result_cases[_i].written, "%s", result_cases[_i].name);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), result_cases[_i].patches);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", "services/status"), result_cases[_i].puts);
         ck_assert(writer_is_idle(s.w) && writer_has_capacity(s.w));
-        ck_assert_uint_ge(s.n_rooms, 1);
-        scene_fini(&s);
+        ck_assert_uint_ge(s.n_capacity_calls, 1);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(a_put_keeps_what_others_wrote)
+START_TEST(put_fallback_preserves_other_fields)
 {
-        struct scene s;
+        struct fixture s;
         const cJSON *o;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"a\",\"namespace\":\"d\",\"annotations\":{\"x\":\"y\"}},\"spec\":{\"type\":"
                 "\"LoadBalancer\"},\"status\":{\"conditions\":[{\"type\":\"o\",\"status\":\"True\"}]}}");
         s.fault = 403;
         s.faults_left = 1;
         (void)send_job(&s, "a");
-        ck_assert(fake_run_until(&s.loop, all_answered, &s));
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
         ck_assert(is_written(&s, "a"));
         o = fake_cluster_get(s.api, "services", "d", "a");
         ck_assert_str_eq(json_str_at(o, "metadata.annotations.x", ""), "y");
         ck_assert_int_eq(cJSON_GetArraySize(json_at(o, "status.conditions")), 1);
-        s.n_answers = 0;
+        s.n_responses = 0;
         (void)send_job(&s, "a"); /* This job uses PUT without trying PATCH first. */
-        ck_assert(fake_run_until(&s.loop, all_answered, &s));
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 1);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 2);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
 /* An API server that has just started denies every request for a moment. The writer must not switch to PUT
  * because of that: metallb-c's own role allows only PATCH. */
-START_TEST(a_server_that_does_not_know_the_roles_yet)
+START_TEST(denial_of_all_verbs_does_not_enable_put)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         put_service(&s, "a");
         s.fault = 403;
         s.faults_left = 2; /* Deny the PATCH and the GET of the PUT fallback. */
         (void)send_job(&s, "a");
-        ck_assert(fake_run_until(&s.loop, all_answered, &s));
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
-        s.n_answers = 0;
+        s.n_responses = 0;
         (void)send_job(&s, "a");
-        ck_assert(fake_run_until(&s.loop, all_answered, &s));
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 2);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-static void write_again(struct scene *s, const char *name)
+static void write_again(struct fixture *s, const char *name)
 {
         put_service(s, name);
-        s->n_answers = s->n[WRITER_DONE] = 0;
+        s->n_responses = s->n[WRITER_DONE] = 0;
         (void)send_job(s, name);
-        ck_assert(fake_run_until(&s->loop, all_answered, s));
+        ck_assert(fake_run_until(&s->loop, any_job_done, s));
         ck_assert_uint_eq(s->n[WRITER_DONE], 1);
 }
 
-START_TEST(a_passing_refusal_is_forgotten)
+START_TEST(patch_resumes_after_transient_denial)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         s.fault = 403;
         s.fault_method = "PATCH";
         s.faults_left = 1;
@@ -298,16 +298,16 @@ START_TEST(a_passing_refusal_is_forgotten)
         write_again(&s, "b");
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 2);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(a_missing_right_is_seldom_asked_for)
+START_TEST(denied_patch_is_retried_rarely)
 {
-        struct scene s;
-        unsigned asked;
+        struct fixture s;
+        unsigned patches;
 
-        scene_init(&s);
+        fixture_init(&s);
         s.fault = 403;
         s.fault_method = "PATCH";
         s.faults_left = 1000;
@@ -315,14 +315,14 @@ START_TEST(a_missing_right_is_seldom_asked_for)
                 write_again(&s, "a");
                 fake_run_for(&s.loop, 1000);
         }
-        asked = fake_cluster_requests(s.api, "PATCH", NULL);
-        ck_assert_uint_le(asked, 8);
+        patches = fake_cluster_requests(s.api, "PATCH", NULL);
+        ck_assert_uint_le(patches, 8);
         for (int i = 0; i < 50; i++) {
                 write_again(&s, "a");
                 fake_run_for(&s.loop, 10000);
         }
-        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), asked);
-        scene_fini(&s);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), patches);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -331,11 +331,11 @@ static int deny_bad(void *ctx UNUSED, const struct fake_cluster_request *q)
         return strcmp(q->name, "bad") == 0 && strcmp(q->method, "GET") != 0 ? 403 : FAKE_CLUSTER_NONE;
 }
 
-START_TEST(what_is_refused_for_one_is_not_for_others)
+START_TEST(denial_of_one_object_does_not_affect_others)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         fake_cluster_set_fault(s.api, deny_bad, NULL);
         put_service(&s, "bad");
         (void)send_job(&s, "bad");
@@ -346,37 +346,37 @@ START_TEST(what_is_refused_for_one_is_not_for_others)
                 put_service(&s, name);
                 (void)send_job(&s, name);
         }
-        ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
+        ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS - 1);
         ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), JOBS);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
 /* Completes one write. The client sends requests in parallel only after a first response has shown the
  * server's HTTP version. */
-static void warm_up(struct scene *s)
+static void warm_up(struct fixture *s)
 {
         put_service(s, "warm");
         (void)send_job(s, "warm");
-        ck_assert(fake_run_until(&s->loop, all_answered, s));
-        s->n_answers = s->n[WRITER_DONE] = 0;
+        ck_assert(fake_run_until(&s->loop, any_job_done, s));
+        s->n_responses = s->n[WRITER_DONE] = 0;
 }
 
-static bool holds_sixteen(void *ctx)
+static bool sixteen_in_flight(void *ctx)
 {
-        const struct scene *s = ctx;
+        const struct fixture *s = ctx;
 
         return fake_cluster_requests(s->api, "PATCH", NULL) >= 17;
 }
 
-START_TEST(sixteen_at_a_time)
+START_TEST(limits_requests_in_flight)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         warm_up(&s);
         s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = JOBS;
@@ -388,23 +388,23 @@ START_TEST(sixteen_at_a_time)
                 ck_assert(writer_has_capacity(s.w) == (i < 16));
                 (void)send_job(&s, name);
         }
-        ck_assert_uint_eq(s.n_answers, 0); /* No callback runs inside writer_send(). */
-        ck_assert(fake_run_until(&s.loop, holds_sixteen, &s));
+        ck_assert_uint_eq(s.n_responses, 0); /* No callback runs inside writer_send(). */
+        ck_assert(fake_run_until(&s.loop, sixteen_in_flight, &s));
         fake_run_for(&s.loop, 100);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 17);
         s.faults_left = 0;
         fake_cluster_release(s.api);
-        ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
+        ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(one_bad_object_stops_nobody)
+START_TEST(failing_job_does_not_block_others)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         put_service(&s, "bad");
         s.fault = 500;
         s.faults_left = 1;
@@ -416,36 +416,36 @@ START_TEST(one_bad_object_stops_nobody)
                 put_service(&s, name);
                 (void)send_job(&s, name);
         }
-        ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
+        ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS);
         ck_assert(is_written(&s, "bad"));
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(a_closed_gate_holds_everything)
+START_TEST(nothing_is_sent_while_may_send_is_false)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         put_service(&s, "a");
-        s.gate = false;
+        s.may_send = false;
         (void)send_job(&s, "a");
         fake_run_for(&s.loop, 300);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 0);
-        s.gate = true;
-        ck_assert(fake_run_until(&s.loop, all_answered, &s));
+        s.may_send = true;
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(drops_only_what_is_not_on_its_way)
+START_TEST(in_flight_job_cannot_be_dropped)
 {
-        struct scene s;
+        struct fixture s;
         struct writer_job *job;
 
-        scene_init(&s);
+        fixture_init(&s);
         put_service(&s, "a");
         job = send_job(&s, "a");
         ck_assert(writer_drop(s.w, job));
@@ -458,17 +458,17 @@ START_TEST(drops_only_what_is_not_on_its_way)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), 1);
         ck_assert(!writer_drop(s.w, job));
         fake_cluster_release(s.api);
-        ck_assert(fake_run_until(&s.loop, all_answered, &s));
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
-START_TEST(stop_lets_the_sent_ones_end)
+START_TEST(stop_lets_in_flight_jobs_finish)
 {
-        struct scene s;
+        struct fixture s;
 
-        scene_init(&s);
+        fixture_init(&s);
         warm_up(&s);
         s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = JOBS;
@@ -479,15 +479,15 @@ START_TEST(stop_lets_the_sent_ones_end)
                 put_service(&s, name);
                 (void)send_job(&s, name);
         }
-        ck_assert(fake_run_until(&s.loop, holds_sixteen, &s));
+        ck_assert(fake_run_until(&s.loop, sixteen_in_flight, &s));
         writer_stop(s.w);
         ck_assert(!writer_is_idle(s.w) && !writer_has_capacity(s.w));
         fake_cluster_release(s.api);
-        ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
+        ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 16);
         ck_assert_uint_eq(s.n[WRITER_CANCELED], JOBS - 16);
         ck_assert(writer_is_idle(s.w));
-        scene_fini(&s);
+        fixture_fini(&s);
 }
 END_TEST
 
@@ -497,9 +497,9 @@ static const int close_faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPON
 START_TEST(closes_at_every_step)
 {
         for (int steps = 0; steps < 30; steps++) {
-                struct scene s;
+                struct fixture s;
 
-                scene_init(&s);
+                fixture_init(&s);
                 s.fault = close_faults[_i];
                 s.faults_left = 3;
                 for (int i = 0; i < 3; i++) {
@@ -511,8 +511,8 @@ START_TEST(closes_at_every_step)
                 }
                 for (int i = 0; i < steps; i++)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
-                scene_fini(&s);
-                ck_assert_uint_eq(s.n_answers, 3);
+                fixture_fini(&s);
+                ck_assert_uint_eq(s.n_responses, 3);
         }
 }
 END_TEST
@@ -523,17 +523,17 @@ static Suite *suite(void)
         TCase *tc = tcase_create("writer");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, answers_the_truth, 0, (int)ARRAY_LEN(one_cases));
-        tcase_add_test(tc, a_put_keeps_what_others_wrote);
-        tcase_add_test(tc, a_server_that_does_not_know_the_roles_yet);
-        tcase_add_test(tc, a_passing_refusal_is_forgotten);
-        tcase_add_test(tc, a_missing_right_is_seldom_asked_for);
-        tcase_add_test(tc, what_is_refused_for_one_is_not_for_others);
-        tcase_add_test(tc, sixteen_at_a_time);
-        tcase_add_test(tc, one_bad_object_stops_nobody);
-        tcase_add_test(tc, a_closed_gate_holds_everything);
-        tcase_add_test(tc, drops_only_what_is_not_on_its_way);
-        tcase_add_test(tc, stop_lets_the_sent_ones_end);
+        tcase_add_loop_test(tc, result_matches_server_state, 0, (int)ARRAY_LEN(result_cases));
+        tcase_add_test(tc, put_fallback_preserves_other_fields);
+        tcase_add_test(tc, denial_of_all_verbs_does_not_enable_put);
+        tcase_add_test(tc, patch_resumes_after_transient_denial);
+        tcase_add_test(tc, denied_patch_is_retried_rarely);
+        tcase_add_test(tc, denial_of_one_object_does_not_affect_others);
+        tcase_add_test(tc, limits_requests_in_flight);
+        tcase_add_test(tc, failing_job_does_not_block_others);
+        tcase_add_test(tc, nothing_is_sent_while_may_send_is_false);
+        tcase_add_test(tc, in_flight_job_cannot_be_dropped);
+        tcase_add_test(tc, stop_lets_in_flight_jobs_finish);
         tcase_add_loop_test(tc, closes_at_every_step, 0, (int)ARRAY_LEN(close_faults));
         suite_add_tcase(s, tc);
         return s;
