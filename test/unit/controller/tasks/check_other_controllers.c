@@ -11,36 +11,36 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
         struct fake_cluster *api;
         struct kube *k;
         struct metrics *m;
         struct events *events;
-        struct other_controllers *b;
-        unsigned refusals;
+        struct other_controllers *task;
+        unsigned denials;
 };
 
-static int refuse_pods(void *ctx, const struct fake_cluster_request *q)
+static int deny_pods(void *ctx, const struct fake_cluster_request *q)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
-        if (r->refusals == 0 || strcmp(q->resource, "pods") != 0)
+        if (r->denials == 0 || strcmp(q->resource, "pods") != 0)
                 return FAKE_CLUSTER_NONE;
-        r->refusals--;
+        r->denials--;
         return 403;
 }
 
-static void begin(struct rig *r, unsigned refusals)
+static void setup(struct fixture *r, unsigned denials)
 {
         struct kube_conf conf = { .server = NULL };
-        struct other_controllers_conf with = { .ns = "lb", .pod = "ours", .uid = "", .initial_delay_ms = 10 };
+        struct other_controllers_conf task_conf = { .ns = "lb", .pod = "ours", .uid = "", .initial_delay_ms = 10 };
 
-        *r = (struct rig){ .refusals = refusals };
+        *r = (struct fixture){ .denials = denials };
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_cluster_new(&r->loop);
-        fake_cluster_set_fault(r->api, refuse_pods, r);
+        fake_cluster_set_fault(r->api, deny_pods, r);
         fake_cluster_put(r->api, "pods",
                 "{\"metadata\":{\"namespace\":\"theirs\",\"name\":\"c\",\"labels\":{\"app.kubernetes.io/name\":\"metallb\","
                 "\"app.kubernetes.io/component\":\"controller\"}},\"status\":{\"phase\":\"Running\"}}");
@@ -49,39 +49,39 @@ static void begin(struct rig *r, unsigned refusals)
         ck_assert_int_eq(kube_new(&r->k, &r->loop, &conf, NULL, r->m, NULL), 0);
         kube_conf_fini(&conf);
         ck_assert_int_eq(events_new(&r->events, r->k, "metallb-controller", "h", r->m), 0);
-        with.kube = r->k;
-        with.events = r->events;
-        with.reg = r->m;
-        ck_assert_int_eq(other_controllers_new(&r->b, &with), 0);
+        task_conf.kube = r->k;
+        task_conf.events = r->events;
+        task_conf.reg = r->m;
+        ck_assert_int_eq(other_controllers_new(&r->task, &task_conf), 0);
 }
 
 static void on_kube_closed(void *ctx)
 {
-        fake_cluster_close(((struct rig *)ctx)->api);
+        fake_cluster_close(((struct fixture *)ctx)->api);
 }
 
 static void on_events_closed(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         kube_close(r->k, on_kube_closed, r);
 }
 
 static void on_closed(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         events_close(r->events, on_events_closed, r);
 }
 
-static void end(struct rig *r)
+static void teardown(struct fixture *r)
 {
-        other_controllers_close(r->b, on_closed, r);
+        other_controllers_close(r->task, on_closed, r);
         fake_finish_loop(&r->loop);
         metrics_free(r->m);
 }
 
-static bool has_rivals(const struct rig *r)
+static bool reports_other_controller(const struct fixture *r)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
@@ -89,27 +89,27 @@ static bool has_rivals(const struct rig *r)
         return !strstr(buf_str(&text), "\nmetallb_controller_rivals 0\n");
 }
 
-static const unsigned passing[] = { 0, 2 };
+static const unsigned transient_denials[] = { 0, 2 };
 
-START_TEST(another_one_is_found)
+START_TEST(other_controller_is_detected)
 {
-        struct rig r;
+        struct fixture r;
 
-        begin(&r, passing[_i]);
-        fake_run_for(&r.loop, passing[_i] ? 130000 : 5000);
-        ck_assert(has_rivals(&r));
-        end(&r);
+        setup(&r, transient_denials[_i]);
+        fake_run_for(&r.loop, transient_denials[_i] ? 130000 : 5000);
+        ck_assert(reports_other_controller(&r));
+        teardown(&r);
 }
 END_TEST
 
-START_TEST(a_missing_right_is_seldom_asked_for)
+START_TEST(denied_pod_list_is_retried_rarely)
 {
-        struct rig r;
+        struct fixture r;
 
-        begin(&r, 1000000);
+        setup(&r, 1000000);
         fake_run_for(&r.loop, 30 * 60 * 1000);
         ck_assert_uint_le(fake_cluster_requests(r.api, "GET", "pods"), 6);
-        end(&r);
+        teardown(&r);
 }
 END_TEST
 
@@ -119,8 +119,8 @@ int main(void)
         TCase *tc = tcase_create("beside");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, another_one_is_found, 0, (int)ARRAY_LEN(passing));
-        tcase_add_test(tc, a_missing_right_is_seldom_asked_for);
+        tcase_add_loop_test(tc, other_controller_is_detected, 0, (int)ARRAY_LEN(transient_denials));
+        tcase_add_test(tc, denied_pod_list_is_retried_rarely);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }
