@@ -22,14 +22,14 @@
 #define DAY  86400
 #define YEAR (365LL * DAY)
 
-static const struct cert_params terms = { .dns = DNS, .now_s = NOW, .lifetime_s = YEAR };
+static const struct cert_params params = { .dns = DNS, .now_s = NOW, .lifetime_s = YEAR };
 
 /* One certificate set shared by all tests, because key generation is slow. */
-static struct cert_set first;
+static struct cert_set initial;
 
-static struct cert_result judge(const struct cert_set *s, int64_t now_s)
+static struct cert_result validate_at(const struct cert_set *s, int64_t now_s)
 {
-        struct cert_params t = terms;
+        struct cert_params t = params;
         struct cert_result v;
 
         t.now_s = now_s;
@@ -47,16 +47,16 @@ static void write_file(const char *name, const char *text)
 }
 
 /* Runs a command whose arguments are separated by single spaces, and returns its exit code. */
-static int run(const char *line)
+static int run_command(const char *command)
 {
-        CLEANUP(freep) char *copy = strdup(line);
-        char *argv[32], *rest = copy;
+        CLEANUP(freep) char *copy = strdup(command);
+        char *argv[32], *remaining = copy;
         size_t n = 0;
         int status;
         pid_t pid;
 
-        while (rest && n < ARRAY_LEN(argv) - 1)
-                argv[n++] = strsep(&rest, " ");
+        while (remaining && n < ARRAY_LEN(argv) - 1)
+                argv[n++] = strsep(&remaining, " ");
         argv[n] = NULL;
         pid = fork();
         if (pid == 0) {
@@ -68,24 +68,24 @@ static int run(const char *line)
         return WIFEXITED(status) ? WEXITSTATUS(status) : 128;
 }
 
-START_TEST(openssl_agrees)
+START_TEST(openssl_verifies_generated_certs)
 {
-        char dir[] = "/tmp/check_cert.XXXXXX", line[256];
+        char dir[] = "/tmp/check_cert.XXXXXX", command[256];
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         ck_assert_int_eq(chdir(dir), 0);
-        write_file("ca.crt", first.ca_crt);
-        write_file("tls.crt", first.tls_crt);
-        write_file("tls.key", first.tls_key);
-        (void)snprintf(line, sizeof(line),
+        write_file("ca.crt", initial.ca_crt);
+        write_file("tls.crt", initial.tls_crt);
+        write_file("tls.key", initial.tls_key);
+        (void)snprintf(command, sizeof(command),
                 "openssl verify -x509_strict -purpose sslserver -verify_hostname %s -attime %lld -CAfile ca.crt tls.crt",
                 DNS, (long long)NOW);
-        ck_assert_int_eq(run(line), 0);
-        (void)snprintf(line, sizeof(line),
+        ck_assert_int_eq(run_command(command), 0);
+        (void)snprintf(command, sizeof(command),
                 "openssl verify -verify_hostname other.svc -attime %lld -CAfile ca.crt tls.crt",
                 (long long)NOW);
-        ck_assert_int_ne(run(line), 0);
-        ck_assert_int_eq(run("openssl rsa -in tls.key -check -noout"), 0);
+        ck_assert_int_ne(run_command(command), 0);
+        ck_assert_int_eq(run_command("openssl rsa -in tls.key -check -noout"), 0);
         for (size_t i = 0; i < 3; i++)
                 ck_assert_int_eq(unlink((const char *[]){ "ca.crt", "tls.crt", "tls.key" }[i]), 0);
         ck_assert_int_eq(chdir("/"), 0);
@@ -93,22 +93,22 @@ START_TEST(openssl_agrees)
 }
 END_TEST
 
-START_TEST(shape)
+START_TEST(generates_pkcs1_keys_and_one_ca)
 {
         /* PKCS#1, the format that upstream MetalLB reads. */
-        ck_assert_ptr_nonnull(strstr(first.ca_key, "BEGIN RSA PRIVATE KEY"));
-        ck_assert_ptr_nonnull(strstr(first.tls_key, "BEGIN RSA PRIVATE KEY"));
+        ck_assert_ptr_nonnull(strstr(initial.ca_key, "BEGIN RSA PRIVATE KEY"));
+        ck_assert_ptr_nonnull(strstr(initial.tls_key, "BEGIN RSA PRIVATE KEY"));
         /* The bundle holds only one CA. */
-        ck_assert_ptr_null(strstr(strstr(first.ca_crt, "END CERT"), "BEGIN CERT"));
+        ck_assert_ptr_null(strstr(strstr(initial.ca_crt, "END CERT"), "BEGIN CERT"));
 }
 END_TEST
 
 static const struct {
         const char *name;
         int64_t now_s;
-        enum cert_renewal work;
+        enum cert_renewal renewal;
         bool usable;
-} times[] = {
+} time_cases[] = {
         { "at once", NOW, CERT_RENEW_NONE, true },
         { "an hour before", NOW - 3600, CERT_RENEW_NONE, true },
         { "more than that", NOW - 3601, CERT_RENEW_ALL, false },
@@ -120,13 +120,13 @@ static const struct {
         { "the CA is over", NOW + 10 * YEAR, CERT_RENEW_ALL, false },
 };
 
-START_TEST(time_passes)
+START_TEST(renewal_follows_validity_period)
 {
         struct cert_result v;
 
-        v = judge(&first, times[_i].now_s);
-        ck_assert_msg(v.renewal == times[_i].work && v.is_usable == times[_i].usable, "%s: %d %d (%s)",
-                times[_i].name, v.renewal, v.is_usable, v.reason);
+        v = validate_at(&initial, time_cases[_i].now_s);
+        ck_assert_msg(v.renewal == time_cases[_i].renewal && v.is_usable == time_cases[_i].usable, "%s: %d %d (%s)",
+                time_cases[_i].name, v.renewal, v.is_usable, v.reason);
         ck_assert_int_eq(v.not_after_s, NOW + YEAR);
         if (v.renewal == CERT_RENEW_NONE)
                 ck_assert_int_eq(v.renew_at_s, NOW + YEAR * 3 / 4);
@@ -134,45 +134,45 @@ START_TEST(time_passes)
 }
 END_TEST
 
-START_TEST(misfits)
+START_TEST(invalid_sets_require_renewal)
 {
-        char empty[] = "", rubbish[] = "x", cut[] = "-----BEGIN CERTIFICATE-----\nMIIC";
+        char empty[] = "", garbage[] = "x", truncated[] = "-----BEGIN CERTIFICATE-----\nMIIC";
         struct cert_set other = CERT_SET_INIT;
-        struct cert_params elsewhere = terms;
+        struct cert_params other_params = params;
 
-        elsewhere.dns = "other.svc";
-        ck_assert_int_eq(cert_generate(&other, NULL, CERT_RENEW_ALL, &elsewhere, 1), 0);
+        other_params.dns = "other.svc";
+        ck_assert_int_eq(cert_generate(&other, NULL, CERT_RENEW_ALL, &other_params, 1), 0);
         {
                 const struct {
                         const char *name;
                         struct cert_set s;
-                        enum cert_renewal work;
+                        enum cert_renewal renewal;
                         bool usable;
                 } rows[] = {
                         { "nothing", CERT_SET_INIT, CERT_RENEW_ALL, false },
                         { "empty texts", { empty, empty, empty, empty }, CERT_RENEW_ALL, false },
-                        { "rubbish", { rubbish, rubbish, rubbish, rubbish }, CERT_RENEW_ALL, false },
-                        { "no CA key", { first.ca_crt, NULL, first.tls_crt, first.tls_key }, CERT_RENEW_ALL, true },
-                        { "other CA key", { first.ca_crt, other.ca_key, first.tls_crt, first.tls_key },
+                        { "rubbish", { garbage, garbage, garbage, garbage }, CERT_RENEW_ALL, false },
+                        { "no CA key", { initial.ca_crt, NULL, initial.tls_crt, initial.tls_key }, CERT_RENEW_ALL, true },
+                        { "other CA key", { initial.ca_crt, other.ca_key, initial.tls_crt, initial.tls_key },
                                 CERT_RENEW_ALL, true },
-                        { "no leaf", { first.ca_crt, first.ca_key, NULL, NULL }, CERT_RENEW_LEAF, false },
-                        { "no leaf key", { first.ca_crt, first.ca_key, first.tls_crt, NULL }, CERT_RENEW_LEAF,
+                        { "no leaf", { initial.ca_crt, initial.ca_key, NULL, NULL }, CERT_RENEW_LEAF, false },
+                        { "no leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, NULL }, CERT_RENEW_LEAF,
                                 false },
-                        { "other leaf key", { first.ca_crt, first.ca_key, first.tls_crt, other.tls_key },
+                        { "other leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, other.tls_key },
                                 CERT_RENEW_LEAF, false },
-                        { "cut leaf", { first.ca_crt, first.ca_key, cut, first.tls_key }, CERT_RENEW_LEAF, false },
+                        { "cut leaf", { initial.ca_crt, initial.ca_key, truncated, initial.tls_key }, CERT_RENEW_LEAF, false },
                         { "other name", other, CERT_RENEW_LEAF, false },
-                        { "other CA", { other.ca_crt, other.ca_key, first.tls_crt, first.tls_key }, CERT_RENEW_LEAF,
+                        { "other CA", { other.ca_crt, other.ca_key, initial.tls_crt, initial.tls_key }, CERT_RENEW_LEAF,
                                 false },
-                        { "leaf as CA", { first.tls_crt, first.tls_key, first.tls_crt, first.tls_key },
+                        { "leaf as CA", { initial.tls_crt, initial.tls_key, initial.tls_crt, initial.tls_key },
                                 CERT_RENEW_ALL, false },
-                        { "CA as leaf", { first.ca_crt, first.ca_key, first.ca_crt, first.ca_key }, CERT_RENEW_LEAF,
+                        { "CA as leaf", { initial.ca_crt, initial.ca_key, initial.ca_crt, initial.ca_key }, CERT_RENEW_LEAF,
                                 false },
                 };
                 for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                        struct cert_result v = judge(&rows[i].s, NOW);
+                        struct cert_result v = validate_at(&rows[i].s, NOW);
 
-                        ck_assert_msg(v.renewal == rows[i].work && v.is_usable == rows[i].usable,
+                        ck_assert_msg(v.renewal == rows[i].renewal && v.is_usable == rows[i].usable,
                                 "%s: %d %d (%s)", rows[i].name, v.renewal, v.is_usable, v.reason);
                 }
         }
@@ -183,43 +183,43 @@ END_TEST
 START_TEST(renews_leaf)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        struct cert_params t = terms;
+        struct cert_params t = params;
         struct cert_result v;
 
         t.now_s = NOW + 300 * DAY;
-        ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_LEAF, &t, 7), 0);
-        ck_assert_str_eq(s.ca_crt, first.ca_crt);
-        ck_assert_str_eq(s.ca_key, first.ca_key);
-        ck_assert_str_ne(s.tls_crt, first.tls_crt);
-        v = judge(&s, t.now_s);
+        ck_assert_int_eq(cert_generate(&s, &initial, CERT_RENEW_LEAF, &t, 7), 0);
+        ck_assert_str_eq(s.ca_crt, initial.ca_crt);
+        ck_assert_str_eq(s.ca_key, initial.ca_key);
+        ck_assert_str_ne(s.tls_crt, initial.tls_crt);
+        v = validate_at(&s, t.now_s);
         ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
         ck_assert(v.is_usable);
 }
 END_TEST
 
 /* The manifests of MetalLB 0.14.3 use a different name for the webhook Service than all other releases. */
-START_TEST(a_second_name)
+START_TEST(supports_second_dns_name)
 {
         static const struct {
-                const char *also;
-                enum cert_renewal first; /* The renewal required for a certificate that lacks alt_dns. */
+                const char *alt_dns;
+                enum cert_renewal renewal; /* The renewal required for a certificate that lacks alt_dns. */
         } rows[] = { { DNS, CERT_RENEW_NONE }, { "webhook-service.metallb-system.svc", CERT_RENEW_LEAF },
                 { "no name,IP:1.2.3.4", CERT_RENEW_NONE } };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-                struct cert_params t = terms;
+                struct cert_params t = params;
                 struct cert_result v;
 
-                (void)snprintf(t.alt_dns, sizeof(t.alt_dns), "%s", rows[i].also);
-                cert_validate(&v, &first, &t);
-                ck_assert_msg(v.renewal == rows[i].first && v.is_usable == (v.renewal == CERT_RENEW_NONE), "%s: %s",
+                (void)snprintf(t.alt_dns, sizeof(t.alt_dns), "%s", rows[i].alt_dns);
+                cert_validate(&v, &initial, &t);
+                ck_assert_msg(v.renewal == rows[i].renewal && v.is_usable == (v.renewal == CERT_RENEW_NONE), "%s: %s",
                         t.alt_dns, v.reason);
-                ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_LEAF, &t, 7), 0);
+                ck_assert_int_eq(cert_generate(&s, &initial, CERT_RENEW_LEAF, &t, 7), 0);
                 cert_validate(&v, &s, &t);
                 ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
                 /* The certificate is also valid for the primary name alone. */
-                ck_assert_int_eq(judge(&s, NOW).renewal, CERT_RENEW_NONE);
+                ck_assert_int_eq(validate_at(&s, NOW).renewal, CERT_RENEW_NONE);
         }
 }
 END_TEST
@@ -230,55 +230,55 @@ START_TEST(renews_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT, third = CERT_SET_INIT;
         struct cert_set mixed;
-        struct cert_params t = terms;
+        struct cert_params t = params;
         struct cert_result v;
 
         t.now_s = NOW + 100;
-        ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_ALL, &t, 7), 0);
-        ck_assert_ptr_nonnull(strstr(s.ca_crt, first.ca_crt)); /* The old CA follows the new one. */
-        ck_assert_ptr_ne(strstr(s.ca_crt, first.ca_crt), s.ca_crt);
-        ck_assert_int_eq(judge(&s, t.now_s).renewal, CERT_RENEW_NONE);
-        mixed = (struct cert_set){ s.ca_crt, s.ca_key, first.tls_crt, first.tls_key };
-        v = judge(&mixed, t.now_s);
+        ck_assert_int_eq(cert_generate(&s, &initial, CERT_RENEW_ALL, &t, 7), 0);
+        ck_assert_ptr_nonnull(strstr(s.ca_crt, initial.ca_crt)); /* The old CA follows the new one. */
+        ck_assert_ptr_ne(strstr(s.ca_crt, initial.ca_crt), s.ca_crt);
+        ck_assert_int_eq(validate_at(&s, t.now_s).renewal, CERT_RENEW_NONE);
+        mixed = (struct cert_set){ s.ca_crt, s.ca_key, initial.tls_crt, initial.tls_key };
+        v = validate_at(&mixed, t.now_s);
         ck_assert(v.is_usable);
         ck_assert_int_eq(v.renewal, CERT_RENEW_LEAF);
         ck_assert(
-                cert_is_trusted(s.ca_crt, first.tls_crt, t.now_s) && cert_is_trusted(s.ca_crt, s.tls_crt, t.now_s));
-        ck_assert(!cert_is_trusted(first.ca_crt, s.tls_crt, t.now_s) && !cert_is_trusted("", s.tls_crt, t.now_s));
+                cert_is_trusted(s.ca_crt, initial.tls_crt, t.now_s) && cert_is_trusted(s.ca_crt, s.tls_crt, t.now_s));
+        ck_assert(!cert_is_trusted(initial.ca_crt, s.tls_crt, t.now_s) && !cert_is_trusted("", s.tls_crt, t.now_s));
         /* A bundle never holds more than two CAs. */
         ck_assert_int_eq(cert_generate(&third, &s, CERT_RENEW_ALL, &t, 8), 0);
-        ck_assert_ptr_null(strstr(third.ca_crt, first.ca_crt));
+        ck_assert_ptr_null(strstr(third.ca_crt, initial.ca_crt));
         cert_set_fini(&third);
         t.now_s = NOW + 11 * YEAR; /* An expired CA is left out of the bundle. */
-        ck_assert_int_eq(cert_generate(&third, &first, CERT_RENEW_ALL, &t, 8), 0);
-        ck_assert_ptr_null(strstr(third.ca_crt, first.ca_crt));
+        ck_assert_int_eq(cert_generate(&third, &initial, CERT_RENEW_ALL, &t, 8), 0);
+        ck_assert_ptr_null(strstr(third.ca_crt, initial.ca_crt));
 }
 END_TEST
 
 /* A leaf certificate never expires later than its CA. */
-START_TEST(ends_with_ca)
+START_TEST(leaf_expires_with_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        struct cert_params t = terms;
+        struct cert_params t = params;
 
         t.now_s = NOW + 10 * YEAR - 10 * DAY;
-        ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_LEAF, &t, 7), 0);
-        ck_assert_int_eq(judge(&s, t.now_s).not_after_s, NOW + 10 * YEAR);
+        ck_assert_int_eq(cert_generate(&s, &initial, CERT_RENEW_LEAF, &t, 7), 0);
+        ck_assert_int_eq(validate_at(&s, t.now_s).not_after_s, NOW + 10 * YEAR);
 }
 END_TEST
 
-START_TEST(refuses)
+START_TEST(rejects_invalid_name_or_ca)
 {
         static const char *const names[] = { "", "a,IP:1.2.3.4", "a b", "a\nb", "*" };
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
         struct cert_set bad = { (char[]){ "x" }, (char[]){ "y" }, NULL, NULL };
-        struct cert_params t = terms;
+        struct cert_params t = params;
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {
                 t.dns = names[i];
                 ck_assert_int_eq(cert_generate(&s, NULL, CERT_RENEW_ALL, &t, 1), -EINVAL);
         }
-        ck_assert_int_eq(cert_generate(&s, &bad, CERT_RENEW_LEAF, &terms, 1), -EINVAL);
+        ck_assert_int_eq(cert_generate(&s, &bad, CERT_RENEW_LEAF, &params, 1), -EINVAL);
         ck_assert_ptr_null(s.ca_crt);
 }
 END_TEST
@@ -293,7 +293,7 @@ START_TEST(out_of_memory)
                 int r;
 
                 alloc_fault_arm(n);
-                r = cert_generate(&s, &first, CERT_RENEW_LEAF, &terms, 7);
+                r = cert_generate(&s, &initial, CERT_RENEW_LEAF, &params, 7);
                 failed = alloc_fault_disarm();
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
         }
@@ -318,44 +318,44 @@ START_TEST(secret_round_trip)
         CLEANUP(json_deletep) cJSON *p = NULL, *c = NULL;
         struct cert_set back;
 
-        cert_objects_secret_body(&patch, "ns", "name", "77", &first);
+        cert_objects_secret_body(&patch, "ns", "name", "77", &initial);
         p = parsed(&patch);
         ck_assert_str_eq(json_str_at(p, "metadata.resourceVersion", ""), "77");
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "metadata")), 1);
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "data")), 4);
         ck_assert_int_eq(cJSON_GetArraySize(p), 2); /* The patch contains no other fields. */
-        cert_objects_secret_body(&create, "ns", "name", NULL, &first);
+        cert_objects_secret_body(&create, "ns", "name", NULL, &initial);
         c = parsed(&create);
         ck_assert_str_eq(json_str_at(c, "kind", ""), "Secret");
         ck_assert_int_eq(cert_objects_secret_decode(&o, c), 0);
         ck_assert_str_eq(o->name, "name");
         back = cert_objects_secret_certs(o);
-        ck_assert_str_eq(back.ca_crt, first.ca_crt);
-        ck_assert_str_eq(back.ca_key, first.ca_key);
-        ck_assert_str_eq(back.tls_crt, first.tls_crt);
-        ck_assert_str_eq(back.tls_key, first.tls_key);
+        ck_assert_str_eq(back.ca_crt, initial.ca_crt);
+        ck_assert_str_eq(back.ca_key, initial.ca_key);
+        ck_assert_str_eq(back.tls_crt, initial.tls_crt);
+        ck_assert_str_eq(back.tls_key, initial.tls_key);
 }
 END_TEST
 
-static const char *const secrets[] = { "", "'data':null", "'data':{}", "'data':5", "'data':{'ca.crt':''}",
+static const char *const malformed_secrets[] = { "", "'data':null", "'data':{}", "'data':5", "'data':{'ca.crt':''}",
         "'data':{'ca.crt':5}", "'data':{'ca.crt':'%%'}", "'data':{'ca.crt':'YQBi'}",
         "'data':{'ca.crt':'YQ'}" };
 
-START_TEST(strange_secrets)
+START_TEST(malformed_secret_data_is_absent)
 {
         CLEANUP(object_freep)
         struct object *o = object_from(
-                cert_objects_secret_decode, "{'metadata':{'name':'a'}%s%s}", *secrets[_i] ? "," : "", secrets[_i]);
+                cert_objects_secret_decode, "{'metadata':{'name':'a'}%s%s}", *malformed_secrets[_i] ? "," : "", malformed_secrets[_i]);
 
         ck_assert_ptr_null(cert_objects_secret_certs(o).ca_crt);
         ck_assert_ptr_null(cert_objects_secret_certs(NULL).ca_crt);
 }
 END_TEST
 
-START_TEST(bundles)
+START_TEST(decodes_and_patches_ca_bundles)
 {
         CLEANUP(object_freep)
-        struct object *hooks = object_from(cert_objects_webhook_config_decode,
+        struct object *webhook_config = object_from(cert_objects_webhook_config_decode,
                 "{'metadata':{'name':'h','resourceVersion':'5'},'webhooks':[{'name':'b','clientConfig':{'service':{}}},"
                 "{'name':'a','clientConfig':{'caBundle':'Y2E='}}]}");
         CLEANUP(object_freep)
@@ -366,30 +366,30 @@ START_TEST(bundles)
         struct object *none = object_from(
                 cert_objects_crd_decode, "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'None'}}}");
         CLEANUP(object_freep)
-        struct object *theirs = object_from(cert_objects_webhook_config_decode,
+        struct object *foreign_config = object_from(cert_objects_webhook_config_decode,
                 "{'metadata':{'name':'h'},'webhooks':[{'name':'a','clientConfig':{}},"
                 "{'name':'b','clientConfig':{'service':{'namespace':'there','name':'hook'}}}]}");
         CLEANUP(object_freep)
-        struct object *their_crd = object_from(cert_objects_crd_decode,
+        struct object *foreign_crd = object_from(cert_objects_crd_decode,
                 "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'Webhook','webhook':{"
                 "'clientConfig':{'service':{'namespace':'there'}}}}}}");
         CLEANUP(buf_fini) struct buf p = BUF_INIT, q = BUF_INIT;
 
-        ck_assert_int_eq(cert_objects_bundles_match(hooks, "ca"), 0);
+        ck_assert_int_eq(cert_objects_bundles_match(webhook_config, "ca"), 0);
         ck_assert_int_eq(cert_objects_bundles_match(crd, "ca"), 1);
         ck_assert_int_eq(cert_objects_bundles_match(crd, "cab"), 0);
         ck_assert_int_eq(cert_objects_bundles_match(crd, "c"), 0);
         ck_assert_int_eq(cert_objects_bundles_match(none, "ca"), 1);
-        ck_assert_ptr_null(cert_objects_foreign_namespace(hooks, "here"));
+        ck_assert_ptr_null(cert_objects_foreign_namespace(webhook_config, "here"));
         ck_assert_ptr_null(cert_objects_foreign_namespace(none, "here"));
-        ck_assert_ptr_null(cert_objects_foreign_namespace(theirs, "there"));
-        ck_assert_str_eq(cert_objects_foreign_namespace(theirs, "here"), "there");
-        ck_assert_str_eq(cert_objects_foreign_namespace(their_crd, "here"), "there");
-        ck_assert_str_eq(cert_objects_service_name(theirs, "there"), "hook");
-        ck_assert_ptr_null(cert_objects_service_name(theirs, "here"));
-        ck_assert_ptr_null(cert_objects_service_name(hooks, "here"));
+        ck_assert_ptr_null(cert_objects_foreign_namespace(foreign_config, "there"));
+        ck_assert_str_eq(cert_objects_foreign_namespace(foreign_config, "here"), "there");
+        ck_assert_str_eq(cert_objects_foreign_namespace(foreign_crd, "here"), "there");
+        ck_assert_str_eq(cert_objects_service_name(foreign_config, "there"), "hook");
+        ck_assert_ptr_null(cert_objects_service_name(foreign_config, "here"));
+        ck_assert_ptr_null(cert_objects_service_name(webhook_config, "here"));
         ck_assert_ptr_null(cert_objects_service_name(NULL, "here"));
-        cert_objects_webhook_config_patch(&p, hooks, "ca");
+        cert_objects_webhook_config_patch(&p, webhook_config, "ca");
         ck_assert_str_eq(buf_str(&p),
                 "{\"metadata\":{\"resourceVersion\":\"5\"},\"webhooks\":[{\"name\":\"b\",\"clientConfig\":{\"caBundle\":"
                 "\"Y2E=\"}},{\"name\":\"a\",\"clientConfig\":{\"caBundle\":\"Y2E=\"}}]}");
@@ -407,24 +407,24 @@ int main(void)
         int failed;
 
         /* Generate once, before the test processes are forked. */
-        if (cert_generate(&first, NULL, CERT_RENEW_ALL, &terms, 0x1234567890abcdef) < 0)
+        if (cert_generate(&initial, NULL, CERT_RENEW_ALL, &params, 0x1234567890abcdef) < 0)
                 return 1;
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, openssl_agrees);
-        tcase_add_test(tc, shape);
-        tcase_add_loop_test(tc, time_passes, 0, (int)ARRAY_LEN(times));
-        tcase_add_test(tc, misfits);
+        tcase_add_test(tc, openssl_verifies_generated_certs);
+        tcase_add_test(tc, generates_pkcs1_keys_and_one_ca);
+        tcase_add_loop_test(tc, renewal_follows_validity_period, 0, (int)ARRAY_LEN(time_cases));
+        tcase_add_test(tc, invalid_sets_require_renewal);
         tcase_add_test(tc, renews_leaf);
-        tcase_add_test(tc, a_second_name);
+        tcase_add_test(tc, supports_second_dns_name);
         tcase_add_test(tc, renews_ca);
-        tcase_add_test(tc, ends_with_ca);
-        tcase_add_test(tc, refuses);
+        tcase_add_test(tc, leaf_expires_with_ca);
+        tcase_add_test(tc, rejects_invalid_name_or_ca);
         tcase_add_test(tc, out_of_memory);
         tcase_add_test(tc, secret_round_trip);
-        tcase_add_loop_test(tc, strange_secrets, 0, (int)ARRAY_LEN(secrets));
-        tcase_add_test(tc, bundles);
+        tcase_add_loop_test(tc, malformed_secret_data_is_absent, 0, (int)ARRAY_LEN(malformed_secrets));
+        tcase_add_test(tc, decodes_and_patches_ca_bundles);
         suite_add_tcase(s, tc);
         failed = unit_main(s);
-        cert_set_fini(&first);
+        cert_set_fini(&initial);
         return failed;
 }

@@ -16,52 +16,52 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-struct rig {
-        int refusals; /* Number of Secret requests still to be denied with 403. */
+struct fixture {
+        int denials; /* Number of Secret requests still to be denied with 403. */
         int outages; /* Number of 500 responses before the denials start. */
-        bool hides_hooks; /* Also deny access to the webhook configuration. */
+        bool deny_webhook_config; /* Also deny access to the webhook configuration. */
         unsigned n_certs, n_denied, n_closed;
 };
 
-static int refuse(void *ctx, const struct fake_cluster_request *q)
+static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
-        if (r->hides_hooks && strcmp(q->resource, "validatingwebhookconfigurations") == 0)
+        if (r->deny_webhook_config && strcmp(q->resource, "validatingwebhookconfigurations") == 0)
                 return 403;
-        if (strcmp(q->resource, "secrets") != 0 || r->refusals == 0)
+        if (strcmp(q->resource, "secrets") != 0 || r->denials == 0)
                 return FAKE_CLUSTER_NONE;
         if (r->outages > 0) {
                 r->outages--;
                 return 500;
         }
-        r->refusals--;
+        r->denials--;
         return 403;
 }
 
 static void on_cert(void *ctx, const char *crt UNUSED, const char *key UNUSED)
 {
-        ((struct rig *)ctx)->n_certs++;
+        ((struct fixture *)ctx)->n_certs++;
 }
 
-static void on_denied(void *ctx, bool is_certain)
+static void on_denied(void *ctx, bool is_confirmed)
 {
-        ((struct rig *)ctx)->n_denied += is_certain;
+        ((struct fixture *)ctx)->n_denied += is_confirmed;
 }
 
 static void on_closed(void *ctx)
 {
-        ((struct rig *)ctx)->n_closed++;
+        ((struct fixture *)ctx)->n_closed++;
 }
 
-static struct fake_cluster *cluster_open(uv_loop_t *loop, struct rig *r, struct kube **ret_kube)
+static struct fake_cluster *cluster_open(uv_loop_t *loop, struct fixture *r, struct kube **ret_kube)
 {
         struct kube_conf conf = { .server = NULL };
         struct fake_cluster *api;
 
         ck_assert_int_eq(uv_loop_init(loop), 0);
         api = fake_cluster_new(loop);
-        fake_cluster_set_fault(api, refuse, r);
+        fake_cluster_set_fault(api, inject_fault, r);
         conf.server = strdup(fake_cluster_url(api));
         ck_assert_int_eq(kube_new(ret_kube, loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
@@ -70,7 +70,7 @@ static struct fake_cluster *cluster_open(uv_loop_t *loop, struct rig *r, struct 
 
 /* Closes the client and the fake cluster. The caller must already have started closing the object under
  * test. */
-static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, struct fake_cluster *api)
+static void cluster_close(uv_loop_t *loop, struct fixture *r, struct kube *kube, struct fake_cluster *api)
 {
         fake_run_for(loop, 100);
         kube_close(kube, on_closed, r);
@@ -81,9 +81,9 @@ static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, str
 
 /* The Secret is denied by an API server that has just started (case 0) or because the permission is missing
  * (case 1). */
-START_TEST(only_a_missing_right_is_said)
+START_TEST(only_persistent_denial_is_logged)
 {
-        struct rig r = { .refusals = _i == 0 ? 7 : 1000 };
+        struct fixture r = { .denials = _i == 0 ? 7 : 1000 };
         struct cert_rotator_conf conf = { .ns = "lb",
                 .secret = "cert",
                 .dns = "hook.lb.svc",
@@ -121,15 +121,15 @@ static void write_file(const char *path, const char *text)
 
 /* Certificate files mounted from the Secret are served immediately, before it is known whether the denial is
  * permanent (case 0) or temporary (case 1). Case 2 starts with an API server outage. */
-START_TEST(files_serve_while_a_refusal_may_pass)
+START_TEST(files_are_served_while_denial_is_unconfirmed)
 {
         char dir[] = "/tmp/check_certstore.XXXXXX", crt[64], key[64];
-        const struct cert_params terms = {
+        const struct cert_params params = {
                 .dns = "hook.lb.svc", .now_s = (int64_t)time(NULL), .lifetime_s = 365LL * 86400
         };
         CLEANUP(cert_set_fini) struct cert_set set = CERT_SET_INIT;
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        struct rig r = { .refusals = 1000, .outages = _i == 2 };
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        struct fixture r = { .denials = 1000, .outages = _i == 2 };
         struct tlsopt tls;
         struct webhook_server_conf conf = { .ns = "lb",
                 .lb_class = "",
@@ -137,8 +137,8 @@ START_TEST(files_serve_while_a_refusal_may_pass)
                 .rotate = true,
                 .cert_dir = dir,
                 .secret = "cert",
-                .dns = terms.dns,
-                .cert_lifetime_s = terms.lifetime_s };
+                .dns = params.dns,
+                .cert_lifetime_s = params.lifetime_s };
         struct fake_cluster *api;
         struct webhook_server *w;
         uv_loop_t loop;
@@ -147,21 +147,21 @@ START_TEST(files_serve_while_a_refusal_may_pass)
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(crt, sizeof(crt), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        ck_assert_int_eq(cert_generate(&set, NULL, CERT_RENEW_ALL, &terms, 1), 0);
+        ck_assert_int_eq(cert_generate(&set, NULL, CERT_RENEW_ALL, &params, 1), 0);
         write_file(crt, set.tls_crt);
         write_file(key, set.tls_key);
         ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_server_new(&w, &conf), 0);
         fake_run_for(&loop, 2000);
-        ck_assert_msg(webhook_server_is_ready(w, &why), "%s", buf_str(&why));
+        ck_assert_msg(webhook_server_is_ready(w, &reason), "%s", buf_str(&reason));
         if (_i == 1)
-                r.refusals = 0;
+                r.denials = 0;
         fake_run_for(&loop, 60000);
         ck_assert_int_eq(unlink(crt), 0);
         ck_assert_int_eq(unlink(key), 0);
         fake_run_for(&loop, 10000);
-        ck_assert_msg(webhook_server_is_ready(w, &why), "%s", buf_str(&why));
+        ck_assert_msg(webhook_server_is_ready(w, &reason), "%s", buf_str(&reason));
         ck_assert_uint_eq(fake_cluster_count(api, "secrets"), _i == 1);
         webhook_server_close(w, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
@@ -172,7 +172,7 @@ END_TEST
 
 static const struct {
         const char *cert_dir;
-        bool hides_hooks, is_ready;
+        bool deny_webhook_config, is_ready;
 } installations[] = {
         { "/nonexistent", true, true }, /* The manifests of the first release, which have no webhooks. */
         { "/", true, false }, /* The directory exists, so certificate files are expected. */
@@ -181,8 +181,8 @@ static const struct {
 
 START_TEST(ready_where_no_webhooks_are_installed)
 {
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        struct rig r = { .refusals = 1000, .hides_hooks = installations[_i].hides_hooks };
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        struct fixture r = { .denials = 1000, .deny_webhook_config = installations[_i].deny_webhook_config };
         struct tlsopt tls;
         struct webhook_server_conf conf = { .ns = "lb",
                 .lb_class = "",
@@ -200,9 +200,9 @@ START_TEST(ready_where_no_webhooks_are_installed)
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_server_new(&w, &conf), 0);
         fake_run_for(&loop, 10000);
-        ck_assert(!webhook_server_is_ready(w, &why)); /* The denial may still be temporary. */
+        ck_assert(!webhook_server_is_ready(w, &reason)); /* The denial may still be temporary. */
         fake_run_for(&loop, 50000);
-        ck_assert(webhook_server_is_ready(w, &why) == installations[_i].is_ready);
+        ck_assert(webhook_server_is_ready(w, &reason) == installations[_i].is_ready);
         webhook_server_close(w, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
@@ -215,8 +215,8 @@ int main(void)
         TCase *tc = tcase_create("certstore");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, 2);
-        tcase_add_loop_test(tc, files_serve_while_a_refusal_may_pass, 0, 3);
+        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 2);
+        tcase_add_loop_test(tc, files_are_served_while_denial_is_unconfirmed, 0, 3);
         tcase_add_loop_test(tc, ready_where_no_webhooks_are_installed, 0, (int)ARRAY_LEN(installations));
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);

@@ -12,7 +12,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-static char *quoted(const char *text)
+static char *to_json_quotes(const char *text)
 {
         char *copy = strdup(text);
 
@@ -28,7 +28,7 @@ static char *quoted(const char *text)
 static cJSON *convert(const char *version, const char *objects, const char *to)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, in = BUF_INIT;
-        CLEANUP(freep) char *list = quoted(objects);
+        CLEANUP(freep) char *list = to_json_quotes(objects);
         cJSON *tree = NULL;
         struct err e = { "" };
 
@@ -43,7 +43,7 @@ static cJSON *convert(const char *version, const char *objects, const char *to)
         return tree;
 }
 
-static cJSON *first(cJSON *tree)
+static cJSON *first_object(cJSON *tree)
 {
         return cJSON_GetArrayItem(json_at(tree, "response.convertedObjects"), 0);
 }
@@ -52,10 +52,10 @@ static cJSON *first(cJSON *tree)
         "{'apiVersion':'metallb.io/v1beta1','kind':'BGPPeer','metadata':{" meta "},'spec':{" spec "}}"
 #define V2(meta, spec) \
         "{'apiVersion':'metallb.io/v1beta2','kind':'BGPPeer','metadata':{" meta "},'spec':{" spec "}}"
-#define ALL \
+#define COMMON_FIELDS \
         "'myASN':1,'peerASN':2,'peerAddress':'192.0.2.1','peerPort':179,'nodeSelectors':[{'matchLabels':{'a':'b'}}]," \
         "'password':'x','ebgpMultiHop':true"
-#define NEW \
+#define V1BETA2_FIELDS \
         ",'connectTime':'10s','disableMP':true,'dualStackAddressFamily':true,'dynamicASN':'external'," \
         "'enableGracefulRestart':true,'interface':'eth0','localASN':65000,'passwordSecret':{'name':'s'},'vrf':'red'"
 
@@ -63,9 +63,9 @@ static const struct {
         const char *name, *from, *to; /* from is the input object, and to is the target version. */
         const char *want;
 } rows[] = {
-        { "up", V1("'name':'p'", ALL), "v1beta2", V2("'name':'p'", ALL) },
-        { "down", V2("'name':'p'", ALL), "v1beta1", V1("'name':'p'", ALL) },
-        { "same", V2("'name':'p'", ALL NEW), "v1beta2", V2("'name':'p'", ALL NEW) },
+        { "up", V1("'name':'p'", COMMON_FIELDS), "v1beta2", V2("'name':'p'", COMMON_FIELDS) },
+        { "down", V2("'name':'p'", COMMON_FIELDS), "v1beta1", V1("'name':'p'", COMMON_FIELDS) },
+        { "same", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS), "v1beta2", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS) },
         { "a port of zero", V1("'name':'p'", "'peerPort':0"), "v1beta2", V2("'name':'p'", "") },
         { "what nobody knows", V1("'name':'p'", "'later':{'x':[1,2]}"), "v1beta2",
                 V2("'name':'p'", "'later':{'x':[1,2]}") },
@@ -83,7 +83,7 @@ static const struct {
 
 START_TEST(converts)
 {
-        CLEANUP(freep) char *list = NULL, *want_text = quoted(rows[_i].want), *got = NULL;
+        CLEANUP(freep) char *list = NULL, *want_text = to_json_quotes(rows[_i].want), *got = NULL;
         CLEANUP(json_deletep) cJSON *tree = NULL, *want = NULL;
         struct buf b = BUF_INIT;
 
@@ -93,29 +93,29 @@ START_TEST(converts)
         ck_assert_str_eq(json_str_at(tree, "response.result.status", ""), "Success");
         ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
         got = cJSON_PrintUnformatted(tree);
-        ck_assert_msg(cJSON_Compare(first(tree), want, true), "%s: %s", rows[_i].name, got);
+        ck_assert_msg(cJSON_Compare(first_object(tree), want, true), "%s: %s", rows[_i].name, got);
 }
 END_TEST
 
 /* Converts to v1beta1, edits the object in that version, and converts it back. */
-START_TEST(loses_nothing)
+START_TEST(round_trip_is_lossless)
 {
         CLEANUP(json_deletep)
-        cJSON *down = convert("v1", "[" V2("'name':'p','uid':'1'", ALL NEW) "]", "v1beta1"), *up = NULL;
+        cJSON *down = convert("v1", "[" V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS) "]", "v1beta1"), *up = NULL;
         CLEANUP(json_deletep) cJSON *want = NULL;
         CLEANUP(freep)
-        char *middle = NULL, *want_text = quoted(V2("'name':'p','uid':'1'", ALL NEW ",'holdTime':'30s'"));
+        char *middle = NULL, *want_text = to_json_quotes(V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS ",'holdTime':'30s'"));
         struct buf b = BUF_INIT;
 
         /* The spec has no field that the v1beta1 schema would prune. */
-        ck_assert_ptr_null(json_at(first(down), "spec.vrf"));
-        cJSON_AddStringToObject(cJSON_GetObjectItem(first(down), "spec"), "holdTime", "30s");
+        ck_assert_ptr_null(json_at(first_object(down), "spec.vrf"));
+        cJSON_AddStringToObject(cJSON_GetObjectItem(first_object(down), "spec"), "holdTime", "30s");
         middle = cJSON_PrintUnformatted(json_at(down, "response.convertedObjects"));
         buf_adds(&b, middle);
         up = convert("v1", buf_str(&b), "v1beta2");
         buf_fini(&b);
         ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
-        ck_assert(cJSON_Compare(first(up), want, true));
+        ck_assert(cJSON_Compare(first_object(up), want, true));
 }
 END_TEST
 
@@ -130,25 +130,25 @@ static const struct {
         { "[" V1("", "") ",{'kind':'BGPPeer'}]", "v1beta2" },
 };
 
-START_TEST(fails_in_words)
+START_TEST(failure_response_has_message)
 {
         CLEANUP(json_deletep) cJSON *tree = convert("v1", failures[_i].objects, failures[_i].to);
 
         ck_assert_str_eq(json_str_at(tree, "response.result.status", ""), "Failure");
         ck_assert_ptr_nonnull(strstr(json_str_at(tree, "response.result.message", ""), "cannot convert"));
-        ck_assert_ptr_null(first(tree));
+        ck_assert_ptr_null(first_object(tree));
 }
 END_TEST
 
-static const char *const aliens[] = { "", "{", "[]", "{}", "{'kind':'ConversionReview'}",
+static const char *const malformed_reviews[] = { "", "{", "[]", "{}", "{'kind':'ConversionReview'}",
         "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v2','request':{'uid':'u'}}",
         "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v1'}",
         "{'kind':'AdmissionReview','apiVersion':'admission.k8s.io/v1','request':{'uid':'u'}}" };
 
-START_TEST(no_review)
+START_TEST(rejects_malformed_review)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        CLEANUP(freep) char *text = quoted(aliens[_i]);
+        CLEANUP(freep) char *text = to_json_quotes(malformed_reviews[_i]);
         struct err e = { "" };
 
         ck_assert_int_eq(convert_review(&out, text, strlen(text), &e), ERR_MALFORMED);
@@ -156,7 +156,7 @@ START_TEST(no_review)
 }
 END_TEST
 
-START_TEST(too_rich)
+START_TEST(rejects_too_many_json_values)
 {
         size_t n = 2u << 20;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -180,12 +180,12 @@ START_TEST(out_of_memory)
         bool failed = true;
 
         if (_i == 0)
-                buf_addf(&b, head, "v1beta1", V2("'name':'p'", ALL NEW));
+                buf_addf(&b, head, "v1beta1", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS));
         else
                 buf_addf(&b, head, "v1beta2",
                         V1("'annotations':{'metallb.io/bgppeer-v1beta2':'{\\'vrf\\':\\'x\\'}'}",
                                 "'peerPort':0"));
-        text = quoted(buf_str(&b));
+        text = to_json_quotes(buf_str(&b));
         buf_fini(&b);
         cJSON_InitHooks(&hooks);
         for (unsigned n = 0; failed; n++) {
@@ -208,10 +208,10 @@ int main(void)
         TCase *tc = tcase_create("convert");
 
         tcase_add_loop_test(tc, converts, 0, (int)ARRAY_LEN(rows));
-        tcase_add_test(tc, loses_nothing);
-        tcase_add_loop_test(tc, fails_in_words, 0, (int)ARRAY_LEN(failures));
-        tcase_add_loop_test(tc, no_review, 0, (int)ARRAY_LEN(aliens));
-        tcase_add_test(tc, too_rich);
+        tcase_add_test(tc, round_trip_is_lossless);
+        tcase_add_loop_test(tc, failure_response_has_message, 0, (int)ARRAY_LEN(failures));
+        tcase_add_loop_test(tc, rejects_malformed_review, 0, (int)ARRAY_LEN(malformed_reviews));
+        tcase_add_test(tc, rejects_too_many_json_values);
         tcase_add_loop_test(tc, out_of_memory, 0, 2);
         suite_add_tcase(s, tc);
         return unit_main(s);

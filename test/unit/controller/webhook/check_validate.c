@@ -19,50 +19,50 @@
 
 #define NS     "metallb-system"
 #define POOLS  "/validate-metallb-io-v1beta1-ipaddresspool"
-#define ADS    "/validate-metallb-io-v1beta1-l2advertisement"
-#define BGPADS "/validate-metallb-io-v1beta1-bgpadvertisement"
-#define COMMS  "/validate-metallb-io-v1beta1-community"
+#define L2ADVS    "/validate-metallb-io-v1beta1-l2advertisement"
+#define BGP_ADVS "/validate-metallb-io-v1beta1-bgpadvertisement"
+#define COMMUNITIES  "/validate-metallb-io-v1beta1-community"
 #define BFD    "/validate-metallb-io-v1beta1-bfdprofile"
 #define PEERS  "/validate-metallb-io-v1beta2-bgppeer"
-#define INERT  "nothing acts on them"
-#define SEEN   16
+#define UNSUPPORTED  "nothing acts on them"
+#define OBJECTS_MAX   16
 
 /* ---- cluster fixture ---- */
 
-struct world {
-        struct object *v[WEBHOOK_N_KINDS][SEEN];
+struct fixture {
+        struct object *v[WEBHOOK_N_KINDS][OBJECTS_MAX];
         size_t n[WEBHOOK_N_KINDS];
-        struct webhook_snapshot w;
+        struct webhook_snapshot snapshot;
 };
 
 static const object_decode_fn decoders[WEBHOOK_N_KINDS] = { pool_decode, l2adv_decode, node_decode,
         service_decode, metadata_decode, bgppeer_decode };
 
-static void add(struct world *w, enum webhook_kind kind, const struct object_text *t)
+static void add(struct fixture *w, enum webhook_kind kind, const struct object_text *t)
 {
         w->v[kind][w->n[kind]++] = object_make(decoders[kind], t);
 }
 
-static void world_fini(struct world *w)
+static void fixture_fini(struct fixture *w)
 {
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
                 for (size_t i = 0; i < w->n[k]; i++)
                         object_free(w->v[k][i]);
 }
 
-static void know_all(struct world *w)
+static void fill_snapshot(struct fixture *w)
 {
-        w->w.ns = NS;
-        w->w.lb_class = "";
+        w->snapshot.ns = NS;
+        w->snapshot.lb_class = "";
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
-                w->w.lists[k] = (struct webhook_object_list){ (const struct object *const *)w->v[k], w->n[k], true };
+                w->snapshot.lists[k] = (struct webhook_object_list){ (const struct object *const *)w->v[k], w->n[k], true };
 }
 
 /* Creates the pools "gold" (10.0.0.0/28), "silver" (10.0.1.0/28, younger) and "broken" (invalid, includes
  * 10.0.2.0/28). Also creates an L2Advertisement for "gold", a Node, a namespace and a BGPPeer. */
-static void world_init(struct world *w)
+static void fixture_init(struct fixture *w)
 {
-        *w = (struct world){ .n = { 0 } };
+        *w = (struct fixture){ .n = { 0 } };
         add(w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "gold", 100, NULL, "'addresses':['10.0.0.0/28']", NULL });
         add(w, WEBHOOK_POOLS,
@@ -75,7 +75,7 @@ static void world_init(struct world *w)
         add(w, WEBHOOK_NAMESPACES,
                 &(struct object_text){ NULL, "default", 1, "'labels':{'team':'x'}", NULL, NULL });
         add(w, WEBHOOK_BGP_PEERS, &(struct object_text){ NS, "peer", 1, NULL, "'bfdProfile':'used'", NULL });
-        know_all(w);
+        fill_snapshot(w);
 }
 
 /* ---- running a review ---- */
@@ -91,7 +91,7 @@ struct row {
         int code; /* Expected status code of the denial; 0 means 403. */
 };
 
-static void quote(char *text)
+static void to_json_quotes(char *text)
 {
         for (; *text; text++)
                 if (*text == '\'')
@@ -113,7 +113,7 @@ static void put_object(struct buf *b, const char *key, const struct row *row, co
                         key, row->kind, row->ns ? row->ns : NS, spec);
 }
 
-static char *review(const struct row *row)
+static char *build_review(const struct row *row)
 {
         struct buf b = BUF_INIT;
         char *text;
@@ -127,20 +127,20 @@ static char *review(const struct row *row)
         buf_adds(&b, "}}");
         text = buf_take(&b);
         ck_assert_ptr_nonnull(text);
-        quote(text);
+        to_json_quotes(text);
         return text;
 }
 
-struct answer {
+struct review_response {
         cJSON *tree;
         const cJSON *response;
         char warnings[4096];
 };
 
-static void ask(struct answer *ret, const struct row *row, const struct webhook_snapshot *w)
+static void run_review(struct review_response *ret, const struct row *row, const struct webhook_snapshot *w)
 {
         CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
-        CLEANUP(freep) char *text = review(row);
+        CLEANUP(freep) char *text = build_review(row);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         const cJSON *list = NULL, *item;
         struct err e = { "" };
@@ -166,12 +166,12 @@ static void ask(struct answer *ret, const struct row *row, const struct webhook_
                 webhook_review_denial(a) == NULL, cJSON_IsTrue(cJSON_GetObjectItem(ret->response, "allowed")));
 }
 
-static void check(const struct row *row, const struct webhook_snapshot *w)
+static void check_row(const struct row *row, const struct webhook_snapshot *w)
 {
-        struct answer a = { .tree = NULL };
+        struct review_response a = { .tree = NULL };
         const char *message;
 
-        ask(&a, row, w);
+        run_review(&a, row, w);
         message = json_str_at(a.response, "status.message", "");
         if (row->denial) {
                 ck_assert_msg(
@@ -194,15 +194,15 @@ static void check(const struct row *row, const struct webhook_snapshot *w)
 
 #define ADDR(x) "'addresses':['" x "']"
 #define SEL(x)  "'serviceAllocation':{'serviceSelectors':[" x "]}"
-#define NOAD    "no L2Advertisement that works selects it"
+#define NO_L2ADV    "no L2Advertisement that works selects it"
 
 static const struct row pool_rows[] = {
         { "fine, without an ad", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24"), NULL, NULL,
-                NOAD, 0 },
+                NO_L2ADV, 0 },
         { "foreign namespace", POOLS, "IPAddressPool", "CREATE", "default", ADDR("10.9.0.0/24"), NULL,
                 "resource must be created in " NS " namespace: in default a ", NULL, 0 },
         { "update in a foreign namespace", POOLS, "IPAddressPool", "UPDATE", "default", ADDR("10.9.0.0/24"),
-                ADDR("10.9.0.0/25"), NULL, NOAD, 0 },
+                ADDR("10.9.0.0/25"), NULL, NO_L2ADV, 0 },
         { "no addresses", POOLS, "IPAddressPool", "CREATE", NULL, "'addresses':[]", NULL,
                 "spec.addresses is empty", NULL, 0 },
         { "bare address", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.1"), NULL, "10.9.0.1", NULL,
@@ -229,7 +229,7 @@ static const struct row pool_rows[] = {
         { "all of another, and more", POOLS, "IPAddressPool", "CREATE", NULL,
                 "'addresses':['10.0.0.0/28','10.9.0.0/24']", NULL, "\"gold\"", NULL, 0 },
         { "overlaps one that is broken", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.0.2.0/24"), NULL,
-                NULL, NOAD, 0 },
+                NULL, NO_L2ADV, 0 },
         { "selector without values", POOLS, "IPAddressPool", "CREATE", NULL,
                 ADDR("10.9.0.0/24") "," SEL("{'matchExpressions':[{'key':'a','operator':'In'}]}"), NULL,
                 "serviceSelectors", NULL, 0 },
@@ -239,7 +239,7 @@ static const struct row pool_rows[] = {
                 ADDR("10.9.0.0/24") ",'serviceAllocation':{'namespaces':['a','a']}", NULL,
                 "duplicate definition in namespaces field", NULL, 0 },
         { "negative priority", POOLS, "IPAddressPool", "CREATE", NULL,
-                ADDR("10.9.0.0/24") ",'serviceAllocation':{'priority':-5}", NULL, NULL, NOAD, 0 },
+                ADDR("10.9.0.0/24") ",'serviceAllocation':{'priority':-5}", NULL, NULL, NO_L2ADV, 0 },
         { "an edit that mends nothing", POOLS, "IPAddressPool", "UPDATE", NULL, ADDR("10.9.0.2"),
                 ADDR("10.9.0.1"), "10.9.0.2", NULL, 0 },
         { "labels of a bad one", POOLS, "IPAddressPool", "UPDATE", NULL,
@@ -275,208 +275,208 @@ static const struct row pool_rows[] = {
         { "no metadata", POOLS, "IPAddressPool", "CREATE", NULL, "{'spec':{}}", NULL, "no metadata.name",
                 NULL, 400 },
         { "generateName", POOLS, "IPAddressPool", "CREATE", NULL,
-                "{'metadata':{'generateName':'x'},'spec':{'addresses':['10.9.0.0/24']}}", NULL, NULL, NOAD,
+                "{'metadata':{'generateName':'x'},'spec':{'addresses':['10.9.0.0/24']}}", NULL, NULL, NO_L2ADV,
                 0 },
         { "connect", POOLS, "IPAddressPool", "CONNECT", NULL, "'addresses':[]", NULL, NULL, NULL, 0 },
 };
 
-static const struct row ad_rows[] = {
-        { "empty", ADS, "L2Advertisement", "CREATE", NULL, "", NULL, NULL, NULL, 0 },
-        { "by name", ADS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold']", NULL, NULL, NULL,
+static const struct row l2adv_rows[] = {
+        { "empty", L2ADVS, "L2Advertisement", "CREATE", NULL, "", NULL, NULL, NULL, 0 },
+        { "by name", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold']", NULL, NULL, NULL,
                 0 },
-        { "unknown pools", ADS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','tin']", NULL,
+        { "unknown pools", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','tin']", NULL,
                 NULL, "there is no pool \"tin\"", 0 },
-        { "only unknown pools", ADS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['tin']", NULL,
+        { "only unknown pools", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['tin']", NULL,
                 NULL, "it selects no pool", 0 },
-        { "no pool by label", ADS, "L2Advertisement", "CREATE", NULL,
+        { "no pool by label", L2ADVS, "L2Advertisement", "CREATE", NULL,
                 "'ipAddressPoolSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, "it selects no pool", 0 },
-        { "no node", ADS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{'matchLabels':{'rack':'z'}}]",
+        { "no node", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{'matchLabels':{'rack':'z'}}]",
                 NULL, NULL, "it selects no node", 0 },
-        { "a node", ADS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{'matchLabels':{'rack':'a'}}]",
+        { "a node", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{'matchLabels':{'rack':'a'}}]",
                 NULL, NULL, NULL, 0 },
-        { "pool twice", ADS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','gold']", NULL,
+        { "pool twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','gold']", NULL,
                 "duplicate definition of ipAddressPools \"gold\"", NULL, 0 },
-        { "selector twice", ADS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{},{}]", NULL,
+        { "selector twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{},{}]", NULL,
                 "duplicate definition of nodeSelectors", NULL, 0 },
-        { "operator", ADS, "L2Advertisement", "CREATE", NULL,
+        { "operator", L2ADVS, "L2Advertisement", "CREATE", NULL,
                 "'serviceSelectors':[{'matchExpressions':[{'key':'a','operator':'Is'}]}]", NULL,
                 "unknown operator \"Is\"", NULL, 0 },
-        { "interface twice", ADS, "L2Advertisement", "CREATE", NULL, "'interfaces':['a','a']", NULL, NULL,
+        { "interface twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'interfaces':['a','a']", NULL, NULL,
                 NULL, 0 },
-        { "foreign namespace", ADS, "L2Advertisement", "CREATE", "default", "", NULL,
+        { "foreign namespace", L2ADVS, "L2Advertisement", "CREATE", "default", "", NULL,
                 "resource must be created in ", NULL, 0 },
-        { "a bad one's labels", ADS, "L2Advertisement", "UPDATE", NULL, "'ipAddressPools':['a','a']",
+        { "a bad one's labels", L2ADVS, "L2Advertisement", "UPDATE", NULL, "'ipAddressPools':['a','a']",
                 "'ipAddressPools':['a','a']", NULL, "still has an error", 0 },
-        { "deleted", ADS, "L2Advertisement", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
+        { "deleted", L2ADVS, "L2Advertisement", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
 };
 
 #define PEER "'myASN':1,'peerASN':2,'peerAddress':'192.0.2.1'"
 
 static const struct row bgp_rows[] = {
         { "peer", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL, INERT, 0 },
+                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL, UNSUPPORTED, 0 },
         { "peer elsewhere", PEERS, "BGPPeer", "CREATE", "default", PEER, NULL, "resource must be created in ",
                 NULL, 0 },
         { "peer address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2,'peerAddress':'x'", NULL,
-                "invalid BGPPeer address: peerAddress \"x\"", INERT, 0 },
-        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID", INERT,
+                "invalid BGPPeer address: peerAddress \"x\"", UNSUPPORTED, 0 },
+        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID", UNSUPPORTED,
                 0 },
         { "router id, IPv6", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'fc00::1'", NULL, NULL,
-                INERT, 0 },
+                UNSUPPORTED, 0 },
         { "no own ASN", PEERS, "BGPPeer", "CREATE", NULL, "'peerASN':2,'peerAddress':'192.0.2.1'", NULL,
-                "no myASN", INERT, 0 },
+                "no myASN", UNSUPPORTED, 0 },
         { "multi hop to its own ASN", PEERS, "BGPPeer", "CREATE", NULL,
                 "'myASN':2,'peerASN':2,'peerAddress':'192.0.2.1','ebgpMultiHop':true", NULL, "ebgpMultiHop",
-                INERT, 0 },
-        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, INERT, 0 },
+                UNSUPPORTED, 0 },
+        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, UNSUPPORTED, 0 },
         { "source", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'sourceAddress':'1.2.3'", NULL, "sourceAddress",
-                INERT, 0 },
+                UNSUPPORTED, 0 },
         { "hold time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'90'", NULL, "holdTime \"90\"",
-                INERT, 0 },
-        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL, INERT, 0 },
-        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, INERT, 0 },
+                UNSUPPORTED, 0 },
+        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL, UNSUPPORTED, 0 },
+        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, UNSUPPORTED, 0 },
         { "hold time that is 0 on the wire", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'999ms'",
-                NULL, NULL, INERT, 0 },
+                NULL, NULL, UNSUPPORTED, 0 },
         { "hold time too short", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'2.9s'", NULL,
-                "holdTime must be 0 or at least 3s", INERT, 0 },
+                "holdTime must be 0 or at least 3s", UNSUPPORTED, 0 },
         { "hold time below 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'-1m'", NULL,
-                "holdTime must be", INERT, 0 },
+                "holdTime must be", UNSUPPORTED, 0 },
         { "hold time from a keepalive time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'keepaliveTime':'0.9s'",
-                NULL, "three times keepaliveTime", INERT, 0 },
+                NULL, "three times keepaliveTime", UNSUPPORTED, 0 },
         { "keepalive time longer", PEERS, "BGPPeer", "CREATE", NULL,
                 PEER ",'holdTime':'1m','keepaliveTime':'0h1m0.5s'", NULL, "keepaliveTime must not be longer",
-                INERT, 0 },
+                UNSUPPORTED, 0 },
         { "keepalive time alone", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'keepaliveTime':'1s'", NULL, NULL,
-                INERT, 0 },
+                UNSUPPORTED, 0 },
         { "no address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2", NULL,
-                "neither peerAddress", INERT, 0 },
+                "neither peerAddress", UNSUPPORTED, 0 },
         { "address and interface", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'interface':'eth0'", NULL,
-                "exclude each other", INERT, 0 },
+                "exclude each other", UNSUPPORTED, 0 },
         { "no ASN", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerAddress':'192.0.2.1'", NULL,
-                "neither peerASN", INERT, 0 },
+                "neither peerASN", UNSUPPORTED, 0 },
         { "two ASNs", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'dynamicASN':'external'", NULL,
-                "exclude each other", INERT, 0 },
+                "exclude each other", UNSUPPORTED, 0 },
         { "two passwords", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "exclude each other", INERT, 0 },
+                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "exclude each other", UNSUPPORTED, 0 },
         { "node selectors", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'nodeSelectors':[{},{}]", NULL,
-                "duplicate definition of nodeSelectors", INERT, 0 },
+                "duplicate definition of nodeSelectors", UNSUPPORTED, 0 },
         { "disableMP", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'disableMP':true", NULL, NULL,
                 "disableMP is deprecated", 0 },
-        { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", NULL, "'myASN':1", "'myASN':1", NULL, INERT,
+        { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", NULL, "'myASN':1", "'myASN':1", NULL, UNSUPPORTED,
                 0 },
-        { "advertisement", BGPADS, "BGPAdvertisement", "CREATE", NULL,
+        { "advertisement", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
                 "'aggregationLength':24,'communities':['alias','65535:65535','large:1:2:4294967295']", NULL,
-                NULL, INERT, 0 },
-        { "aggregation", BGPADS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':33", NULL,
-                "aggregationLength", INERT, 0 },
-        { "aggregation, IPv6", BGPADS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLengthV6':129", NULL,
-                "aggregationLengthV6", INERT, 0 },
-        { "aggregation and service selectors", BGPADS, "BGPAdvertisement", "CREATE", NULL,
+                NULL, UNSUPPORTED, 0 },
+        { "aggregation", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':33", NULL,
+                "aggregationLength", UNSUPPORTED, 0 },
+        { "aggregation, IPv6", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLengthV6':129", NULL,
+                "aggregationLengthV6", UNSUPPORTED, 0 },
+        { "aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
                 "'aggregationLength':24,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL,
-                "exclude each other", INERT, 0 },
-        { "no aggregation and service selectors", BGPADS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, INERT,
+                "exclude each other", UNSUPPORTED, 0 },
+        { "no aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
+                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, UNSUPPORTED,
                 0 },
-        { "community value", BGPADS, "BGPAdvertisement", "CREATE", NULL, "'communities':['1:65536']", NULL,
-                "1:65536", INERT, 0 },
-        { "pools twice", BGPADS, "BGPAdvertisement", "CREATE", NULL, "'ipAddressPools':['a','a']", NULL,
-                "duplicate", INERT, 0 },
-        { "peers of a wrong type", BGPADS, "BGPAdvertisement", "CREATE", NULL, "'peers':'a'", NULL,
-                "not a list", INERT, 0 },
-        { "service selectors", BGPADS, "BGPAdvertisement", "CREATE", NULL,
-                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", INERT, 0 },
-        { "communities", COMMS, "Community", "CREATE", NULL,
+        { "community value", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['1:65536']", NULL,
+                "1:65536", UNSUPPORTED, 0 },
+        { "pools twice", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'ipAddressPools':['a','a']", NULL,
+                "duplicate", UNSUPPORTED, 0 },
+        { "peers of a wrong type", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'peers':'a'", NULL,
+                "not a list", UNSUPPORTED, 0 },
+        { "service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
+                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", UNSUPPORTED, 0 },
+        { "communities", COMMUNITIES, "Community", "CREATE", NULL,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'b','value':'large:1:2:3'}]", NULL, NULL,
-                INERT, 0 },
-        { "community", COMMS, "Community", "CREATE", NULL, "'communities':[{'name':'a','value':'1:2:3'}]",
-                NULL, "invalid community value: \"", INERT, 0 },
-        { "community, too many digits", COMMS, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL, "neither", INERT, 0 },
-        { "community twice", COMMS, "Community", "UPDATE", NULL,
+                UNSUPPORTED, 0 },
+        { "community", COMMUNITIES, "Community", "CREATE", NULL, "'communities':[{'name':'a','value':'1:2:3'}]",
+                NULL, "invalid community value: \"", UNSUPPORTED, 0 },
+        { "community, too many digits", COMMUNITIES, "Community", "CREATE", NULL,
+                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL, "neither", UNSUPPORTED, 0 },
+        { "community twice", COMMUNITIES, "Community", "UPDATE", NULL,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'a','value':'1:3'}]", "", "duplicate",
-                INERT, 0 },
-        { "profile", BFD, "BFDProfile", "CREATE", NULL, "", NULL, NULL, INERT, 0 },
+                UNSUPPORTED, 0 },
+        { "profile", BFD, "BFDProfile", "CREATE", NULL, "", NULL, NULL, UNSUPPORTED, 0 },
         { "profile elsewhere", BFD, "BFDProfile", "CREATE", "x", "", NULL, "resource must be created in ",
                 NULL, 0 },
         { "profile deleted", BFD, "BFDProfile", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
 };
 
-START_TEST(pools)
+START_TEST(validates_pools)
 {
-        struct world w;
+        struct fixture w;
 
-        world_init(&w);
-        check(&pool_rows[_i], &w.w);
-        world_fini(&w);
+        fixture_init(&w);
+        check_row(&pool_rows[_i], &w.snapshot);
+        fixture_fini(&w);
 }
 END_TEST
 
-START_TEST(advertisements)
+START_TEST(validates_l2advs)
 {
-        struct world w;
+        struct fixture w;
 
-        world_init(&w);
-        check(&ad_rows[_i], &w.w);
-        world_fini(&w);
+        fixture_init(&w);
+        check_row(&l2adv_rows[_i], &w.snapshot);
+        fixture_fini(&w);
 }
 END_TEST
 
-START_TEST(bgp)
+START_TEST(validates_bgp_kinds)
 {
-        struct world w;
+        struct fixture w;
 
-        world_init(&w);
-        check(&bgp_rows[_i], &w.w);
-        world_fini(&w);
+        fixture_init(&w);
+        check_row(&bgp_rows[_i], &w.snapshot);
+        fixture_fini(&w);
 }
 END_TEST
 
 /* Without any cluster state, only the object itself is validated, and validation must not crash. */
-START_TEST(knows_nothing)
+START_TEST(validates_without_cluster_state)
 {
         const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
-        struct answer a = { .tree = NULL };
+        struct review_response a = { .tree = NULL };
 
-        ask(&a, &pool_rows[_i], &w);
+        run_review(&a, &pool_rows[_i], &w);
         if (!pool_rows[_i].denial)
                 ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(a.response, "allowed")));
         cJSON_Delete(a.tree);
 }
 END_TEST
 
-START_TEST(profile_in_use)
+START_TEST(denies_deleting_used_bfd_profile)
 {
         const struct row row = { "", BFD, "BFDProfile", "DELETE", NULL, NULL, "{'metadata':{'name':'used'}}",
                 "BGPPeer \"peer\" uses it", NULL, 0 };
-        CLEANUP(freep) char *text = review(&row), *at = NULL;
+        CLEANUP(freep) char *text = build_review(&row), *at = NULL;
         CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct world w;
+        struct fixture w;
         struct err e;
 
-        world_init(&w);
+        fixture_init(&w);
         at = strstr(text, "\"name\":\"new\"");
         memcpy(at, "\"name\":\"\"   ",
                 12); /* With an empty request.name, the name is taken from the object. */
         at = NULL;
         ck_assert_int_eq(webhook_review_new(&a, row.path, text, strlen(text), &e), 0);
         ck_assert_uint_eq(webhook_review_required_kinds(a), 1u << WEBHOOK_BGP_PEERS);
-        ck_assert_int_eq(webhook_review_respond(a, &w.w, &out), 0);
+        ck_assert_int_eq(webhook_review_respond(a, &w.snapshot, &out), 0);
         ck_assert_ptr_nonnull(webhook_review_denial(a));
         ck_assert_ptr_nonnull(strstr(webhook_review_denial(a), "BGPPeer \"peer\" uses it"));
-        world_fini(&w);
+        fixture_fini(&w);
 }
 END_TEST
 
 /* ---- pools that already overlap ---- */
 
-static const struct row settled_rows[] = {
+static const struct row existing_overlap_rows[] = {
         { "the older of two that overlap stays editable", POOLS, "IPAddressPool", "UPDATE", NULL,
                 "{'metadata':{'name':'old','creationTimestamp':'1970-01-01T00:00:10Z'},'spec':{'addresses':['10.5.0.0/"
                 "24'],'autoAssign':false}}",
                 "{'metadata':{'name':'old','creationTimestamp':'1970-01-01T00:00:10Z'},'spec':{'addresses':['10.5.0.0/"
                 "24']}}",
-                NULL, NOAD, 0 },
+                NULL, NO_L2ADV, 0 },
         { "the younger one is told", POOLS, "IPAddressPool", "UPDATE", NULL,
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32'],'autoAssign':false}}",
@@ -488,13 +488,13 @@ static const struct row settled_rows[] = {
                 "32']}}",
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32']}}",
-                NULL, NOAD, 0 },
+                NULL, NO_L2ADV, 0 },
         { "its labels", POOLS, "IPAddressPool", "UPDATE", NULL,
                 "{'metadata':{'name':'young','labels':{'a':'b'},'creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{"
                 "'addresses':['10.5.0.9/32']}}",
                 "{'metadata':{'name':'young','creationTimestamp':'1970-01-01T00:00:20Z'},'spec':{'addresses':['10.5.0.9/"
                 "32']}}",
-                NULL, NOAD, 0 },
+                NULL, NO_L2ADV, 0 },
         { "a working one may not be spoilt", POOLS, "IPAddressPool", "UPDATE", NULL,
                 "{'metadata':{'name':'good','creationTimestamp':'1970-01-01T00:00:30Z'},'spec':{'addresses':['10.7.0.0/"
                 "24','10.5.0.7/32']}}",
@@ -502,7 +502,7 @@ static const struct row settled_rows[] = {
                 "24']}}",
                 "of the older pool \"old\"", NULL, 0 },
         { "a third that meets only the bad one", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.5.1.0/24"),
-                NULL, NULL, NOAD, 0 },
+                NULL, NULL, NO_L2ADV, 0 },
         { "nor may it become another", POOLS, "IPAddressPool", "UPDATE", NULL,
                 "{'metadata':{'name':'good','creationTimestamp':'1970-01-01T00:00:30Z'},'spec':{'addresses':['10.5.0.0/"
                 "24']}}",
@@ -511,9 +511,9 @@ static const struct row settled_rows[] = {
                 "of the older pool \"old\"", NULL, 0 },
 };
 
-START_TEST(overlaps_of_old)
+START_TEST(handles_existing_overlaps)
 {
-        struct world w = { .n = { 0 } };
+        struct fixture w = { .n = { 0 } };
 
         add(&w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "old", 10, NULL, "'addresses':['10.5.0.0/24']", NULL });
@@ -523,23 +523,23 @@ START_TEST(overlaps_of_old)
                         NULL });
         add(&w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "good", 30, NULL, "'addresses':['10.7.0.0/24']", NULL });
-        know_all(&w);
-        check(&settled_rows[_i], &w.w);
-        world_fini(&w);
+        fill_snapshot(&w);
+        check_row(&existing_overlap_rows[_i], &w.snapshot);
+        fixture_fini(&w);
 }
 END_TEST
 
 /* ---- impact on Services ---- */
 
 #define LB       "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]"
-#define HOLDS(x) "'loadBalancer':{'ingress':[{'ip':'" x "'}]}"
+#define INGRESS(x) "'loadBalancer':{'ingress':[{'ip':'" x "'}]}"
 
 static const struct {
         /* The pool's spec before and after the change; updated is NULL for a deletion. */
-        const char *name, *old, *now;
+        const char *name, *old, *updated;
         /* Expected substring of the warning; NULL if no warning may mention a Service. */
         const char *warning;
-} lost_rows[] = {
+} impact_rows[] = {
         { "shrunk below a", ADDR("10.0.0.0/28"), ADDR("10.0.0.4-10.0.0.15"), "from Service default/a;" },
         { "shrunk below both", ADDR("10.0.0.0/28"), ADDR("10.0.0.8/29"),
                 "from Services default/a, other/b;" },
@@ -561,21 +561,21 @@ static const struct {
                 ADDR("10.0.0.8/29"), NULL },
 };
 
-static void put_services(struct world *w)
+static void put_services(struct fixture *w)
 {
         add(w, WEBHOOK_SERVICES,
-                &(struct object_text){ "default", "a", 10, "'labels':{'app':'a'}", LB, HOLDS("10.0.0.1") });
-        add(w, WEBHOOK_SERVICES, &(struct object_text){ "other", "b", 20, NULL, LB, HOLDS("10.0.0.5") });
+                &(struct object_text){ "default", "a", 10, "'labels':{'app':'a'}", LB, INGRESS("10.0.0.1") });
+        add(w, WEBHOOK_SERVICES, &(struct object_text){ "other", "b", 20, NULL, LB, INGRESS("10.0.0.5") });
         add(w, WEBHOOK_SERVICES,
-                &(struct object_text){ "default", "elsewhere", 5, NULL, LB, HOLDS("10.0.1.1") });
+                &(struct object_text){ "default", "elsewhere", 5, NULL, LB, INGRESS("10.0.1.1") });
         add(w, WEBHOOK_SERVICES, &(struct object_text){ "default", "pending", 5, NULL, LB, NULL });
         add(w, WEBHOOK_SERVICES,
                 &(struct object_text){ "default", "other-class", 5, NULL, LB ",'loadBalancerClass':'x'",
-                        HOLDS("10.0.0.2") });
+                        INGRESS("10.0.0.2") });
         add(w, WEBHOOK_SERVICES,
                 &(struct object_text){
-                        "default", "no-lb", 5, NULL, "'type':'ClusterIP'", HOLDS("10.0.0.3") });
-        know_all(w);
+                        "default", "no-lb", 5, NULL, "'type':'ClusterIP'", INGRESS("10.0.0.3") });
+        fill_snapshot(w);
 }
 
 static char *pool_text(const char *spec)
@@ -589,54 +589,54 @@ static char *pool_text(const char *spec)
         return buf_take(&b);
 }
 
-START_TEST(lost_addresses)
+START_TEST(warns_about_lost_addresses)
 {
-        CLEANUP(freep) char *old = pool_text(lost_rows[_i].old), *now = pool_text(lost_rows[_i].now);
-        const struct row row = { lost_rows[_i].name, POOLS, "IPAddressPool", now ? "UPDATE" : "DELETE", NULL,
-                now, old, NULL, NULL, 0 };
-        struct answer a = { .tree = NULL };
-        struct world w;
+        CLEANUP(freep) char *old = pool_text(impact_rows[_i].old), *updated = pool_text(impact_rows[_i].updated);
+        const struct row row = { impact_rows[_i].name, POOLS, "IPAddressPool", updated ? "UPDATE" : "DELETE", NULL,
+                updated, old, NULL, NULL, 0 };
+        struct review_response a = { .tree = NULL };
+        struct fixture w;
 
-        world_init(&w);
+        fixture_init(&w);
         put_services(&w);
-        ask(&a, &row, &w.w);
+        run_review(&a, &row, &w.snapshot);
         ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(a.response, "allowed")));
-        if (lost_rows[_i].warning)
-                ck_assert_msg(strstr(a.warnings, lost_rows[_i].warning), "%s: %s", row.name, a.warnings);
+        if (impact_rows[_i].warning)
+                ck_assert_msg(strstr(a.warnings, impact_rows[_i].warning), "%s: %s", row.name, a.warnings);
         else
                 ck_assert_msg(!strstr(a.warnings, "Service "), "%s: %s", row.name, a.warnings);
         cJSON_Delete(a.tree);
-        world_fini(&w);
+        fixture_fini(&w);
 }
 END_TEST
 
 /* If many Services are affected, only a few are named, so that the warning fits its size limit. */
-START_TEST(lost_by_many)
+START_TEST(warning_names_only_oldest_services)
 {
         const struct row row = { "", POOLS, "IPAddressPool", "DELETE", NULL, NULL, ADDR("10.0.0.0/24"), NULL,
                 NULL, 0 };
-        struct answer a = { .tree = NULL };
-        struct world w = { .n = { 0 } };
+        struct review_response a = { .tree = NULL };
+        struct fixture w = { .n = { 0 } };
 
         for (int i = 0; i < 12; i++) {
-                char name[96], holds[96];
+                char name[96], ingress[96];
 
                 (void)snprintf(
                         name, sizeof(name), "a-rather-long-name-of-a-service-as-charts-make-them-%02d", i);
-                (void)snprintf(holds, sizeof(holds), HOLDS("10.0.0.%d"), i);
-                add(&w, WEBHOOK_SERVICES, &(struct object_text){ "default", name, 100 - i, NULL, LB, holds });
+                (void)snprintf(ingress, sizeof(ingress), INGRESS("10.0.0.%d"), i);
+                add(&w, WEBHOOK_SERVICES, &(struct object_text){ "default", name, 100 - i, NULL, LB, ingress });
         }
-        know_all(&w);
-        ask(&a, &row, &w.w);
+        fill_snapshot(&w);
+        run_review(&a, &row, &w.snapshot);
         /* The oldest Service comes first. */
         ck_assert_msg(strstr(a.warnings, "-11, default/"), "%s", a.warnings);
         ck_assert_msg(strstr(a.warnings, "and 8 more"), "%s", a.warnings);
         cJSON_Delete(a.tree);
-        world_fini(&w);
+        fixture_fini(&w);
 }
 END_TEST
 
-START_TEST(needs)
+START_TEST(reports_required_kinds)
 {
         static const struct {
                 const char *op, *object, *old;
@@ -654,7 +654,7 @@ START_TEST(needs)
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
                         rows[i].old, NULL, NULL, 0 };
-                CLEANUP(freep) char *text = review(&row);
+                CLEANUP(freep) char *text = build_review(&row);
                 CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
                 struct err e;
 
@@ -665,7 +665,7 @@ START_TEST(needs)
 END_TEST
 
 /* Checks which admitted requests the cache must observe before the next review that depends on pools. */
-START_TEST(changes)
+START_TEST(detects_admitted_pool_changes)
 {
         static const struct {
                 const char *op, *object, *old, *extra;
@@ -684,7 +684,7 @@ START_TEST(changes)
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
                         rows[i].old, NULL, NULL, 0 };
-                CLEANUP(freep) char *text = review(&row);
+                CLEANUP(freep) char *text = build_review(&row);
                 CLEANUP(buf_fini) struct buf all = BUF_INIT, out = BUF_INIT;
                 CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
                 char *at = strstr(text, "\"uid\"");
@@ -693,7 +693,7 @@ START_TEST(changes)
                 buf_add(&all, text, (size_t)(at - text));
                 buf_adds(&all, rows[i].extra);
                 buf_adds(&all, at);
-                quote(all.p);
+                to_json_quotes(all.p);
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, all.p, all.len, &e), 0);
                 ck_assert(!webhook_review_changes_pools(a));
                 ck_assert_int_eq(webhook_review_respond(a, &w, &out), 0);
@@ -709,7 +709,7 @@ END_TEST
 static const struct {
         const char *name, *path, *body;
         int want;
-} alien_rows[] = {
+} malformed_rows[] = {
         { "empty", POOLS, "", ERR_MALFORMED },
         { "text", POOLS, "hello", ERR_MALFORMED },
         { "cut", POOLS, HEAD ",'request':{'uid':'u'", ERR_MALFORMED },
@@ -728,20 +728,20 @@ static const struct {
         { "root", "/", HEAD ",'request':{'uid':'u'}}", ERR_MISSING },
 };
 
-START_TEST(alien)
+START_TEST(rejects_malformed_reviews)
 {
-        CLEANUP(freep) char *text = strdup(alien_rows[_i].body);
+        CLEANUP(freep) char *text = strdup(malformed_rows[_i].body);
         struct webhook_review *a = NULL;
         struct err e = { "" };
 
-        quote(text);
-        ck_assert_int_eq(webhook_review_new(&a, alien_rows[_i].path, text, strlen(text), &e), alien_rows[_i].want);
+        to_json_quotes(text);
+        ck_assert_int_eq(webhook_review_new(&a, malformed_rows[_i].path, text, strlen(text), &e), malformed_rows[_i].want);
         ck_assert_ptr_null(a);
         ck_assert_str_ne(e.text, "");
 }
 END_TEST
 
-START_TEST(huge)
+START_TEST(rejects_oversized_reviews)
 {
         CLEANUP(freep) char *text = malloc(WEBHOOK_BODY_MAX + 2);
         struct webhook_review *a = NULL;
@@ -760,9 +760,9 @@ START_TEST(huge)
 END_TEST
 
 /* A review that is truncated at any byte gives ERR_MALFORMED and nothing worse. */
-START_TEST(truncated)
+START_TEST(rejects_truncated_reviews)
 {
-        CLEANUP(freep) char *text = review(&pool_rows[0]);
+        CLEANUP(freep) char *text = build_review(&pool_rows[0]);
         struct err e;
 
         for (size_t len = 0; len < strlen(text); len++) {
@@ -773,18 +773,18 @@ START_TEST(truncated)
 }
 END_TEST
 
-static const struct row *const fault_rows[] = { &pool_rows[0], &pool_rows[8], &ad_rows[2], &ad_rows[5],
+static const struct row *const oom_rows[] = { &pool_rows[0], &pool_rows[8], &l2adv_rows[2], &l2adv_rows[5],
         &bgp_rows[0], &bgp_rows[14] };
 
 /* Fails each allocation in turn. The result must be success or -ENOMEM, with no leak. */
 START_TEST(out_of_memory)
 {
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
-        CLEANUP(freep) char *text = review(fault_rows[_i]);
-        struct world w;
+        CLEANUP(freep) char *text = build_review(oom_rows[_i]);
+        struct fixture w;
         bool failed = true;
 
-        world_init(&w);
+        fixture_init(&w);
         put_services(&w);
         cJSON_InitHooks(&hooks);
         for (unsigned n = 0; failed; n++) {
@@ -794,16 +794,16 @@ START_TEST(out_of_memory)
                 int r;
 
                 alloc_fault_arm(n);
-                r = webhook_review_new(&a, fault_rows[_i]->path, text, strlen(text), &e);
+                r = webhook_review_new(&a, oom_rows[_i]->path, text, strlen(text), &e);
                 if (r == 0)
-                        r = webhook_review_respond(a, &w.w, &out);
+                        r = webhook_review_respond(a, &w.snapshot, &out);
                 failed = alloc_fault_disarm();
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
                 webhook_review_free(a);
                 buf_fini(&out);
         }
         cJSON_InitHooks(NULL);
-        world_fini(&w);
+        fixture_fini(&w);
 }
 END_TEST
 
@@ -812,20 +812,20 @@ int main(void)
         Suite *s = suite_create("admit");
         TCase *tc = tcase_create("admit");
 
-        tcase_add_loop_test(tc, pools, 0, (int)ARRAY_LEN(pool_rows));
-        tcase_add_loop_test(tc, advertisements, 0, (int)ARRAY_LEN(ad_rows));
-        tcase_add_loop_test(tc, bgp, 0, (int)ARRAY_LEN(bgp_rows));
-        tcase_add_loop_test(tc, knows_nothing, 0, (int)ARRAY_LEN(pool_rows));
-        tcase_add_test(tc, profile_in_use);
-        tcase_add_loop_test(tc, overlaps_of_old, 0, (int)ARRAY_LEN(settled_rows));
-        tcase_add_loop_test(tc, lost_addresses, 0, (int)ARRAY_LEN(lost_rows));
-        tcase_add_test(tc, lost_by_many);
-        tcase_add_test(tc, needs);
-        tcase_add_test(tc, changes);
-        tcase_add_loop_test(tc, alien, 0, (int)ARRAY_LEN(alien_rows));
-        tcase_add_test(tc, huge);
-        tcase_add_test(tc, truncated);
-        tcase_add_loop_test(tc, out_of_memory, 0, (int)ARRAY_LEN(fault_rows));
+        tcase_add_loop_test(tc, validates_pools, 0, (int)ARRAY_LEN(pool_rows));
+        tcase_add_loop_test(tc, validates_l2advs, 0, (int)ARRAY_LEN(l2adv_rows));
+        tcase_add_loop_test(tc, validates_bgp_kinds, 0, (int)ARRAY_LEN(bgp_rows));
+        tcase_add_loop_test(tc, validates_without_cluster_state, 0, (int)ARRAY_LEN(pool_rows));
+        tcase_add_test(tc, denies_deleting_used_bfd_profile);
+        tcase_add_loop_test(tc, handles_existing_overlaps, 0, (int)ARRAY_LEN(existing_overlap_rows));
+        tcase_add_loop_test(tc, warns_about_lost_addresses, 0, (int)ARRAY_LEN(impact_rows));
+        tcase_add_test(tc, warning_names_only_oldest_services);
+        tcase_add_test(tc, reports_required_kinds);
+        tcase_add_test(tc, detects_admitted_pool_changes);
+        tcase_add_loop_test(tc, rejects_malformed_reviews, 0, (int)ARRAY_LEN(malformed_rows));
+        tcase_add_test(tc, rejects_oversized_reviews);
+        tcase_add_test(tc, rejects_truncated_reviews);
+        tcase_add_loop_test(tc, out_of_memory, 0, (int)ARRAY_LEN(oom_rows));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

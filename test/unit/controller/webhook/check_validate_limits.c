@@ -58,7 +58,7 @@ static struct object *decoded(struct buf *b, object_decode_fn decode)
         return o;
 }
 
-START_TEST(many_entries)
+START_TEST(large_pool_review_is_not_quadratic)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT, out = BUF_INIT;
         struct object **v = calloc(2 * N + 2, sizeof(*v)), **services = v + 2, **namespaces = services + N;
@@ -108,7 +108,7 @@ int main(void)
         TCase *tc = tcase_create("limits");
 
         tcase_set_timeout(tc, 120);
-        tcase_add_test(tc, many_entries);
+        tcase_add_test(tc, large_pool_review_is_not_quadratic);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -28,14 +28,14 @@
 
 #define NS    "lb"
 #define DNS   "hook.lb.svc"
-#define HOOKS "metallb-webhook-configuration"
+#define WEBHOOK_CONFIG "metallb-webhook-configuration"
 #define CRD   "bgppeers.metallb.io"
-#define LIFE  (365LL * 86400)
+#define LIFETIME_S  (365LL * 86400)
 #define POOLS "/validate-metallb-io-v1beta1-ipaddresspool"
 
-static struct cert_set good; /* Generated once, because key generation is slow. */
+static struct cert_set valid_certs; /* Generated once, because key generation is slow. */
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
         struct fake_cluster *api;
         struct kube *kube;
@@ -49,11 +49,11 @@ struct rig {
         int fault;
 };
 
-static void rig_init(struct rig *r)
+static void fixture_init(struct fixture *r)
 {
         struct kube_conf conf = { 0 };
 
-        *r = (struct rig){ .n_closed = 0 };
+        *r = (struct fixture){ .n_closed = 0 };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         ck_assert_int_eq(metrics_new(&r->reg), 0);
@@ -63,7 +63,7 @@ static void rig_init(struct rig *r)
         kube_conf_fini(&conf);
         ck_assert_int_eq(tlsopt_parse(&r->tls, "", "", "", NULL), 0);
         fake_cluster_put(r->api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" HOOKS
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
                 "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{\"service\":{}}},"
                 "{\"name\":\"b\",\"clientConfig\":{\"service\":{}}}]}");
         fake_cluster_put(r->api, "customresourcedefinitions",
@@ -72,7 +72,7 @@ static void rig_init(struct rig *r)
                 "\"clientConfig\":{\"service\":{}}}}}}");
 }
 
-static void put_secret(struct rig *r, const struct cert_set *s)
+static void put_secret(struct fixture *r, const struct cert_set *s)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -81,7 +81,7 @@ static void put_secret(struct rig *r, const struct cert_set *s)
         fake_cluster_put(r->api, "secrets", buf_str(&b));
 }
 
-static void open_webhook(struct rig *r, struct webhook_server_conf conf)
+static void open_webhook(struct fixture *r, struct webhook_server_conf conf)
 {
         conf.kube = r->kube;
         conf.ns = NS;
@@ -89,7 +89,7 @@ static void open_webhook(struct rig *r, struct webhook_server_conf conf)
         conf.tls = &r->tls;
         conf.secret = "cert";
         conf.dns = DNS;
-        conf.cert_lifetime_s = LIFE;
+        conf.cert_lifetime_s = LIFETIME_S;
         if (!conf.cert_dir)
                 conf.cert_dir = "/nonexistent";
         ck_assert_int_eq(webhook_server_new(&r->w, &conf), 0);
@@ -97,17 +97,17 @@ static void open_webhook(struct rig *r, struct webhook_server_conf conf)
 
 static void on_closed(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         r->n_closed++;
 }
 
 static bool one_closed(void *ctx)
 {
-        return ((struct rig *)ctx)->n_closed == 1;
+        return ((struct fixture *)ctx)->n_closed == 1;
 }
 
-static void rig_fini(struct rig *r)
+static void fixture_fini(struct fixture *r)
 {
         if (r->w) {
                 webhook_server_close(r->w, on_closed, r);
@@ -125,22 +125,22 @@ static void rig_fini(struct rig *r)
 
 static bool is_ready(void *ctx)
 {
-        struct rig *r = ctx;
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        bool ready = webhook_server_is_ready(r->w, &why);
+        struct fixture *r = ctx;
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        bool ready = webhook_server_is_ready(r->w, &reason);
 
-        ck_assert_int_eq(ready, why.len == 0);
+        ck_assert_int_eq(ready, reason.len == 0);
         return ready;
 }
 
-static void wait_ready(struct rig *r)
+static void wait_ready(struct fixture *r)
 {
         tcp_client_run_until(&r->loop, is_ready, r);
 }
 
 static int on_fault(void *ctx, const struct fake_cluster_request *q)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         if (r->faults == 0 || strcmp(q->resource, r->fault_resource) != 0 ||
                 (r->fault_method && strcmp(q->method, r->fault_method) != 0))
@@ -149,7 +149,7 @@ static int on_fault(void *ctx, const struct fake_cluster_request *q)
         return r->fault;
 }
 
-static void set_fault(struct rig *r, const char *method, const char *resource, int fault, int times)
+static void set_fault(struct fixture *r, const char *method, const char *resource, int fault, int times)
 {
         r->fault_method = method;
         r->fault_resource = resource;
@@ -162,7 +162,7 @@ static void set_fault(struct rig *r, const char *method, const char *resource, i
 
 /* Sends a POST with the body @text, in which a single quote stands for a double quote. Does not wait for the
  * response. */
-static void say(struct tcp_client *c, const char *path, const char *text)
+static void send_post(struct tcp_client *c, const char *path, const char *text)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         size_t head;
@@ -177,19 +177,19 @@ static void say(struct tcp_client *c, const char *path, const char *text)
         tcp_client_send(c, b.p, b.len);
 }
 
-static void connect_to(struct rig *r, struct tcp_client *c)
+static void connect_to(struct fixture *r, struct tcp_client *c)
 {
         tcp_client_open(c, &r->loop, webhook_server_port(r->w));
         ck_assert(tcp_client_handshake(c, NULL));
 }
 
-static char *ask(struct rig *r, const char *path, const char *text)
+static char *post(struct fixture *r, const char *path, const char *text)
 {
         struct tcp_client c;
         char *answer;
 
         connect_to(r, &c);
-        say(&c, path, text);
+        send_post(&c, path, text);
         answer = tcp_client_read_response(&c, false);
         ck_assert_ptr_nonnull(answer);
         tcp_client_close(&c);
@@ -206,9 +206,9 @@ static char *ask(struct rig *r, const char *path, const char *text)
         "{\"metadata\":{\"name\":\"" name "\",\"namespace\":\"" NS \
         "\",\"generation\":1},\"spec\":{\"addresses\":[\"" range "\"]}}"
 
-static void expect(struct rig *r, const char *review, const char *part)
+static void expect(struct fixture *r, const char *review, const char *part)
 {
-        CLEANUP(freep) char *answer = ask(r, POOLS, review);
+        CLEANUP(freep) char *answer = post(r, POOLS, review);
 
         ck_assert_msg(strncmp(answer, "HTTP/1.1 200", 12) == 0 && strstr(answer, part), "no \"%s\": %s", part,
                 answer);
@@ -216,7 +216,7 @@ static void expect(struct rig *r, const char *review, const char *part)
 
 /* ---- certificates ---- */
 
-static const char *bundle_of(struct rig *r, const char *resource, const char *name, const char *path, int i)
+static const char *bundle_of(struct fixture *r, const char *resource, const char *name, const char *path, int i)
 {
         const cJSON *o = fake_cluster_get(r->api, resource, "", name);
         const cJSON *hooks = cJSON_GetObjectItem(o, "webhooks");
@@ -224,16 +224,16 @@ static const char *bundle_of(struct rig *r, const char *resource, const char *na
         return json_str_at(hooks ? cJSON_GetArrayItem(hooks, i) : o, path, "");
 }
 
-static void check_bundles(struct rig *r)
+static void check_bundles(struct fixture *r)
 {
         const char *ca = json_str_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data", "");
         const cJSON *data = json_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data");
 
         ck_assert_int_eq(json_str(data, "ca.crt", &ca), 0);
         ck_assert_str_eq(
-                bundle_of(r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 0), ca);
+                bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0), ca);
         ck_assert_str_eq(
-                bundle_of(r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 1), ca);
+                bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 1), ca);
         ck_assert_str_eq(bundle_of(r, "customresourcedefinitions", CRD,
                                  "spec.conversion.webhook.clientConfig.caBundle", 0),
                 ca);
@@ -241,10 +241,10 @@ static void check_bundles(struct rig *r)
 
 static const struct {
         const char *name;
-        bool is_made; /* An empty Secret exists at startup. */
+        bool secret_exists; /* An empty Secret exists at startup. */
         const char *method, *resource;
         int fault, times;
-} births[] = {
+} startup_cases[] = {
         { "a secret that is empty", true, NULL, "", 0, 0 },
         { "no secret", false, NULL, "", 0, 0 },
         { "refused at first", true, "PATCH", "secrets", 500, 1 },
@@ -256,13 +256,13 @@ static const struct {
         { "a bundle's answer is lost", true, "PATCH", "customresourcedefinitions", FAKE_CLUSTER_LOSE_RESPONSE, 1 },
 };
 
-START_TEST(makes_certificates)
+START_TEST(generates_certificates)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        set_fault(&r, births[_i].method, births[_i].resource, births[_i].fault, births[_i].times);
-        if (births[_i].is_made)
+        fixture_init(&r);
+        set_fault(&r, startup_cases[_i].method, startup_cases[_i].resource, startup_cases[_i].fault, startup_cases[_i].times);
+        if (startup_cases[_i].secret_exists)
                 fake_cluster_put(
                         r.api, "secrets", "{\"metadata\":{\"name\":\"cert\",\"namespace\":\"" NS "\"}}");
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
@@ -270,40 +270,40 @@ START_TEST(makes_certificates)
         ck_assert_int_eq(r.faults, 0);
         check_bundles(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* Valid certificates in the Secret are reused, and only the CA bundles are written. */
-START_TEST(takes_over)
+START_TEST(reuses_valid_certificates)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        put_secret(&r, &good);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         check_bundles(&r);
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", "secrets"), 0);
         ck_assert_uint_eq(fake_cluster_requests(r.api, "POST", NULL), 0);
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 2);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* The manifests of MetalLB 0.14.3 use a different Service name, which the API server verifies in the
  * certificate. In case 1, the Secret already holds a certificate without that name. */
-START_TEST(is_asked_by_another_name)
+START_TEST(cert_includes_configured_service_name)
 {
         struct tcp_client c;
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{"
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{"
                 "\"service\":{\"name\":\"webhook-service\",\"namespace\":\"" NS "\"}}}]}");
         if (_i == 1)
-                put_secret(&r, &good);
+                put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         connect_to(&r, &c);
@@ -313,49 +313,49 @@ START_TEST(is_asked_by_another_name)
                         1);
         tcp_client_close(&c);
         ck_assert_uint_eq(fake_cluster_requests(r.api, _i == 0 ? "POST" : "PATCH", "secrets"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-struct served {
-        struct rig *r;
+struct change_wait {
+        struct fixture *r;
         const char *crt; /* The earlier base64 value, which the test waits to see replaced. */
 };
 
-static bool another_is_stored(void *ctx)
+static bool new_cert_is_stored(void *ctx)
 {
-        struct served *s = ctx;
+        struct change_wait *s = ctx;
         const char *now = "";
 
         (void)json_str(json_at(fake_cluster_get(s->r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
         return *now != '\0' && strcmp(now, s->crt) != 0 && is_ready(s->r);
 }
 
-static void wait_renewed(struct rig *r)
+static void wait_renewed(struct fixture *r)
 {
         CLEANUP(freep) char *before = NULL;
         const char *now = "";
 
         (void)json_str(json_at(fake_cluster_get(r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
         before = strdup(now);
-        tcp_client_run_until(&r->loop, another_is_stored, &(struct served){ r, before });
+        tcp_client_run_until(&r->loop, new_cert_is_stored, &(struct change_wait){ r, before });
 }
 
 /* Invalid certificates are replaced both at startup (cases 0 and 1) and while the server is running (case
  * 2). */
-START_TEST(replaces_what_is_not_good)
+START_TEST(replaces_invalid_certificates)
 {
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
-        struct cert_params past = { .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFE, .lifetime_s = LIFE };
-        struct cert_set mixed = good;
-        struct rig r;
+        struct cert_params past = { .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S };
+        struct cert_set mixed = valid_certs;
+        struct fixture r;
 
-        ck_assert_int_eq(cert_generate(&old, &good, CERT_RENEW_LEAF, &past, 3), 0);
-        mixed.tls_key = _i == 0 ? good.ca_key : old.tls_key;
+        ck_assert_int_eq(cert_generate(&old, &valid_certs, CERT_RENEW_LEAF, &past, 3), 0);
+        mixed.tls_key = _i == 0 ? valid_certs.ca_key : old.tls_key;
         /* Case 0 has a mismatched key; the other cases have an expired certificate. */
-        mixed.tls_crt = _i == 0 ? good.tls_crt : old.tls_crt;
-        rig_init(&r);
-        put_secret(&r, _i == 2 ? &good : &mixed);
+        mixed.tls_crt = _i == 0 ? valid_certs.tls_crt : old.tls_crt;
+        fixture_init(&r);
+        put_secret(&r, _i == 2 ? &valid_certs : &mixed);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         if (_i == 2) {
                 wait_ready(&r);
@@ -363,12 +363,12 @@ START_TEST(replaces_what_is_not_good)
         }
         wait_renewed(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* Returns the PEM of the certificate that the server presents to a client. The caller frees it. */
-static char *served(struct rig *r)
+static char *served_cert(struct fixture *r)
 {
         BIO *bio = BIO_new(BIO_s_mem());
         struct tcp_client c;
@@ -386,133 +386,133 @@ static char *served(struct rig *r)
 
 static bool bundle_is_new(void *ctx)
 {
-        struct served *s = ctx;
+        struct change_wait *s = ctx;
 
-        return strcmp(bundle_of(s->r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 0),
+        return strcmp(bundle_of(s->r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0),
                        s->crt) != 0;
 }
 
 /* The new CA bundle is published first. The new certificate is served only after clients have had time to
  * load the bundle. */
-START_TEST(changes_the_ca_without_a_gap)
+START_TEST(rotates_ca_without_downtime)
 {
         CLEANUP(cert_set_fini) struct cert_set next = CERT_SET_INIT;
-        struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFE };
+        struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFETIME_S };
         CLEANUP(freep) char *first = NULL, *then = NULL, *before = NULL;
-        struct rig r;
+        struct fixture r;
 
-        ck_assert_int_eq(cert_generate(&next, &good, CERT_RENEW_ALL, &t, 3), 0);
-        rig_init(&r);
-        put_secret(&r, &good);
+        ck_assert_int_eq(cert_generate(&next, &valid_certs, CERT_RENEW_ALL, &t, 3), 0);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
-        before = strdup(bundle_of(&r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 0));
+        before = strdup(bundle_of(&r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0));
         put_secret(&r, &next);
-        tcp_client_run_until(&r.loop, bundle_is_new, &(struct served){ &r, before });
-        first = served(&r);
-        ck_assert_str_eq(first, good.tls_crt);
+        tcp_client_run_until(&r.loop, bundle_is_new, &(struct change_wait){ &r, before });
+        first = served_cert(&r);
+        ck_assert_str_eq(first, valid_certs.tls_crt);
         ck_assert(is_ready(&r) && cert_is_trusted(next.ca_crt, first, t.now_s));
         for (int i = 0; i < 200 && (!then || strcmp(then, next.tls_crt) != 0); i++) {
                 free(then);
                 fake_run_for(&r.loop, 100);
-                then = served(&r);
+                then = served_cert(&r);
         }
         ck_assert_str_eq(then, next.tls_crt);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static bool bundle_is_back(void *ctx)
+static bool bundle_is_set(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
-        return *bundle_of(r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 0) != '\0';
+        return *bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0) != '\0';
 }
 
-START_TEST(puts_the_bundle_back)
+START_TEST(restores_removed_ca_bundle)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        put_secret(&r, &good);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
-        tcp_client_run_until(&r.loop, bundle_is_back, &r);
+        tcp_client_run_until(&r.loop, bundle_is_set, &r);
         check_bundles(&r);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* A restarting API server denies all requests for a moment. A ready webhook server must stay ready and keep
  * maintaining the CA bundles. */
-START_TEST(a_passing_refusal_ends_no_care)
+START_TEST(transient_denial_does_not_stop_reconciling)
 {
-        static const char *const refused[] = { "validatingwebhookconfigurations", "secrets",
+        static const char *const denied[] = { "validatingwebhookconfigurations", "secrets",
                 "ipaddresspools" };
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        put_secret(&r, &good);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
-        set_fault(&r, "GET", refused[_i], 403, 1);
+        set_fault(&r, "GET", denied[_i], 403, 1);
         for (unsigned s = 0; s < 120; s++) { /* An idle watch is reopened within this time. */
                 fake_run_for(&r.loop, 1000);
                 ck_assert(is_ready(&r));
         }
         ck_assert_int_eq(r.faults, 0);
         fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
-        tcp_client_run_until(&r.loop, bundle_is_back, &r);
+        tcp_client_run_until(&r.loop, bundle_is_set, &r);
         check_bundles(&r);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(a_bundle_refused_for_a_moment_is_written)
+START_TEST(ca_bundle_is_written_after_transient_denial)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        put_secret(&r, &good);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         set_fault(&r, "PATCH", "validatingwebhookconfigurations", 403, 2);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         fake_run_for(&r.loop, 12000);
-        ck_assert(bundle_is_back(&r));
+        ck_assert(bundle_is_set(&r));
         check_bundles(&r);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* The webhooks are served even if the webhook configuration is missing, unreadable or not writable. */
-START_TEST(without_the_webhook_configuration)
+START_TEST(serves_without_webhook_configuration)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        put_secret(&r, &good);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         if (_i == 0)
-                fake_cluster_delete(r.api, "validatingwebhookconfigurations", "", HOOKS);
+                fake_cluster_delete(r.api, "validatingwebhookconfigurations", "", WEBHOOK_CONFIG);
         else
                 set_fault(&r, _i == 1 ? "GET" : "PATCH", "validatingwebhookconfigurations", 403, 1000);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static bool says_files(void *ctx)
+static bool reports_missing_file(void *ctx)
 {
-        struct rig *r = ctx;
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
+        struct fixture *r = ctx;
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
 
-        return !webhook_server_is_ready(r->w, &why) && strstr(buf_str(&why), "tls.crt: No such file");
+        return !webhook_server_is_ready(r->w, &reason) && strstr(buf_str(&reason), "tls.crt: No such file");
 }
 
 static void write_file(const char *dir, const char *name, const char *text)
@@ -543,62 +543,62 @@ static void remove_files(const char *dir)
 START_TEST(serves_files)
 {
         char dir[] = "/tmp/check_webhook.XXXXXX";
-        struct rig r;
+        struct fixture r;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        rig_init(&r);
+        fixture_init(&r);
         set_fault(&r, "GET", "secrets", 403, 1000);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = _i == 1, .cert_dir = dir });
         /* A missing permission is confirmed within a minute. */
-        for (int i = 0; i < 600 && !says_files(&r); i++)
+        for (int i = 0; i < 600 && !reports_missing_file(&r); i++)
                 fake_run_for(&r.loop, 100);
-        ck_assert(says_files(&r));
-        write_file(dir, "tls.key", good.tls_key);
-        write_file(dir, "tls.crt", good.tls_crt);
+        ck_assert(reports_missing_file(&r));
+        write_file(dir, "tls.key", valid_certs.tls_key);
+        write_file(dir, "tls.crt", valid_certs.tls_crt);
         wait_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 0);
-        rig_fini(&r);
+        fixture_fini(&r);
         remove_files(dir);
 }
 END_TEST
 
 static bool is_served(void *ctx)
 {
-        return webhook_server_port(((struct rig *)ctx)->w) != 0;
+        return webhook_server_port(((struct fixture *)ctx)->w) != 0;
 }
 
 /* An expired certificate file causes a warning. Clients that connect anyway get a response, and renewed files
  * are picked up. */
-START_TEST(an_expired_file)
+START_TEST(expired_cert_file_is_logged_and_reloaded)
 {
         const struct cert_params past = {
-                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFE, .lifetime_s = LIFE
+                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
         };
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
-        char dir[] = "/tmp/check_webhook.XXXXXX", said[4096] = "";
+        char dir[] = "/tmp/check_webhook.XXXXXX", logged[4096] = "";
         FILE *log = tmpfile();
-        struct rig r;
+        struct fixture r;
 
-        ck_assert_int_eq(cert_generate(&old, &good, CERT_RENEW_LEAF, &past, 3), 0);
+        ck_assert_int_eq(cert_generate(&old, &valid_certs, CERT_RENEW_LEAF, &past, 3), 0);
         ck_assert_ptr_nonnull(mkdtemp(dir));
         write_file(dir, "tls.key", old.tls_key);
         write_file(dir, "tls.crt", old.tls_crt);
-        rig_init(&r);
+        fixture_init(&r);
         log_set_fd(fileno(log));
         open_webhook(&r, (struct webhook_server_conf){ .cert_dir = dir });
         tcp_client_run_until(&r.loop, is_served, &r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         ck_assert(!is_ready(&r));
         rewind(log);
-        ck_assert_uint_gt(fread(said, 1, sizeof(said) - 1, log), 0);
+        ck_assert_uint_gt(fread(logged, 1, sizeof(logged) - 1, log), 0);
         ck_assert_msg(
-                strstr(said, "\"level\":\"warn\"") && strstr(said, "webhook certificate: it has expired"),
-                "%s", said);
-        write_file(dir, "tls.key", good.tls_key);
-        write_file(dir, "tls.crt", good.tls_crt);
+                strstr(logged, "\"level\":\"warn\"") && strstr(logged, "webhook certificate: it has expired"),
+                "%s", logged);
+        write_file(dir, "tls.key", valid_certs.tls_key);
+        write_file(dir, "tls.crt", valid_certs.tls_crt);
         wait_ready(&r);
-        rig_fini(&r);
+        fixture_fini(&r);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
         remove_files(dir);
@@ -606,41 +606,41 @@ START_TEST(an_expired_file)
 END_TEST
 
 /* While another socket has the TCP port, the server is not ready and keeps trying to listen. */
-START_TEST(waits_for_its_port)
+START_TEST(retries_while_tcp_port_is_in_use)
 {
         struct sockaddr_in6 at = { .sin6_family = AF_INET6 };
         socklen_t len = sizeof(at);
         int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        struct rig r;
+        struct fixture r;
 
         ck_assert_int_ge(fd, 0);
         ck_assert_int_eq(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
         ck_assert_int_eq(listen(fd, 1), 0);
         ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&at, &len), 0);
-        rig_init(&r);
-        put_secret(&r, &good);
+        fixture_init(&r);
+        put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true, .port = ntohs(at.sin6_port) });
         fake_run_for(&r.loop, 300);
         ck_assert(!is_ready(&r));
         ck_assert_uint_eq(webhook_server_port(r.w), 0);
         ck_assert_int_eq(close(fd), 0);
         wait_ready(&r);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* ---- admission requests ---- */
 
-static void rig_ready(struct rig *r)
+static void fixture_init_ready(struct fixture *r)
 {
-        rig_init(r);
-        put_secret(r, &good);
+        fixture_init(r);
+        put_secret(r, &valid_certs);
         fake_cluster_put(r->api, "ipaddresspools", STORED("gold", "10.0.0.0/24"));
         open_webhook(r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(r);
 }
 
-START_TEST(answers)
+START_TEST(responds_to_requests)
 {
         static const struct {
                 const char *path, *body, *want;
@@ -659,33 +659,33 @@ START_TEST(answers)
                         "\"convertedObjects\":[]" },
         };
         struct tcp_client c;
-        struct rig r;
+        struct fixture r;
 
-        rig_ready(&r);
+        fixture_init_ready(&r);
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                CLEANUP(freep) char *answer = ask(&r, rows[i].path, rows[i].body);
+                CLEANUP(freep) char *answer = post(&r, rows[i].path, rows[i].body);
 
                 ck_assert_msg(strstr(answer, rows[i].want), "row %zu: %s", i, answer);
         }
         connect_to(&r, &c);
         tcp_client_expect(&c, "GET " POOLS " HTTP/1.1\r\nHost: x\r\n\r\n", 405, NULL);
         tcp_client_close(&c);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* The request for the second of two overlapping pools arrives before the watch has delivered the first
  * pool. */
-START_TEST(waits_for_what_it_admitted)
+START_TEST(waits_for_admitted_pool_in_cache)
 {
         struct tcp_client a;
-        struct rig r;
+        struct fixture r;
         char *answer;
 
-        rig_ready(&r);
+        fixture_init_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.1.0.0/24"), "null"), "\"allowed\":true");
         connect_to(&r, &a);
-        say(&a, POOLS, REVIEW("CREATE", "q", POOL("q", "10.1.0.6/31"), "null"));
+        send_post(&a, POOLS, REVIEW("CREATE", "q", POOL("q", "10.1.0.6/31"), "null"));
         for (int i = 0; i < 5; i++)
                 tcp_client_poll(&a);
         /* In case 0 the first pool is stored. In case 1 a later admission step has rejected it. */
@@ -697,18 +697,18 @@ START_TEST(waits_for_what_it_admitted)
                 strstr(answer, _i == 0 ? "of the older pool \\\"p\\\"" : "\"allowed\":true"), "%s", answer);
         free(answer);
         tcp_client_close(&a);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 #define SHRINK REVIEW("UPDATE", "gold", POOL("gold", "10.0.0.128/25"), POOL("gold", "10.0.0.0/24"))
 
 /* A replica that is not the leader has no Service cache, so it lists the Services for the request. */
-START_TEST(looks_up_services)
+START_TEST(lists_services_when_not_cached)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_ready(&r);
+        fixture_init_ready(&r);
         fake_cluster_put(r.api, "services",
                 "{\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\"},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":["
                 "\"10.96.0.1\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]}}}");
@@ -716,20 +716,20 @@ START_TEST(looks_up_services)
         set_fault(&r, "GET", "services", 403, 1000);
         /* If Services cannot be listed, the request is still allowed. */
         expect(&r, SHRINK, "\"allowed\":true");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* While a request waits for a list, the client disconnects (case 0) or the server is closed (case 1). */
-START_TEST(gone_while_it_waits)
+START_TEST(waiting_request_can_be_aborted)
 {
         struct tcp_client c;
-        struct rig r;
+        struct fixture r;
 
-        rig_ready(&r);
+        fixture_init_ready(&r);
         set_fault(&r, "GET", "services", FAKE_CLUSTER_DELAY_RESPONSE, 1);
         connect_to(&r, &c);
-        say(&c, POOLS, SHRINK);
+        send_post(&c, POOLS, SHRINK);
         for (int i = 0; i < 20; i++)
                 tcp_client_poll(&c);
         if (_i == 0) {
@@ -738,7 +738,7 @@ START_TEST(gone_while_it_waits)
                 fake_cluster_release(r.api);
                 expect(&r, REVIEW("CREATE", "x", POOL("x", "10.9.0.0/24"), "null"), "\"allowed\":true");
         }
-        rig_fini(&r);
+        fixture_fini(&r);
         if (_i == 1)
                 tcp_client_close(&c);
 }
@@ -758,29 +758,29 @@ static void step(uv_loop_t *loop)
 START_TEST(closes_at_any_step)
 {
         for (unsigned n = 0; n < 60; n++) {
-                struct rig r;
+                struct fixture r;
 
-                rig_init(&r);
-                put_secret(&r, &good);
+                fixture_init(&r);
+                put_secret(&r, &valid_certs);
                 open_webhook(&r, (struct webhook_server_conf){ .rotate = n % 2 == 0 });
                 for (unsigned i = 0; i < n; i++)
                         step(&r.loop);
-                rig_fini(&r);
+                fixture_fini(&r);
         }
 }
 END_TEST
 
-START_TEST(closes_while_keys_are_made)
+START_TEST(closes_during_key_generation)
 {
         keys_set_real_keygen(true);
         for (unsigned n = 0; n < 12; n += 3) {
-                struct rig r;
+                struct fixture r;
 
-                rig_init(&r);
+                fixture_init(&r);
                 open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
                 for (unsigned i = 0; i < n; i++)
                         step(&r.loop);
-                rig_fini(&r);
+                fixture_fini(&r);
         }
         keys_set_real_keygen(false);
 }
@@ -788,124 +788,124 @@ END_TEST
 
 /* ---- events on unsupported BGP objects ---- */
 
-struct inert_rig {
-        struct rig r;
+struct bgp_fixture {
+        struct fixture r;
         struct events *events;
-        struct bgp_unsupported *inert;
+        struct bgp_unsupported *task;
         unsigned want;
 };
 
 static bool has_events(void *ctx)
 {
-        struct inert_rig *i = ctx;
+        struct bgp_fixture *i = ctx;
 
         return fake_cluster_count(i->r.api, "events") == i->want;
 }
 
-static void inert_init(struct inert_rig *i)
+static void bgp_fixture_init(struct bgp_fixture *i)
 {
-        rig_init(&i->r);
+        fixture_init(&i->r);
         fake_cluster_put(i->r.api, "bgppeers", "{\"metadata\":{\"name\":\"p\",\"namespace\":\"" NS "\"}}");
         fake_cluster_put(i->r.api, "communities", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"" NS "\"}}");
         ck_assert_int_eq(events_new(&i->events, i->r.kube, "metallb-controller", "h", i->r.reg), 0);
-        ck_assert_int_eq(bgp_unsupported_new(&i->inert, i->r.kube, i->events, NS, 0), 0);
+        ck_assert_int_eq(bgp_unsupported_new(&i->task, i->r.kube, i->events, NS, 0), 0);
 }
 
-static void inert_fini(struct inert_rig *i)
+static void bgp_fixture_fini(struct bgp_fixture *i)
 {
         i->r.n_closed = 0;
-        bgp_unsupported_close(i->inert, on_closed, &i->r);
+        bgp_unsupported_close(i->task, on_closed, &i->r);
         tcp_client_run_until(&i->r.loop, one_closed, &i->r);
         i->r.n_closed = 0;
         events_close(i->events, on_closed, &i->r);
         tcp_client_run_until(&i->r.loop, one_closed, &i->r);
         i->r.n_closed = 0;
-        rig_fini(&i->r);
+        fixture_fini(&i->r);
 }
 
-START_TEST(tells_bgp_objects)
+START_TEST(records_events_on_bgp_objects)
 {
-        struct inert_rig i = { .want = 2 };
+        struct bgp_fixture i = { .want = 2 };
 
-        inert_init(&i);
+        bgp_fixture_init(&i);
         tcp_client_run_until(&i.r.loop, has_events, &i);
         fake_run_for(&i.r.loop, 100);
         ck_assert(has_events(&i));
-        inert_fini(&i);
+        bgp_fixture_fini(&i);
 }
 END_TEST
 
 /* Denies listing one BGP kind and delays the other lists, so that the denial arrives first. */
-static int hold_all_but_one(void *ctx UNUSED, const struct fake_cluster_request *q)
+static int deny_one_kind_and_delay_others(void *ctx UNUSED, const struct fake_cluster_request *q)
 {
         if (strcmp(q->resource, "bgpadvertisements") == 0)
                 return 403;
         return strcmp(q->resource, "events") == 0 ? FAKE_CLUSTER_NONE : FAKE_CLUSTER_DELAY_RESPONSE;
 }
 
-START_TEST(tells_the_kinds_that_it_may_see)
+START_TEST(denied_bgp_kind_does_not_block_others)
 {
-        struct inert_rig i = { .want = 2 };
+        struct bgp_fixture i = { .want = 2 };
 
-        inert_init(&i);
-        fake_cluster_set_fault(i.r.api, hold_all_but_one, &i);
+        bgp_fixture_init(&i);
+        fake_cluster_set_fault(i.r.api, deny_one_kind_and_delay_others, &i);
         fake_run_for(&i.r.loop, 300);
         fake_cluster_set_fault(i.r.api, NULL, NULL);
         fake_cluster_release(i.r.api);
         tcp_client_run_until(&i.r.loop, has_events, &i);
-        inert_fini(&i);
+        bgp_fixture_fini(&i);
 }
 END_TEST
 
-START_TEST(stops_telling_at_any_step)
+START_TEST(bgp_task_closes_at_any_step)
 {
         for (unsigned n = 0; n < 40; n++) {
-                struct inert_rig i = { .want = 2 };
+                struct bgp_fixture i = { .want = 2 };
 
-                inert_init(&i);
+                bgp_fixture_init(&i);
                 for (unsigned k = 0; k < n; k++)
                         step(&i.r.loop);
-                inert_fini(&i);
+                bgp_fixture_fini(&i);
         }
 }
 END_TEST
 
 int main(void)
 {
-        struct cert_params terms = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFE };
+        struct cert_params params = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFETIME_S };
         Suite *s = suite_create("webhook");
         TCase *tc = tcase_create("webhook");
         int failed;
 
         keys_pregenerate();
         /* Generate once, before the test processes are forked. */
-        if (cert_generate(&good, NULL, CERT_RENEW_ALL, &terms, 1) < 0)
+        if (cert_generate(&valid_certs, NULL, CERT_RENEW_ALL, &params, 1) < 0)
                 return 1;
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, makes_certificates, 0, (int)ARRAY_LEN(births));
-        tcase_add_test(tc, takes_over);
-        tcase_add_loop_test(tc, is_asked_by_another_name, 0, 2);
-        tcase_add_loop_test(tc, replaces_what_is_not_good, 0, 3);
-        tcase_add_test(tc, changes_the_ca_without_a_gap);
-        tcase_add_test(tc, puts_the_bundle_back);
-        tcase_add_loop_test(tc, a_passing_refusal_ends_no_care, 0, 3);
-        tcase_add_test(tc, a_bundle_refused_for_a_moment_is_written);
-        tcase_add_loop_test(tc, without_the_webhook_configuration, 0, 3);
+        tcase_add_loop_test(tc, generates_certificates, 0, (int)ARRAY_LEN(startup_cases));
+        tcase_add_test(tc, reuses_valid_certificates);
+        tcase_add_loop_test(tc, cert_includes_configured_service_name, 0, 2);
+        tcase_add_loop_test(tc, replaces_invalid_certificates, 0, 3);
+        tcase_add_test(tc, rotates_ca_without_downtime);
+        tcase_add_test(tc, restores_removed_ca_bundle);
+        tcase_add_loop_test(tc, transient_denial_does_not_stop_reconciling, 0, 3);
+        tcase_add_test(tc, ca_bundle_is_written_after_transient_denial);
+        tcase_add_loop_test(tc, serves_without_webhook_configuration, 0, 3);
         tcase_add_loop_test(tc, serves_files, 0, 2);
-        tcase_add_test(tc, an_expired_file);
-        tcase_add_test(tc, waits_for_its_port);
-        tcase_add_test(tc, answers);
-        tcase_add_loop_test(tc, waits_for_what_it_admitted, 0, 2);
-        tcase_add_test(tc, looks_up_services);
-        tcase_add_loop_test(tc, gone_while_it_waits, 0, 2);
+        tcase_add_test(tc, expired_cert_file_is_logged_and_reloaded);
+        tcase_add_test(tc, retries_while_tcp_port_is_in_use);
+        tcase_add_test(tc, responds_to_requests);
+        tcase_add_loop_test(tc, waits_for_admitted_pool_in_cache, 0, 2);
+        tcase_add_test(tc, lists_services_when_not_cached);
+        tcase_add_loop_test(tc, waiting_request_can_be_aborted, 0, 2);
         tcase_add_test(tc, closes_at_any_step);
-        tcase_add_test(tc, closes_while_keys_are_made);
-        tcase_add_test(tc, tells_bgp_objects);
-        tcase_add_test(tc, tells_the_kinds_that_it_may_see);
-        tcase_add_test(tc, stops_telling_at_any_step);
+        tcase_add_test(tc, closes_during_key_generation);
+        tcase_add_test(tc, records_events_on_bgp_objects);
+        tcase_add_test(tc, denied_bgp_kind_does_not_block_others);
+        tcase_add_test(tc, bgp_task_closes_at_any_step);
         suite_add_tcase(s, tc);
         failed = unit_main_virtual(s);
-        cert_set_fini(&good);
+        cert_set_fini(&valid_certs);
         keys_free();
         return failed;
 }
