@@ -19,14 +19,14 @@
 
 #define SERVICES  5000 /* Each Service also has one EndpointSlice. */
 #define GAP_US    2000
-#define ASKED_FOR 1000 /* Number of distinct VIPs that the client requests. */
+#define REQUESTED_VIPS 1000 /* Number of distinct VIPs that the client requests. */
 
-struct world {
+struct fixture {
         uv_loop_t loop;
         struct fake_http *api;
         struct kube *kube;
         struct metrics *reg;
-        struct dataplane *wire;
+        struct dataplane *dataplane;
         struct control *control;
         struct members members;
         struct fake_conn *watches[8];
@@ -34,7 +34,7 @@ struct world {
         size_t n_desired;
 };
 
-static struct world w;
+static struct fixture w;
 
 /* ---- fake API server ---- */
 
@@ -55,7 +55,7 @@ static void add_service(struct buf *b, unsigned i)
                 i, i, w.version, ip);
 }
 
-static void add_slice(struct buf *b, unsigned i)
+static void add_endpointslice(struct buf *b, unsigned i)
 {
         buf_addf(b,
                 "{\"metadata\":{\"name\":\"s%u-x\",\"namespace\":\"default\",\"resourceVersion\":\"%u\",\"labels\":{"
@@ -68,16 +68,16 @@ static void reply_list(struct fake_conn *c, const char *target)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         bool services = strstr(target, "/services?") != NULL,
-             slices = strstr(target, "endpointslices") != NULL;
+             endpointslices = strstr(target, "endpointslices") != NULL;
 
         w.n_lists++;
         buf_addf(&b, "{\"kind\":\"List\",\"metadata\":{\"resourceVersion\":\"%u\"},\"items\":[", w.version);
-        for (unsigned i = 0; i < (services || slices ? SERVICES : 0); i++) {
+        for (unsigned i = 0; i < (services || endpointslices ? SERVICES : 0); i++) {
                 buf_adds(&b, i > 0 ? "," : "");
                 if (services)
                         add_service(&b, i);
                 else
-                        add_slice(&b, i);
+                        add_endpointslice(&b, i);
         }
         if (strstr(target, "/nodes?"))
                 buf_addf(&b, "{\"metadata\":{\"name\":\"n1\",\"resourceVersion\":\"%u\"}}", w.version);
@@ -110,35 +110,35 @@ static void serve(void *ctx, struct fake_conn *c, const struct fake_request *req
         }
 }
 
-static void make_it_list_again(void)
+static void force_relist(void)
 {
-        static const char gone[] =
+        static const char expired[] =
                 "{\"type\":\"ERROR\",\"object\":{\"kind\":\"Status\",\"code\":410,\"reason\":\"Expired\"}}\n";
         unsigned n = w.n_watches;
 
         w.version++;
         w.n_watches = 0;
         for (unsigned i = 0; i < n; i++) {
-                fake_chunk(w.watches[i], gone);
+                fake_chunk(w.watches[i], expired);
                 fake_end(w.watches[i]);
         }
 }
 
 /* ---- speaker ---- */
 
-static void on_wire(void *ctx, const struct dataplane_event *ev)
+static void on_dataplane_event(void *ctx, const struct dataplane_event *ev)
 {
         (void)ctx;
         if (w.control)
                 control_on_dataplane_event(w.control, ev);
 }
 
-static void post(void *ctx, struct desired *d)
+static void publish(void *ctx, struct desired *d)
 {
         (void)ctx;
         /* In this test, partial sets only add VIPs. */
         w.n_desired = d->n + (d->is_partial ? w.n_desired : 0);
-        dataplane_publish(w.wire, d);
+        dataplane_publish(w.dataplane, d);
 }
 
 static void on_closed(void *ctx)
@@ -147,9 +147,9 @@ static void on_closed(void *ctx)
         w.n_closed++;
 }
 
-static void open_world(void)
+static void fixture_open(void)
 {
-        const struct dataplane_conf wire = { .reg = NULL, .node = "n1", .on_event = on_wire };
+        const struct dataplane_conf dataplane_conf = { .reg = NULL, .node = "n1", .on_event = on_dataplane_event };
         struct kube_conf kube = { 0 };
         struct err e = { "" };
 
@@ -161,7 +161,7 @@ static void open_world(void)
         kube.server = strdup(fake_http_url(w.api));
         ck_assert_int_eq(kube_new(&w.kube, &w.loop, &kube, NULL, w.reg, NULL), 0);
         kube_conf_fini(&kube);
-        ck_assert_msg(dataplane_new(&w.wire, &w.loop, &wire, &e) == 0, "%s", e.text);
+        ck_assert_msg(dataplane_new(&w.dataplane, &w.loop, &dataplane_conf, &e) == 0, "%s", e.text);
         ck_assert_int_eq(control_new(&w.control,
                                  &(struct control_conf){ .kube = w.kube,
                                          .reg = w.reg,
@@ -171,7 +171,7 @@ static void open_world(void)
                                          .lb_class = "",
                                          .state_file_path = "",
                                          .members = &w.members,
-                                         .publish = post }),
+                                         .publish = publish }),
                 0);
 }
 
@@ -181,10 +181,10 @@ static bool two_closed(void *ctx)
         return w.n_closed == 2;
 }
 
-static void close_world(void)
+static void fixture_close(void)
 {
         control_close(TAKE(w.control), on_closed, NULL);
-        dataplane_close(w.wire, on_closed, NULL);
+        dataplane_close(w.dataplane, on_closed, NULL);
         ck_assert(fake_run_until(&w.loop, two_closed, NULL));
         kube_close(w.kube, on_closed, NULL);
         fake_http_close(w.api);
@@ -200,17 +200,17 @@ static bool all_is_desired(void *ctx)
 
 /* ---- client host ---- */
 
-static struct prober {
+static struct client {
         uv_thread_t thread;
         atomic_bool stop;
         int fd;
-        uint8_t frames[ASKED_FOR][128];
+        uint8_t frames[REQUESTED_VIPS][128];
         size_t len;
-        unsigned asked[ASKED_FOR], answered[ASKED_FOR], strange;
-        atomic_uint n_asked;
+        unsigned sent[REQUESTED_VIPS], answered[REQUESTED_VIPS], unexpected;
+        atomic_uint n_sent;
 } p;
 
-static void listen_once(void)
+static void read_replies(void)
 {
         uint8_t frame[2048];
         struct arp_msg m;
@@ -222,33 +222,33 @@ static void listen_once(void)
                 if (arp_parse(&m, frame, len) < 0 || m.op != ARP_REPLY || eth_mac_is_broadcast(m.eth_dst))
                         continue;
                 nr = (unsigned)m.spa[2] * 250 + m.spa[3] - 1;
-                if (m.spa[0] != 10 || nr >= ASKED_FOR || m.sha[5] != 0x0a)
-                        p.strange++;
+                if (m.spa[0] != 10 || nr >= REQUESTED_VIPS || m.sha[5] != 0x0a)
+                        p.unexpected++;
                 else
                         p.answered[nr]++;
         }
 }
 
-static void ask_and_listen(void *arg)
+static void client_main(void *arg)
 {
         (void)arg;
-        for (unsigned i = 0; !p.stop; i = (i + 1) % ASKED_FOR) {
+        for (unsigned i = 0; !p.stop; i = (i + 1) % REQUESTED_VIPS) {
                 if (send(p.fd, p.frames[i], p.len, 0) == (ssize_t)p.len) {
-                        p.asked[i]++;
-                        p.n_asked++;
+                        p.sent[i]++;
+                        p.n_sent++;
                 }
                 (void)usleep(GAP_US);
-                listen_once();
+                read_replies();
         }
         for (int i = 0; i < 500; i++) { /* Collect late replies, which occur on an overloaded machine. */
                 (void)usleep(2000);
-                listen_once();
+                read_replies();
         }
 }
 
-static bool asked_enough(void *ctx)
+static bool sent_enough(void *ctx)
 {
-        return p.n_asked >= *(const unsigned *)ctx;
+        return p.n_sent >= *(const unsigned *)ctx;
 }
 
 static bool first_answer(void *ctx)
@@ -256,11 +256,11 @@ static bool first_answer(void *ctx)
         (void)ctx;
         lan_send(p.fd, p.frames[0], p.len);
         fake_run_for(&w.loop, 2);
-        listen_once();
+        read_replies();
         return p.answered[0] > 0;
 }
 
-START_TEST(every_question_is_answered)
+START_TEST(every_arp_request_is_answered_during_relist)
 {
         unsigned want, missing = 0;
         char ip[16];
@@ -269,36 +269,36 @@ START_TEST(every_question_is_answered)
         lan_ip("link set lo up");
         lan_veth("a0", "b0", 0);
         p.fd = lan_socket("b0", true);
-        for (unsigned i = 0; i < ASKED_FOR; i++) {
+        for (unsigned i = 0; i < REQUESTED_VIPS; i++) {
                 ip_of(i, ip);
                 p.len = dataplane_fixture_build_request(p.frames[i], ip, "192.0.2.99");
         }
-        open_world();
+        fixture_open();
         ck_assert(fake_run_until(&w.loop, all_is_desired, NULL));
         /* Wait until the sockets and filters are set up. */
         ck_assert(fake_run_until(&w.loop, first_answer, NULL));
         memset(p.answered, 0, sizeof(p.answered));
-        ck_assert_int_eq(uv_thread_create(&p.thread, ask_and_listen, NULL), 0);
+        ck_assert_int_eq(uv_thread_create(&p.thread, client_main, NULL), 0);
         for (int round = 0; round < 3; round++) {
                 unsigned lists = w.n_lists;
 
-                want = p.n_asked + 200;
-                make_it_list_again();
+                want = p.n_sent + 200;
+                force_relist();
                 ck_assert(fake_run_until(&w.loop, all_is_desired, NULL));
                 ck_assert_uint_ge(w.n_lists, lists + 5);
-                ck_assert(fake_run_until(&w.loop, asked_enough, &want));
+                ck_assert(fake_run_until(&w.loop, sent_enough, &want));
         }
         p.stop = true;
         ck_assert_int_eq(uv_thread_join(&p.thread), 0);
-        for (unsigned i = 0; i < ASKED_FOR; i++)
-                missing += p.asked[i] - MIN(p.answered[i], p.asked[i]);
-        ck_assert_uint_ge(p.n_asked, 600);
-        ck_assert_uint_eq(p.strange, 0);
-        for (unsigned i = 0; i < ASKED_FOR && missing > 0; i++)
-                if (p.answered[i] < p.asked[i])
-                        printf("%u: asked %u, answered %u\n", i, p.asked[i], p.answered[i]);
-        ck_assert_msg(missing == 0, "%u of %u without an answer", missing, (unsigned)p.n_asked);
-        close_world();
+        for (unsigned i = 0; i < REQUESTED_VIPS; i++)
+                missing += p.sent[i] - MIN(p.answered[i], p.sent[i]);
+        ck_assert_uint_ge(p.n_sent, 600);
+        ck_assert_uint_eq(p.unexpected, 0);
+        for (unsigned i = 0; i < REQUESTED_VIPS && missing > 0; i++)
+                if (p.answered[i] < p.sent[i])
+                        printf("%u: asked %u, answered %u\n", i, p.sent[i], p.answered[i]);
+        ck_assert_msg(missing == 0, "%u of %u without an answer", missing, (unsigned)p.n_sent);
+        fixture_close();
 }
 END_TEST
 
@@ -308,7 +308,7 @@ int main(void)
         TCase *tc = tcase_create("relist");
 
         tcase_set_timeout(tc, 120);
-        tcase_add_test(tc, every_question_is_answered);
+        tcase_add_test(tc, every_arp_request_is_answered_during_relist);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

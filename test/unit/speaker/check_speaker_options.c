@@ -50,7 +50,7 @@ static int parse(struct speaker_options *o, struct flags_result *found, char *st
         return speaker_options_parse(o, found, argc, argv, env, e);
 }
 
-START_TEST(defaults_are_those_of_metallb)
+START_TEST(defaults_match_metallb)
 {
         struct speaker_options o;
         struct flags_result found;
@@ -71,7 +71,7 @@ START_TEST(defaults_are_those_of_metallb)
 }
 END_TEST
 
-START_TEST(environment_stands_in_for_flags)
+START_TEST(environment_supplies_flag_values)
 {
         struct speaker_options o;
         struct flags_result found;
@@ -97,7 +97,7 @@ static const struct {
         int parsed, checked;
         int port;
         const char *inert;
-} lines[] = {
+} command_lines[] = {
         /* The arguments that the charts and manifests of MetalLB 0.14.3, 0.14.5 and 0.16.1 pass. */
         { "speaker --port=7472 --log-level=info", 0, 0, 7472, "" },
         { "speaker --port=7472 --log-level=info --host=localhost --enable-l2-service-status", 0, 0, 7472,
@@ -147,7 +147,7 @@ static const struct {
         { "speaker --gratuitous-arp-interval=-1", -EINVAL, 0 },
 };
 
-START_TEST(both_names_of_the_refresh)
+START_TEST(refresh_interval_accepts_both_flag_names)
 {
         struct speaker_options o;
         struct flags_result found;
@@ -160,29 +160,29 @@ START_TEST(both_names_of_the_refresh)
 }
 END_TEST
 
-START_TEST(lines_of_every_era)
+START_TEST(command_lines_are_parsed_and_validated)
 {
         struct speaker_options o;
         struct flags_result found;
         struct err e = { "" };
         char store[2000];
 
-        ck_assert_msg(parse(&o, &found, store, lines[_i].line, node_env, &e) == lines[_i].parsed, "%s: %s",
-                lines[_i].line, e.text);
-        ck_assert_msg((e.text[0] != '\0') == (lines[_i].parsed < 0), "%s", lines[_i].line);
-        if (lines[_i].parsed < 0)
+        ck_assert_msg(parse(&o, &found, store, command_lines[_i].line, node_env, &e) == command_lines[_i].parsed, "%s: %s",
+                command_lines[_i].line, e.text);
+        ck_assert_msg((e.text[0] != '\0') == (command_lines[_i].parsed < 0), "%s", command_lines[_i].line);
+        if (command_lines[_i].parsed < 0)
                 return;
-        ck_assert_int_eq(o.port, lines[_i].port);
-        ck_assert_str_eq(found.ignored, lines[_i].inert);
-        ck_assert_msg(speaker_options_check(&o, &e) == lines[_i].checked, "%s: %s", lines[_i].line, e.text);
-        ck_assert_msg((e.text[0] != '\0') == (lines[_i].checked < 0), "%s", lines[_i].line);
+        ck_assert_int_eq(o.port, command_lines[_i].port);
+        ck_assert_str_eq(found.ignored, command_lines[_i].inert);
+        ck_assert_msg(speaker_options_check(&o, &e) == command_lines[_i].checked, "%s: %s", command_lines[_i].line, e.text);
+        ck_assert_msg((e.text[0] != '\0') == (command_lines[_i].checked < 0), "%s", command_lines[_i].line);
 }
 END_TEST
 
 static const struct {
         /* The last two are NULL if the settings must be rejected. */
-        const char *bind, *host, *listens, *told;
-} ring_cases[] = {
+        const char *bind, *host, *listens, *advertised;
+} memberlist_cases[] = {
         { "192.0.2.1", "", "192.0.2.1", "192.0.2.1" },
         { "192.0.2.1", "192.0.2.9", "192.0.2.1", "192.0.2.1" },
         { "0.0.0.0", "192.0.2.9", "0.0.0.0", "192.0.2.9" },
@@ -193,10 +193,10 @@ static const struct {
         { "eth0", "192.0.2.9", NULL, NULL },
 };
 
-START_TEST(where_the_ring_is)
+START_TEST(memberlist_bind_and_advertise_addresses)
 {
-        const struct speaker_options o = { .ml_bind_addr = ring_cases[_i].bind, .host = ring_cases[_i].host };
-        const char *listens = ring_cases[_i].listens;
+        const struct speaker_options o = { .ml_bind_addr = memberlist_cases[_i].bind, .host = memberlist_cases[_i].host };
+        const char *listens = memberlist_cases[_i].listens;
         char text[IP_TEXT_MAX];
         struct err e = { "" };
         struct ip bind, at;
@@ -206,7 +206,7 @@ START_TEST(where_the_ring_is)
         if (!listens)
                 return;
         ck_assert_str_eq(ip_format(&bind, text), listens);
-        ck_assert_str_eq(ip_format(&at, text), ring_cases[_i].told);
+        ck_assert_str_eq(ip_format(&at, text), memberlist_cases[_i].advertised);
 }
 END_TEST
 
@@ -233,11 +233,11 @@ int main(void)
         Suite *s = suite_create("options of the speaker");
         TCase *tc = tcase_create("options");
 
-        tcase_add_test(tc, defaults_are_those_of_metallb);
-        tcase_add_test(tc, environment_stands_in_for_flags);
-        tcase_add_loop_test(tc, lines_of_every_era, 0, (int)ARRAY_LEN(lines));
-        tcase_add_loop_test(tc, both_names_of_the_refresh, 0, (int)ARRAY_LEN(refresh_cases));
-        tcase_add_loop_test(tc, where_the_ring_is, 0, (int)ARRAY_LEN(ring_cases));
+        tcase_add_test(tc, defaults_match_metallb);
+        tcase_add_test(tc, environment_supplies_flag_values);
+        tcase_add_loop_test(tc, command_lines_are_parsed_and_validated, 0, (int)ARRAY_LEN(command_lines));
+        tcase_add_loop_test(tc, refresh_interval_accepts_both_flag_names, 0, (int)ARRAY_LEN(refresh_cases));
+        tcase_add_loop_test(tc, memberlist_bind_and_advertise_addresses, 0, (int)ARRAY_LEN(memberlist_cases));
         tcase_add_test(tc, usage_names_every_flag);
         suite_add_tcase(s, tc);
         return unit_main(s);
