@@ -20,66 +20,66 @@
 
 #define CR        "/apis/metallb.io/v1beta1/namespaces/lb/"
 #define SERVICE_C "/api/v1/services"
-#define SLICE_C   "/apis/discovery.k8s.io/v1/endpointslices"
+#define ENDPOINTSLICE_C   "/apis/discovery.k8s.io/v1/endpointslices"
 #define NODE_C    "/api/v1/nodes"
 #define POOL_C    CR "ipaddresspools"
-#define AD_C      CR "l2advertisements"
-#define STATE_C   CR "servicel2statuses"
+#define L2ADV_C      CR "l2advertisements"
+#define L2STATUS_C   CR "servicel2statuses"
 #define EVENT_C   "/api/v1/namespaces/default/events"
 #define WEB       ((struct ip){ IP_V4, { 192, 168, 1, 200 } })
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
         struct fake_kube *api;
         struct kube *kube;
         struct metrics *reg;
         struct control *control;
         struct members members;
-        unsigned n_closed, n_posts;
+        unsigned n_closed, n_published;
         char desired[32768]; /* The desired VIPs, as text. */
         const char *want;
         int log_fd;
-        uint32_t hold_ms;
-        const char *saved_path;
-        bool ring;
+        uint32_t grace_ms;
+        const char *state_file_path;
+        bool use_memberlist;
 };
 
 static void on_closed(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         r->n_closed++;
 }
 
-static void tell_duty(struct rig *r, const struct ip *ip, enum failover_event_type type, enum failover_cause cause)
+static void send_failover_event(struct fixture *r, const struct ip *ip, enum failover_event_type type, enum failover_cause cause)
 {
         const enum failover_state state = type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_BACKUP;
-        const struct failover_event duty = { .type = type, .ip = *ip, .cause = cause, .state = state };
+        const struct failover_event failover = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
-        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &duty });
+        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
 }
 
-static void on_post(void *ctx, struct desired *d)
+static void on_publish(void *ctx, struct desired *d)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
         char text[IP_TEXT_MAX];
 
-        r->n_posts++;
+        r->n_published++;
         /* Partial sets are appended: the tests that are large enough to produce them remove no VIP. */
         if (!d->is_partial)
                 r->desired[0] = '\0';
         for (size_t i = 0; i < d->n; i++) {
                 (void)snprintf(r->desired + strlen(r->desired), sizeof(r->desired) - strlen(r->desired),
                         "%s%s", *r->desired ? " " : "", ip_format(&d->vips[i].ip, text));
-                if (!r->ring && !d->vips[i].probe_first)
-                        tell_duty(r, &d->vips[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
+                if (!r->use_memberlist && !d->vips[i].probe_first)
+                        send_failover_event(r, &d->vips[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
         }
         desired_free(d);
 }
 
 /* ---- API objects ---- */
 
-static void put_node(struct rig *r, const char *name)
+static void put_node(struct fixture *r, const char *name)
 {
         char json[256];
 
@@ -87,7 +87,7 @@ static void put_node(struct rig *r, const char *name)
         fake_kube_put(r->api, NODE_C, json);
 }
 
-static void put_pool(struct rig *r, const char *name, const char *range)
+static void put_pool(struct fixture *r, const char *name, const char *range)
 {
         char json[256];
 
@@ -97,16 +97,16 @@ static void put_pool(struct rig *r, const char *name, const char *range)
         fake_kube_put(r->api, POOL_C, json);
 }
 
-static void put_ad(struct rig *r, const char *name, const char *spec)
+static void put_l2adv(struct fixture *r, const char *name, const char *spec)
 {
         char json[512];
 
         (void)snprintf(json, sizeof(json),
                 "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\"},\"spec\":%s}", name, spec);
-        fake_kube_put(r->api, AD_C, json);
+        fake_kube_put(r->api, L2ADV_C, json);
 }
 
-static void put_service(struct rig *r, const char *name, const char *ip)
+static void put_service(struct fixture *r, const char *name, const char *ip)
 {
         char json[512];
 
@@ -119,16 +119,16 @@ static void put_service(struct rig *r, const char *name, const char *ip)
                 "{\"metadata\":{\"name\":\"%s-x\",\"namespace\":\"default\",\"labels\":{\"kubernetes.io/service-name\":"
                 "\"%s\"}},\"endpoints\":[{\"nodeName\":\"n2\",\"conditions\":{\"ready\":true}}]}",
                 name, name);
-        fake_kube_put(r->api, SLICE_C, json);
+        fake_kube_put(r->api, ENDPOINTSLICE_C, json);
 }
 
-static void put_basics(struct rig *r)
+static void put_basics(struct fixture *r)
 {
         put_node(r, "n1");
         put_node(r, "n2");
         put_node(r, "n3");
         put_pool(r, "p", "192.168.1.0/24");
-        put_ad(r, "a", "{}");
+        put_l2adv(r, "a", "{}");
         fake_kube_put(r->api, "/api/v1/namespaces/lb/pods",
                 "{\"metadata\":{\"name\":\"speaker-x\",\"namespace\":\"lb\",\"uid\":\"pod-uid\"}}");
 }
@@ -142,7 +142,7 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
         (void)n;
 }
 
-static int start(struct rig *r, struct control **ret)
+static int start(struct fixture *r, struct control **ret)
 {
         return control_new(ret,
                 &(struct control_conf){ .kube = r->kube,
@@ -151,23 +151,23 @@ static int start(struct rig *r, struct control **ret)
                         .node = "n1",
                         .pod = "speaker-x",
                         .lb_class = "",
-                        .grace_ms = r->hold_ms,
-                        .state_file_path = r->saved_path ? r->saved_path : "",
+                        .grace_ms = r->grace_ms,
+                        .state_file_path = r->state_file_path ? r->state_file_path : "",
                         .members = &r->members,
-                        .use_memberlist = r->ring,
+                        .use_memberlist = r->use_memberlist,
                         .ml_labels = "app=metallb",
                         .memberlist_family = IP_V4,
                         .on_peers = on_peers,
-                        .publish = on_post,
+                        .publish = on_publish,
                         .ctx = r });
 }
 
-static void rig_init(struct rig *r)
+static void fixture_init(struct fixture *r)
 {
         char path[] = "/tmp/check_control.XXXXXX";
         struct kube_conf conf = { 0 };
 
-        *r = (struct rig){ 0 };
+        *r = (struct fixture){ 0 };
         r->log_fd = mkstemp(path);
         ck_assert_int_ge(r->log_fd, 0);
         ck_assert_int_eq(unlink(path), 0);
@@ -180,17 +180,17 @@ static void rig_init(struct rig *r)
         kube_conf_fini(&conf);
 }
 
-static void rig_start(struct rig *r)
+static void fixture_start(struct fixture *r)
 {
         ck_assert_int_eq(start(r, &r->control), 0);
 }
 
 static bool one_closed(void *ctx)
 {
-        return ((struct rig *)ctx)->n_closed == 1;
+        return ((struct fixture *)ctx)->n_closed == 1;
 }
 
-static void rig_stop(struct rig *r)
+static void fixture_stop(struct fixture *r)
 {
         r->n_closed = 0;
         control_close(r->control, on_closed, r);
@@ -198,10 +198,10 @@ static void rig_stop(struct rig *r)
         r->control = NULL;
 }
 
-static void rig_fini(struct rig *r)
+static void fixture_fini(struct fixture *r)
 {
         if (r->control)
-                rig_stop(r);
+                fixture_stop(r);
         kube_close(r->kube, on_closed, r);
         fake_kube_close(r->api);
         fake_finish_loop(&r->loop);
@@ -210,21 +210,21 @@ static void rig_fini(struct rig *r)
         (void)close(r->log_fd);
 }
 
-static bool desires(void *ctx)
+static bool desired_matches(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
-        return r->n_posts > 0 && strcmp(r->desired, r->want) == 0;
+        return r->n_published > 0 && strcmp(r->desired, r->want) == 0;
 }
 
-static void expect_desired(struct rig *r, const char *want)
+static void expect_desired(struct fixture *r, const char *want)
 {
         r->want = want;
-        ck_assert_msg(fake_run_until(&r->loop, desires, r), "desired \"%s\", not \"%s\"", r->desired, want);
+        ck_assert_msg(fake_run_until(&r->loop, desired_matches, r), "desired \"%s\", not \"%s\"", r->desired, want);
 }
 
 /* Returns the number of log lines that contain both strings. */
-static unsigned logged(struct rig *r, const char *first, const char *second)
+static unsigned logged(struct fixture *r, const char *first, const char *second)
 {
         static char text[1 << 20];
         ssize_t len = pread(r->log_fd, text, sizeof(text) - 1, 0);
@@ -239,7 +239,7 @@ static unsigned logged(struct rig *r, const char *first, const char *second)
         return n;
 }
 
-static bool has_metric(struct rig *r, const char *line)
+static bool has_metric(struct fixture *r, const char *line)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -248,7 +248,7 @@ static bool has_metric(struct rig *r, const char *line)
 }
 
 /* Returns the number of Event objects with this reason. */
-static unsigned events(struct rig *r, const char *reason)
+static unsigned events(struct fixture *r, const char *reason)
 {
         unsigned n = 0;
 
@@ -257,39 +257,39 @@ static unsigned events(struct rig *r, const char *reason)
         return n;
 }
 
-static bool has_state(void *ctx)
+static bool has_l2status(void *ctx)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
-        return fake_kube_count(r->api, STATE_C) == 1 &&
-                json_at(fake_kube_at(r->api, STATE_C, 0), "status.node");
+        return fake_kube_count(r->api, L2STATUS_C) == 1 &&
+                json_at(fake_kube_at(r->api, L2STATUS_C, 0), "status.node");
 }
 
-static bool has_no_state(void *ctx)
+static bool has_no_l2status(void *ctx)
 {
-        return fake_kube_count(((struct rig *)ctx)->api, STATE_C) == 0;
+        return fake_kube_count(((struct fixture *)ctx)->api, L2STATUS_C) == 0;
 }
 
 static bool is_ready(void *ctx)
 {
-        CLEANUP(buf_fini) struct buf words = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
 
-        return control_is_ready(((struct rig *)ctx)->control, &words);
+        return control_is_ready(((struct fixture *)ctx)->control, &message);
 }
 
 /* ---- tests ---- */
 
-START_TEST(from_a_service_to_everything)
+START_TEST(service_produces_desired_set_logs_events_and_status)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "");
         put_service(&r, "web", "192.168.1.200");
         expect_desired(&r, "192.168.1.200");
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         fake_run_for(&r.loop, 300);
         ck_assert_uint_eq(logged(&r, "service has IP, announcing", "\"service\":\"default/web\""), 1);
         ck_assert_uint_eq(logged(&r, "\"event\":\"serviceAnnounced\"", "\"ips\":[\"192.168.1.200\"]"), 1);
@@ -308,39 +308,39 @@ START_TEST(from_a_service_to_everything)
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 0\n"));
         ck_assert_str_eq(
                 json_str_at(cJSON_GetArrayItem(
-                                    json_at(fake_kube_at(r.api, STATE_C, 0), "metadata.ownerReferences"), 0),
+                                    json_at(fake_kube_at(r.api, L2STATUS_C, 0), "metadata.ownerReferences"), 0),
                         "uid", ""),
                 "pod-uid");
 
         fake_kube_remove(r.api, SERVICE_C, "default", "web");
         expect_desired(&r, "");
-        ck_assert(fake_run_until(&r.loop, has_no_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_no_l2status, &r));
         ck_assert_uint_eq(logged(&r, "withdrawing service announcement", "\"reason\":\"serviceDeleted\""), 1);
         ck_assert(has_metric(&r, "metallb_speaker_withdrawn_total{reason="));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(nothing_is_said_twice)
+START_TEST(no_op_updates_and_restarts_report_nothing)
 {
-        struct rig r;
+        struct fixture r;
         char json[512];
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         fake_run_for(&r.loop, 2500); /* Long enough to include the sweep for leftover status objects. */
         fake_kube_reset_writes(r.api);
-        r.n_posts = 0;
+        r.n_published = 0;
         for (int i = 0; i < 20; i++) { /* Update every object in a way that has no effect. */
                 put_service(&r, "web", "192.168.1.200");
                 put_pool(&r, "p", "192.168.1.0/24");
                 put_node(&r, "n2");
-                put_ad(&r, "a", "{}");
+                put_l2adv(&r, "a", "{}");
                 (void)snprintf(json, sizeof(json),
                         "{\"metadata\":{\"name\":\"n3\"},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"%s\"}]}}",
                         i % 2 ? "True" : "False");
@@ -349,103 +349,103 @@ START_TEST(nothing_is_said_twice)
         }
         fake_run_for(&r.loop, 200);
         ck_assert_str_eq(fake_kube_writes(r.api), "");
-        ck_assert_uint_eq(r.n_posts, 0);
+        ck_assert_uint_eq(r.n_published, 0);
         ck_assert_uint_eq(logged(&r, "announc", "192.168.1.200"), 1);
-        rig_stop(&r);
+        fixture_stop(&r);
 
         /* After a restart, an unchanged announcement must not produce a new event. */
-        rig_start(&r);
+        fixture_start(&r);
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         fake_run_for(&r.loop, 2500);
         ck_assert_str_eq(fake_kube_writes(r.api), "");
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(nothing_before_all_is_known)
+START_TEST(nothing_is_published_before_all_informers_sync)
 {
-        CLEANUP(buf_fini) struct buf words = BUF_INIT;
-        struct rig r;
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
         fake_kube_fail(r.api, "GET", "endpointslices", 403, 2);
-        rig_start(&r);
+        fixture_start(&r);
         fake_run_for(&r.loop, 100);
-        ck_assert_uint_eq(r.n_posts, 0);
-        ck_assert(!control_is_ready(r.control, &words));
-        ck_assert_ptr_nonnull(strstr(buf_str(&words), "endpointslices"));
+        ck_assert_uint_eq(r.n_published, 0);
+        ck_assert(!control_is_ready(r.control, &message));
+        ck_assert_ptr_nonnull(strstr(buf_str(&message), "endpointslices"));
         expect_desired(&r, "192.168.1.200");
-        ck_assert_uint_eq(r.n_posts, 1); /* No set was published before the sync. */
+        ck_assert_uint_eq(r.n_published, 1); /* No set was published before the sync. */
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         ck_assert_uint_eq(logged(&r, "cannot be used; trying again", "endpointslices"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(the_server_is_not_there)
+START_TEST(unreachable_api_server_is_logged_once)
 {
-        CLEANUP(buf_fini) struct buf words = BUF_INIT;
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
         struct kube_conf conf = { .server = strdup("http://127.0.0.1:1") };
         struct kube *fine;
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         fine = r.kube;
         ck_assert_int_eq(kube_new(&r.kube, &r.loop, &conf, NULL, r.reg, NULL), 0);
         kube_conf_fini(&conf);
-        rig_start(&r);
+        fixture_start(&r);
         fake_run_for(&r.loop, 1000);
-        ck_assert(!control_is_ready(r.control, &words));
-        ck_assert_ptr_nonnull(strstr(buf_str(&words), "cannot be used"));
+        ck_assert(!control_is_ready(r.control, &message));
+        ck_assert_ptr_nonnull(strstr(buf_str(&message), "cannot be used"));
         /* Logged once, not once for each of the five resources. */
         ck_assert_uint_eq(logged(&r, "cannot be used", ""), 1);
-        ck_assert_uint_eq(r.n_posts, 0);
-        rig_stop(&r);
+        ck_assert_uint_eq(r.n_published, 0);
+        fixture_stop(&r);
         kube_close(fine, on_closed, &r);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(the_server_goes_and_comes_back)
+START_TEST(desired_set_survives_api_outage)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 200);
-        r.n_posts = 0;
+        r.n_published = 0;
         fake_kube_fail(r.api, "GET", "", 500, 40);
         fake_kube_close_watches(r.api);
         fake_run_for(&r.loop, 600);
-        ck_assert_uint_eq(r.n_posts, 0);
+        ck_assert_uint_eq(r.n_published, 0);
         ck_assert_str_eq(r.desired, "192.168.1.200");
         put_service(&r, "api", "192.168.1.201"); /* Created while the API server is unavailable. */
         fake_kube_fail(r.api, "GET", "", 500, 0);
-        put_ad(&r, "b", "{}");
+        put_l2adv(&r, "b", "{}");
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         fake_kube_remove(r.api, SERVICE_C, "default", "web");
         expect_desired(&r, "");
         ck_assert_uint_eq(logged(&r, "cannot be used; trying again", ""), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(a_mistake_hurts_only_itself)
+START_TEST(invalid_object_does_not_affect_others)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
         put_pool(&r, "bad", "nonsense");
-        put_ad(&r, "bad", "{\"ipAddressPools\":[\"p\",\"p\"]}");
-        rig_start(&r);
+        put_l2adv(&r, "bad", "{\"ipAddressPools\":[\"p\",\"p\"]}");
+        fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 1\n"));
         ck_assert_uint_eq(logged(&r, "IPAddressPool has an error", "\"pool\":\"bad\""), 1);
@@ -458,56 +458,56 @@ START_TEST(a_mistake_hurts_only_itself)
                                              "status.errorSummary", ""),
                 "L2Advertisement \"bad\": "));
         put_pool(&r, "bad", "192.168.9.0/24");
-        fake_kube_remove(r.api, AD_C, "lb", "bad");
+        fake_kube_remove(r.api, L2ADV_C, "lb", "bad");
         fake_run_for(&r.loop, 300);
         ck_assert_str_eq(
                 json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
                 "Valid");
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 0\n"));
         ck_assert_uint_eq(logged(&r, "mended", "\"name\":\"bad\""), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(an_advertisement_of_nothing)
+START_TEST(ineffective_l2adv_is_logged_once)
 {
-        static const char words[] = "is without effect";
-        struct rig r;
+        static const char message[] = "is without effect";
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
-        put_ad(&r, "half", "{\"ipAddressPools\":[\"p\",\"later\"]}");
-        put_ad(&r, "none", "{\"ipAddressPools\":[\"typo\"]}");
-        rig_start(&r);
+        put_l2adv(&r, "half", "{\"ipAddressPools\":[\"p\",\"later\"]}");
+        put_l2adv(&r, "none", "{\"ipAddressPools\":[\"typo\"]}");
+        fixture_start(&r);
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
-        ck_assert_uint_eq(logged(&r, words, "UnknownPools"), 1);
-        ck_assert_uint_eq(logged(&r, words, "later"), 1);
-        ck_assert_uint_eq(logged(&r, words, "NoPools"), 1);
-        ck_assert_uint_eq(logged(&r, words, "typo"), 1);
+        ck_assert_uint_eq(logged(&r, message, "UnknownPools"), 1);
+        ck_assert_uint_eq(logged(&r, message, "later"), 1);
+        ck_assert_uint_eq(logged(&r, message, "NoPools"), 1);
+        ck_assert_uint_eq(logged(&r, message, "typo"), 1);
         put_pool(&r, "q", "192.168.2.0/24"); /* Triggers another check, which must log nothing new. */
         fake_run_for(&r.loop, 200);
-        ck_assert_uint_eq(logged(&r, words, ""), 2);
+        ck_assert_uint_eq(logged(&r, message, ""), 2);
         put_pool(&r, "later", "192.168.3.0/24");
         fake_run_for(&r.loop, 200);
         fake_kube_remove(r.api, POOL_C, "lb", "later");
         fake_run_for(&r.loop, 200);
-        ck_assert_uint_eq(logged(&r, words, "later"), 2);
-        ck_assert_uint_eq(logged(&r, words, ""), 3);
-        rig_fini(&r);
+        ck_assert_uint_eq(logged(&r, message, "later"), 2);
+        ck_assert_uint_eq(logged(&r, message, ""), 3);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(an_interface_that_is_not_there)
+START_TEST(missing_interface_reports_announce_failed)
 {
         static const struct link_state_iface links[] = { { .name = "eth0", .arp = LINK_STATE_USABLE },
                 { .name = "eth7", .arp = LINK_STATE_USABLE } };
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
-        put_ad(&r, "a", "{\"interfaces\":[\"eth8\",\"eth7\"]}");
+        put_l2adv(&r, "a", "{\"interfaces\":[\"eth8\",\"eth7\"]}");
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
+        fixture_start(&r);
         control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         /* The VIP is published anyway, so that it is answered as soon as an interface appears. */
         expect_desired(&r, "192.168.1.200");
@@ -519,15 +519,15 @@ START_TEST(an_interface_that_is_not_there)
                 "protocol \"layer2\": eth7, eth8");
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 0);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
-        ck_assert_uint_eq(fake_kube_count(r.api, STATE_C), 0);
+        ck_assert_uint_eq(fake_kube_count(r.api, L2STATUS_C), 0);
         control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "announcing", "\"interfaces\":[\"eth7\",\"eth8\"]"), 1);
         control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
-        ck_assert(fake_run_until(&r.loop, has_no_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_no_l2status, &r));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -536,7 +536,7 @@ static bool has_failed(void *ctx)
         return events(ctx, "announceFailed") == 1;
 }
 
-static void tell_link(struct rig *r, enum link_state arp)
+static void send_link_state(struct fixture *r, enum link_state arp)
 {
         const struct link_state_iface eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
 
@@ -544,33 +544,33 @@ static void tell_link(struct rig *r, enum link_state arp)
 }
 
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
-START_TEST(a_cable_that_is_pulled)
+START_TEST(carrier_loss_is_reported_after_debounce)
 {
-        CLEANUP(buf_fini) struct buf words = BUF_INIT;
-        struct rig r;
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
-        tell_link(&r, LINK_STATE_UNKNOWN);
+        fixture_start(&r);
+        send_link_state(&r, LINK_STATE_UNKNOWN);
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 500);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{")); /* The socket is not open yet. */
         ck_assert_uint_eq(events(&r, "nodeAssigned") + events(&r, "announceFailed"), 0);
-        tell_link(&r, LINK_STATE_USABLE);
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
+        send_link_state(&r, LINK_STATE_USABLE);
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         fake_run_for(&r.loop, 2500);
         fake_kube_reset_writes(r.api);
         for (int i = 0; i < 20; i++) {
-                tell_link(&r, i % 2 ? LINK_STATE_USABLE : LINK_STATE_NO_CARRIER);
+                send_link_state(&r, i % 2 ? LINK_STATE_USABLE : LINK_STATE_NO_CARRIER);
                 fake_run_for(&r.loop, 1000);
         }
         ck_assert_str_eq(fake_kube_writes(r.api), "");
-        tell_link(&r, LINK_STATE_NO_CARRIER);
+        send_link_state(&r, LINK_STATE_NO_CARRIER);
         ck_assert(fake_run_until(&r.loop, has_failed, &r));
-        ck_assert(fake_run_until(&r.loop, has_no_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_no_l2status, &r));
         ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, 1), "message", ""),
                 "LB IP \"192.168.1.200\" is not announced from assigned node \"n1\": this node has no carrier on "
                 "the interfaces it may use");
@@ -579,78 +579,78 @@ START_TEST(a_cable_that_is_pulled)
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"noCarrier\"} 1\n"));
         ck_assert(is_ready(&r)); /* The Pod stays ready, because replacing the Pod would not help. */
-        tell_link(&r, LINK_STATE_USABLE);
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
+        send_link_state(&r, LINK_STATE_USABLE);
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "\"event\":\"serviceAnnounced\"", "192.168.1.200"), 2);
         /* The Pod becomes unready, so a rollout without NET_RAW stops at its first Pod. */
-        tell_link(&r, LINK_STATE_NO_SOCKET);
-        ck_assert(!control_is_ready(r.control, &words));
-        ck_assert_ptr_nonnull(strstr(buf_str(&words), "no packet socket"));
-        rig_fini(&r);
+        send_link_state(&r, LINK_STATE_NO_SOCKET);
+        ck_assert(!control_is_ready(r.control, &message));
+        ck_assert_ptr_nonnull(strstr(buf_str(&message), "no packet socket"));
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(the_wire_reports)
+START_TEST(dataplane_events_are_logged)
 {
-        struct rig r;
-        const struct failover_event duty = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, WEB, .mac = { 2, [5] = 9 },
+        struct fixture r;
+        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, WEB, .mac = { 2, [5] = 9 },
                 .link = "eth0", .state = FAILOVER_ACTIVE };
 
-        rig_init(&r);
-        rig_start(&r);
-        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &duty });
+        fixture_init(&r);
+        fixture_start(&r);
+        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
         ck_assert_uint_eq(
                 logged(&r, "\"event\":\"addressConflict\",\"interface\":\"eth0\"", "02:00:00:00:00:09"), 1);
         control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = "no socket" });
         ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", "no socket"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static bool has_said(void *ctx)
+static bool events_flushed(void *ctx)
 {
-        return control_events_flushed(((struct rig *)ctx)->control);
+        return control_events_flushed(((struct fixture *)ctx)->control);
 }
 
 /* A repeated Kubernetes event is delayed for up to a minute, unless the speaker is shutting down. */
-START_TEST(what_waits_is_said_before_the_end)
+START_TEST(delayed_events_are_flushed_at_shutdown)
 {
-        const struct failover_event duty = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, .ip = WEB, .state = FAILOVER_ACTIVE };
-        const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &duty };
-        struct rig r;
+        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, .ip = WEB, .state = FAILOVER_ACTIVE };
+        const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &failover };
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         control_on_dataplane_event(r.control, &ev);
-        ck_assert(!has_said(&r));
-        ck_assert(fake_run_until(&r.loop, has_said, &r));
+        ck_assert(!events_flushed(&r));
+        ck_assert(fake_run_until(&r.loop, events_flushed, &r));
         control_on_dataplane_event(r.control, &ev);
         fake_run_for(&r.loop, 100);
-        ck_assert(!has_said(&r));
+        ck_assert(!events_flushed(&r));
         control_flush_events(r.control);
-        ck_assert(fake_run_until(&r.loop, has_said, &r));
+        ck_assert(fake_run_until(&r.loop, events_flushed, &r));
         ck_assert_uint_eq(events(&r, "addressConflict"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* The first change is published at once. With many VIPs, later changes are batched. */
-START_TEST(many_services_are_few_posts)
+START_TEST(many_changes_are_published_in_batches)
 {
-        struct rig r;
+        struct fixture r;
         char name[32], ip[32];
 
-        rig_init(&r);
+        fixture_init(&r);
         put_node(&r, "n1");
         put_pool(&r, "p", "10.0.0.0/16");
-        put_ad(&r, "a", "{}");
-        rig_start(&r);
+        put_l2adv(&r, "a", "{}");
+        fixture_start(&r);
         expect_desired(&r, "");
-        r.n_posts = 0;
+        r.n_published = 0;
         for (int i = 0; i < 1000; i++) {
                 (void)snprintf(name, sizeof(name), "s%d", i);
                 (void)snprintf(ip, sizeof(ip), "10.0.%d.%d", i / 250, i % 250 + 1);
@@ -665,31 +665,31 @@ START_TEST(many_services_are_few_posts)
         fake_run_for(&r.loop, 100);
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"announced\"} 1000\n"));
         ck_assert_ptr_nonnull(strstr(r.desired, "10.0.3.250"));
-        ck_assert_uint_lt(r.n_posts, 500);
-        rig_fini(&r);
+        ck_assert_uint_lt(r.n_published, 500);
+        fixture_fini(&r);
 }
 END_TEST
 
 START_TEST(closes_at_any_step)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
+        fixture_start(&r);
         for (int i = 0; i < _i * 4; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(survives_no_memory_at_birth)
+START_TEST(survives_allocation_failure_at_startup)
 {
-        struct rig r;
+        struct fixture r;
         unsigned n;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         for (n = 0;; n++) {
                 bool failed;
@@ -700,23 +700,23 @@ START_TEST(survives_no_memory_at_birth)
                 failed = alloc_fault_disarm();
                 ck_assert(code == 0 || (code == -ENOMEM && failed));
                 if (r.control)
-                        rig_stop(&r);
+                        fixture_stop(&r);
                 if (!failed)
                         break;
         }
         ck_assert_uint_gt(n, 20);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* A single allocation failure at any point must not change the final state. */
-START_TEST(survives_no_memory_at_work)
+START_TEST(survives_allocation_failure_while_running)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "");
         put_service(&r, "web", "192.168.1.200");
         alloc_fault_arm((unsigned)_i);
@@ -724,13 +724,13 @@ START_TEST(survives_no_memory_at_work)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         (void)alloc_fault_disarm();
         expect_desired(&r, "192.168.1.200");
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
-        rig_fini(&r);
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
+        fixture_fini(&r);
 }
 END_TEST
 
 /* Reports a joined memberlist cluster with three alive members. */
-static void tell_members(struct rig *r)
+static void send_members(struct fixture *r)
 {
         static const struct dataplane_member members[] = { { .name = "n1", .alive = true, .self = true },
                 { .name = "n2", .alive = true }, { .name = "n3", .alive = true } };
@@ -742,7 +742,7 @@ static void tell_members(struct rig *r)
 static bool is_saved(void *ctx)
 {
         char text[256] = "";
-        int fd = open(((struct rig *)ctx)->saved_path, O_RDONLY);
+        int fd = open(((struct fixture *)ctx)->state_file_path, O_RDONLY);
 
         ck_assert_int_ge(fd, 0);
         ck_assert_int_ge(read(fd, text, sizeof(text) - 1), 0);
@@ -753,127 +753,127 @@ static bool is_saved(void *ctx)
 /* Without the API server, the saved VIPs are published with probe_first. When the API server returns, exactly
  * one more set is published, after all elections have run, and that set contains every VIP that stays. The
  * test also runs with memberlist, where the dataplane reports its active VIPs long before the sync. */
-START_TEST(a_start_without_the_api)
+START_TEST(warm_start_without_api_server)
 {
         static const char file[] = "metallb-speaker-announces 1\nnode n1\n192.168.1.200 default/web\n"
                                    "192.168.1.201 default/old\nend 2 8de8642b\n";
         char path[] = "/tmp/check_control_saved.XXXXXX";
-        struct dataplane_probe_result asked[2] = { { .ip = WEB }, { .ip = WEB } };
-        const struct dataplane_event ev = { .type = DATAPLANE_PROBE_RESULTS, .probe_results = asked, .n_probe_results = 2 };
+        struct dataplane_probe_result results[2] = { { .ip = WEB }, { .ip = WEB } };
+        const struct dataplane_event ev = { .type = DATAPLANE_PROBE_RESULTS, .probe_results = results, .n_probe_results = 2 };
         int fd = mkstemp(path);
-        struct rig r;
+        struct fixture r;
 
         ck_assert_int_eq(write(fd, file, strlen(file)), (ssize_t)strlen(file));
         ck_assert_int_eq(close(fd), 0);
-        asked[1].ip.b[3]++;
-        rig_init(&r);
-        r.saved_path = path;
-        r.ring = _i == 1;
+        results[1].ip.b[3]++;
+        fixture_init(&r);
+        r.state_file_path = path;
+        r.use_memberlist = _i == 1;
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
         put_service(&r, "elsewhere", "192.168.1.203"); /* Another node wins this address. */
         fake_kube_fail(r.api, "GET", "/", 503, 100000);
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "192.168.1.200 192.168.1.201");
         ck_assert(!is_ready(&r));
         for (size_t i = 0; i < 2; i++)
-                tell_duty(&r, &asked[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
+                send_failover_event(&r, &results[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
         control_on_dataplane_event(r.control, &ev);
-        if (r.ring)
-                tell_members(&r);
+        if (r.use_memberlist)
+                send_members(&r);
         ck_assert(has_metric(&r,
                 "metallb_speaker_announced{ip=\"192.168.1.201\",node=\"n1\",protocol=\"layer2\",service=\"default/old\"} 1\n"));
         fake_run_for(&r.loop, 500);
-        ck_assert_uint_eq(r.n_posts, 1);
+        ck_assert_uint_eq(r.n_published, 1);
         fake_kube_fail(r.api, "GET", "/", 503, 0);
         /* With memberlist, this node is also a candidate for the second address. */
-        r.want = r.ring ? "192.168.1.200 192.168.1.203" : "192.168.1.200";
+        r.want = r.use_memberlist ? "192.168.1.200 192.168.1.203" : "192.168.1.200";
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         expect_desired(&r, r.want);
-        ck_assert_uint_eq(r.n_posts, 2);
+        ck_assert_uint_eq(r.n_published, 2);
         ck_assert_uint_eq(logged(&r, "\"kept\":1,", "\"withdrawn\":1"), 1);
-        if (r.ring)
-                tell_duty(&r, &asked[1].ip, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_WITHDRAWN);
+        if (r.use_memberlist)
+                send_failover_event(&r, &results[1].ip, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_WITHDRAWN);
         ck_assert(!has_metric(&r, "192.168.1.201"));
         ck_assert(has_metric(&r,
                 "metallb_speaker_announced{ip=\"192.168.1.200\",node=\"n1\",protocol=\"layer2\",service=\"default/web\"} 1\n"));
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         ck_assert(fake_run_until(&r.loop, is_saved, &r)); /* The file is updated for the next warm start. */
-        rig_fini(&r);
+        fixture_fini(&r);
         ck_assert_int_eq(unlink(path), 0);
 }
 END_TEST
 
 /* Problems that only the operator can fix are always logged. Other reasons are logged at debug level. */
-START_TEST(silence_has_a_reason_in_the_log)
+START_TEST(reason_for_not_announcing_is_logged)
 {
-        struct rig r;
+        struct fixture r;
 
         ck_assert_int_eq(log_set_level(_i == 0 ? "info" : "debug"), 0);
-        rig_init(&r);
+        fixture_init(&r);
         put_basics(&r);
         put_service(&r, "out", "10.9.9.9");
         put_service(&r, "name", "host.example");
         put_service(&r, "other", "192.168.1.203"); /* Won by n2 or n3. */
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
+        fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 100);
         ck_assert_uint_eq(logged(&r, "not allowed by config", "default/out"), 1);
         ck_assert_uint_eq(logged(&r, "invalid IP allocated by controller", "default/name"), 1);
         ck_assert_uint_eq(logged(&r, "shouldannounce", "default/other"), _i);
-        put_ad(&r, "a", "{\"ipAddressPools\":[\"none\"]}");
+        put_l2adv(&r, "a", "{\"ipAddressPools\":[\"none\"]}");
         expect_desired(&r, "");
         fake_run_for(&r.loop, 100);
         ck_assert_uint_eq(logged(&r, "no advertisement matching service", "default/other"), _i);
         ck_assert_uint_eq(logged(&r, "serviceWithdrawn", "default/web"), 1);
         ck_assert_uint_eq(logged(&r, "no advertisement matching service", "default/web"), 0);
-        rig_fini(&r);
+        fixture_fini(&r);
         ck_assert_int_eq(log_set_level("info"), 0);
 }
 END_TEST
 
-START_TEST(a_node_that_is_none)
+START_TEST(missing_own_node_is_logged_once)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_node(&r, "n2");
-        rig_start(&r);
+        fixture_start(&r);
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         ck_assert_uint_eq(logged(&r, "this node is no Node of the cluster", "n1"), 1);
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
         expect_desired(&r, "192.168.1.200");
         ck_assert_uint_eq(logged(&r, "this node is no Node of the cluster", "n1"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(a_stranger_is_named_as_the_cause)
+START_TEST(foreign_host_is_reported_as_conflict)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
-        r.ring = true;
+        fixture_init(&r);
+        r.use_memberlist = true;
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        rig_start(&r);
-        tell_members(&r);
+        fixture_start(&r);
+        send_members(&r);
         expect_desired(&r, "192.168.1.200");
         /* The conflict is detected before the VIP's first use. */
-        tell_duty(&r, &WEB, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST);
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST);
         fake_run_for(&r.loop, 100);
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"conflict\"} 1\n"));
-        tell_duty(&r, &WEB, FAILOVER_EVENT_REASSIGNED, FAILOVER_CAUSE_PEER_ELECTED);
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_REASSIGNED, FAILOVER_CAUSE_PEER_ELECTED);
         fake_run_for(&r.loop, 100);
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"notOwner\"} 1\n"));
-        tell_duty(&r, &WEB, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_UNBLOCKED);
-        ck_assert(fake_run_until(&r.loop, has_state, &r));
-        tell_duty(&r, &WEB, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_FOREIGN_HOST);
-        ck_assert(fake_run_until(&r.loop, has_no_state, &r));
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_UNBLOCKED);
+        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_FOREIGN_HOST);
+        ck_assert(fake_run_until(&r.loop, has_no_l2status, &r));
         ck_assert_uint_eq(logged(&r, "serviceWithdrawn", "that is no speaker answers"), 1);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -883,25 +883,25 @@ int main(void)
         TCase *tc = tcase_create("control");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, from_a_service_to_everything);
-        tcase_add_test(tc, nothing_is_said_twice);
-        tcase_add_loop_test(tc, a_start_without_the_api, 0, 2);
-        tcase_add_test(tc, a_stranger_is_named_as_the_cause);
-        tcase_add_loop_test(tc, silence_has_a_reason_in_the_log, 0, 2);
-        tcase_add_test(tc, a_node_that_is_none);
-        tcase_add_test(tc, nothing_before_all_is_known);
-        tcase_add_test(tc, the_server_is_not_there);
-        tcase_add_test(tc, the_server_goes_and_comes_back);
-        tcase_add_test(tc, a_mistake_hurts_only_itself);
-        tcase_add_test(tc, an_advertisement_of_nothing);
-        tcase_add_test(tc, an_interface_that_is_not_there);
-        tcase_add_test(tc, a_cable_that_is_pulled);
-        tcase_add_test(tc, the_wire_reports);
-        tcase_add_test(tc, what_waits_is_said_before_the_end);
-        tcase_add_test(tc, many_services_are_few_posts);
+        tcase_add_test(tc, service_produces_desired_set_logs_events_and_status);
+        tcase_add_test(tc, no_op_updates_and_restarts_report_nothing);
+        tcase_add_loop_test(tc, warm_start_without_api_server, 0, 2);
+        tcase_add_test(tc, foreign_host_is_reported_as_conflict);
+        tcase_add_loop_test(tc, reason_for_not_announcing_is_logged, 0, 2);
+        tcase_add_test(tc, missing_own_node_is_logged_once);
+        tcase_add_test(tc, nothing_is_published_before_all_informers_sync);
+        tcase_add_test(tc, unreachable_api_server_is_logged_once);
+        tcase_add_test(tc, desired_set_survives_api_outage);
+        tcase_add_test(tc, invalid_object_does_not_affect_others);
+        tcase_add_test(tc, ineffective_l2adv_is_logged_once);
+        tcase_add_test(tc, missing_interface_reports_announce_failed);
+        tcase_add_test(tc, carrier_loss_is_reported_after_debounce);
+        tcase_add_test(tc, dataplane_events_are_logged);
+        tcase_add_test(tc, delayed_events_are_flushed_at_shutdown);
+        tcase_add_test(tc, many_changes_are_published_in_batches);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 40);
-        tcase_add_test(tc, survives_no_memory_at_birth);
-        tcase_add_loop_test(tc, survives_no_memory_at_work, 0, 120);
+        tcase_add_test(tc, survives_allocation_failure_at_startup);
+        tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -11,7 +11,7 @@
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
-static void on_post(void *ctx UNUSED, struct desired *d)
+static void on_publish(void *ctx UNUSED, struct desired *d)
 {
         desired_free(d);
 }
@@ -21,7 +21,7 @@ static void on_closed(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-struct world {
+struct fixture {
         uv_loop_t loop;
         struct fake_kube *api;
         struct control_conf conf;
@@ -30,19 +30,19 @@ struct world {
         unsigned n_closed;
 };
 
-static void world_open(struct world *w)
+static void fixture_open(struct fixture *w)
 {
         static const struct members members = { .is_alive = NULL };
         struct kube_conf kube = { .server = NULL };
 
-        *w = (struct world){ .log = tmpfile(),
+        *w = (struct fixture){ .log = tmpfile(),
                 .conf = { .ns = "lb",
                         .node = "n1",
                         .pod = "",
                         .lb_class = "",
                         .state_file_path = "",
                         .members = &members,
-                        .publish = on_post } };
+                        .publish = on_publish } };
         log_set_fd(fileno(w->log));
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         ck_assert_int_eq(metrics_new(&w->conf.reg), 0);
@@ -54,7 +54,7 @@ static void world_open(struct world *w)
         fake_run_for(&w->loop, 1000);
 }
 
-static void world_close(struct world *w)
+static void fixture_close(struct fixture *w)
 {
         control_close(w->control, on_closed, &w->n_closed);
         fake_run_for(&w->loop, 100);
@@ -69,11 +69,11 @@ static void world_close(struct world *w)
 
 /* Case 0: the denial is temporary, as from an API server that has just started. Case 1: the denial is
  * permanent. */
-START_TEST(a_right_that_is_gone_is_said_once)
+START_TEST(lost_permission_is_logged_once)
 {
-        struct world w;
+        struct fixture w;
 
-        world_open(&w);
+        fixture_open(&w);
         fake_kube_fail(w.api, "GET", "endpointslices", 500, 100000);
         fake_kube_close_watches(w.api);
         fake_run_for(&w.loop, 1000);
@@ -88,26 +88,26 @@ START_TEST(a_right_that_is_gone_is_said_once)
         fake_kube_fail(w.api, "GET", "", 0, 0);
         fake_run_for(&w.loop, 10000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), 1);
-        world_close(&w);
+        fixture_close(&w);
 }
 END_TEST
 
-START_TEST(an_outage_is_said_although_a_right_lacks)
+START_TEST(outage_is_logged_despite_missing_permission)
 {
-        struct world w;
-        unsigned said;
+        struct fixture w;
+        unsigned logged;
 
-        world_open(&w);
+        fixture_open(&w);
         fake_kube_fail(w.api, "GET", "endpointslices", 403, 100000);
         fake_kube_close_watches(w.api);
         fake_run_for(&w.loop, 15 * 60000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "lacks a right"), 1);
-        said = unit_count_log_lines(w.log, "cannot be used; trying again");
+        logged = unit_count_log_lines(w.log, "cannot be used; trying again");
         fake_kube_fail(w.api, "GET", "", 500, 100000);
         fake_kube_close_watches(w.api);
         fake_run_for(&w.loop, 5000);
-        ck_assert_uint_eq(unit_count_log_lines(w.log, "cannot be used; trying again"), said + 1);
-        world_close(&w);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "cannot be used; trying again"), logged + 1);
+        fixture_close(&w);
 }
 END_TEST
 
@@ -117,8 +117,8 @@ int main(void)
         TCase *tc = tcase_create("control_rights");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, a_right_that_is_gone_is_said_once, 0, 2);
-        tcase_add_test(tc, an_outage_is_said_although_a_right_lacks);
+        tcase_add_loop_test(tc, lost_permission_is_logged_once, 0, 2);
+        tcase_add_test(tc, outage_is_logged_despite_missing_permission);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -16,7 +16,7 @@
 #define MINUTES 60000
 #define ALWAYS  1000000
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
         struct fake_kube *api;
         struct kube *kube;
@@ -28,19 +28,19 @@ struct rig {
 
 static void on_peers(void *ctx, const struct ip *ips UNUSED, size_t n)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         r->n = n;
 }
 
-static bool knows(void *ctx)
+static bool has_expected_peers(void *ctx)
 {
-        const struct rig *r = ctx;
+        const struct fixture *r = ctx;
 
         return r->n == r->want;
 }
 
-static void put_speaker(struct rig *r, unsigned i)
+static void put_speaker(struct fixture *r, unsigned i)
 {
         char json[256];
 
@@ -51,11 +51,11 @@ static void put_speaker(struct rig *r, unsigned i)
         fake_kube_put(r->api, PODS, json);
 }
 
-static void rig_init(struct rig *r)
+static void fixture_init(struct fixture *r)
 {
         struct kube_conf conf = { .server = NULL };
 
-        *r = (struct rig){ .log = tmpfile() };
+        *r = (struct fixture){ .log = tmpfile() };
         ck_assert_ptr_nonnull(r->log);
         log_set_fd(fileno(r->log));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
@@ -67,7 +67,7 @@ static void rig_init(struct rig *r)
         put_speaker(r, 2);
 }
 
-static void rig_start(struct rig *r)
+static void fixture_start(struct fixture *r)
 {
         ck_assert_int_eq(peers_new(&r->peers,
                                  &(struct peers_conf){ .kube = r->kube,
@@ -84,7 +84,7 @@ static void on_closed(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-static void rig_fini(struct rig *r)
+static void fixture_fini(struct fixture *r)
 {
         peers_close(r->peers, on_closed, &r->n_closed);
         kube_close(r->kube, on_closed, &r->n_closed);
@@ -95,29 +95,29 @@ static void rig_fini(struct rig *r)
         ck_assert_int_eq(fclose(r->log), 0);
 }
 
-static unsigned lines_with(struct rig *r, const char *words)
+static unsigned lines_with(struct fixture *r, const char *text)
 {
         char line[1024];
         unsigned n = 0;
 
         rewind(r->log);
         while (fgets(line, sizeof(line), r->log))
-                n += strstr(line, words) != NULL;
+                n += strstr(line, text) != NULL;
         return n;
 }
 
 /* MetalLB's own roles allow listing Pods but not watching them. */
-START_TEST(a_list_does_where_pods_may_not_be_watched)
+START_TEST(falls_back_to_listing_when_watch_is_denied)
 {
-        struct rig r;
+        struct fixture r;
         unsigned tries;
 
-        rig_init(&r);
+        fixture_init(&r);
         fake_kube_open_authorized_watch(r.kube);
         fake_kube_fail(r.api, "GET", "/pods?watch=", 403, ALWAYS);
-        rig_start(&r);
+        fixture_start(&r);
         r.want = 2;
-        ck_assert(fake_run_until(&r.loop, knows, &r));
+        ck_assert(fake_run_until(&r.loop, has_expected_peers, &r));
         put_speaker(&r, 3);
         fake_run_for(&r.loop, 6 * MINUTES);
         ck_assert_uint_eq(r.n, 3);
@@ -132,26 +132,26 @@ START_TEST(a_list_does_where_pods_may_not_be_watched)
         put_speaker(&r, 4);
         fake_run_for(&r.loop, 1000);
         ck_assert_uint_eq(r.n, 4);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* An API server that has just started denies every request. The denial lasts a moment in case 0, forever in
  * case 1, and minutes in case 2. */
-START_TEST(only_what_lasts_is_said)
+START_TEST(only_persistent_denial_is_logged)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         if (_i < 2)
                 fake_kube_open_authorized_watch(r.kube);
         fake_kube_fail(r.api, "GET", "/pods?", 403, _i == 0 ? 3 : _i == 1 ? ALWAYS : 12);
-        rig_start(&r);
+        fixture_start(&r);
         fake_run_for(&r.loop, 10 * MINUTES);
         ck_assert_uint_eq(r.n, _i == 1 ? 0 : 2);
         ck_assert_uint_eq(lines_with(&r, "memberDiscovery"), _i == 1);
         ck_assert_uint_le(fake_kube_reads(r.api, "/pods?"), 10 * 4 + 10);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -161,8 +161,8 @@ int main(void)
         TCase *tc = tcase_create("peers");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, a_list_does_where_pods_may_not_be_watched);
-        tcase_add_loop_test(tc, only_what_lasts_is_said, 0, 3);
+        tcase_add_test(tc, falls_back_to_listing_when_watch_is_denied);
+        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 3);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

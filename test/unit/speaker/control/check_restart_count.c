@@ -10,31 +10,31 @@
 #include "test/lib/unit.h"
 
 #define NOW  1735689600
-#define LINE "metallb-speaker-starts 1 "
+#define PREFIX "metallb-speaker-starts 1 "
 
 static const struct {
         const char *text;
         unsigned starts;
 } files[] = {
         { NULL, 1 },
-        { LINE "1 1735689599\n", 2 },
-        { LINE "4 1735689001\n", 5 },
-        { LINE "4 1735689000\n", 2 }, /* The last start was long enough ago to reset the count. */
-        { LINE "4 1735689600\n", 5 },
-        { LINE "4 1735689601\n", 2 }, /* The timestamp is in the future. */
-        { LINE "999999999 1735689600\n", 1000 },
+        { PREFIX "1 1735689599\n", 2 },
+        { PREFIX "4 1735689001\n", 5 },
+        { PREFIX "4 1735689000\n", 2 }, /* The last start was long enough ago to reset the count. */
+        { PREFIX "4 1735689600\n", 5 },
+        { PREFIX "4 1735689601\n", 2 }, /* The timestamp is in the future. */
+        { PREFIX "999999999 1735689600\n", 1000 },
         { "", 1 },
-        { LINE "4 1735689600", 1 }, /* The line is incomplete. */
-        { LINE "4 17356\n", 2 },
-        { LINE "0 1735689600\n", 1 },
-        { LINE "x 1735689600\n", 1 },
+        { PREFIX "4 1735689600", 1 }, /* The line is incomplete. */
+        { PREFIX "4 17356\n", 2 },
+        { PREFIX "0 1735689600\n", 1 },
+        { PREFIX "x 1735689600\n", 1 },
         { "metallb-speaker-starts 2 4 1735689600\n", 1 },
         { "\x7f"
           "ELF",
                 1 },
 };
 
-START_TEST(starts_in_a_row)
+START_TEST(counts_consecutive_starts)
 {
         ck_assert_msg(restart_count_next(files[_i].text, NOW) == files[_i].starts, "%s: %u",
                 files[_i].text ? files[_i].text : "none", restart_count_next(files[_i].text, NOW));
@@ -50,13 +50,13 @@ static const struct {
         { 1, 3600000, 3600000 }, { 9, 3600000, 3600000 }, /* Never shorter than the configured delay. */
 };
 
-START_TEST(delay_grows)
+START_TEST(delay_grows_with_restarts)
 {
         ck_assert_uint_eq(restart_count_delay(delays[_i].starts, delays[_i].failback_ms), delays[_i].delay_ms);
 }
 END_TEST
 
-START_TEST(kept_in_a_file)
+START_TEST(count_persists_in_file)
 {
         char dir[] = "/tmp/ringlives-XXXXXX", path[64], file[80];
 
@@ -83,9 +83,9 @@ int main(void)
         Suite *s = suite_create("ringlives");
         TCase *t = tcase_create("ringlives");
 
-        tcase_add_loop_test(t, starts_in_a_row, 0, (int)ARRAY_LEN(files));
-        tcase_add_loop_test(t, delay_grows, 0, (int)ARRAY_LEN(delays));
-        tcase_add_test(t, kept_in_a_file);
+        tcase_add_loop_test(t, counts_consecutive_starts, 0, (int)ARRAY_LEN(files));
+        tcase_add_loop_test(t, delay_grows_with_restarts, 0, (int)ARRAY_LEN(delays));
+        tcase_add_test(t, count_persists_in_file);
         suite_add_tcase(s, t);
         return unit_main(s);
 }

@@ -21,7 +21,7 @@ static struct ip ip_of(const char *text)
 static void add(
         struct state_file_writer *w, const char *ip_text, const char *names, const char *ns, const char *name)
 {
-        char text[128], *rest = text;
+        char text[128], *remaining = text;
         const char *v[8];
         bool paused = alloc_fault_pause();
         struct ip ip = ip_of(ip_text);
@@ -29,12 +29,12 @@ static void add(
 
         alloc_fault_resume(paused);
         (void)snprintf(text, sizeof(text), "%s", names);
-        while (*names && (v[n] = strsep(&rest, ",")))
+        while (*names && (v[n] = strsep(&remaining, ",")))
                 n++;
         state_file_add(w, &ip, v, n, ns, name);
 }
 
-static void write_some(struct state_file_writer *w)
+static void write_sample(struct state_file_writer *w)
 {
         state_file_begin(w, "worker-1");
         add(w, "10.4.11.1", "eth0,eth1", "default", "web");
@@ -44,32 +44,32 @@ static void write_some(struct state_file_writer *w)
 }
 
 /* The checksum was computed independently, with Python's zlib.crc32. */
-static const char some[] = "metallb-speaker-announces 1\n"
+static const char sample[] = "metallb-speaker-announces 1\n"
                            "node worker-1\n"
                            "10.4.11.1 eth0 eth1 default/web\n"
                            "fd00::1 default/web kube-system/other\n"
                            "end 2 e26d032c\n";
 
-START_TEST(writes_what_is_documented)
+START_TEST(writes_documented_format)
 {
         struct state_file_writer w = { .n = 0 };
 
-        write_some(&w);
+        write_sample(&w);
         ck_assert(buf_ok(&w.out));
-        ck_assert_str_eq(buf_str(&w.out), some);
-        write_some(&w); /* The writer can be reused. */
-        ck_assert_str_eq(buf_str(&w.out), some);
+        ck_assert_str_eq(buf_str(&w.out), sample);
+        write_sample(&w); /* The writer can be reused. */
+        ck_assert_str_eq(buf_str(&w.out), sample);
         buf_fini(&w.out);
 }
 END_TEST
 
-START_TEST(reads_what_was_written)
+START_TEST(parses_written_file)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct ip four = ip_of("10.4.11.1"), six = ip_of("fd00::1");
         struct err e = { "" };
 
-        ck_assert_msg(state_file_parse(&s, some, strlen(some), &e) == 0, "%s", e.text);
+        ck_assert_msg(state_file_parse(&s, sample, strlen(sample), &e) == 0, "%s", e.text);
         ck_assert_str_eq(s->node, "worker-1");
         ck_assert_uint_eq(s->n, 2);
         ck_assert(ip_equal(&s->vips[0].ip, &four));
@@ -83,7 +83,7 @@ START_TEST(reads_what_was_written)
 }
 END_TEST
 
-START_TEST(an_empty_set_is_one)
+START_TEST(empty_set_is_valid)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
@@ -110,7 +110,7 @@ static const struct {
         { "*", "10.4.11.1 * default/web\n" },
 };
 
-START_TEST(odd_interface_names)
+START_TEST(invalid_interface_names_are_omitted)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
@@ -126,14 +126,14 @@ START_TEST(odd_interface_names)
 }
 END_TEST
 
-START_TEST(every_cut_is_refused)
+START_TEST(truncated_file_is_rejected)
 {
-        for (size_t len = 0; len < strlen(some); len++) {
+        for (size_t len = 0; len < strlen(sample); len++) {
                 struct state_file *s = NULL;
                 struct err e = { "" };
                 char *exact = malloc(len + 1);
 
-                memcpy(exact, some, len);
+                memcpy(exact, sample, len);
                 ck_assert_msg(state_file_parse(&s, exact, len, &e) < 0, "cut at %zu", len);
                 ck_assert(!s && e.text[0] != '\0');
                 free(exact);
@@ -141,15 +141,15 @@ START_TEST(every_cut_is_refused)
 }
 END_TEST
 
-START_TEST(every_flipped_bit_is_refused)
+START_TEST(flipped_bit_is_rejected)
 {
-        for (size_t bit = 0; bit < 8 * strlen(some); bit++) {
+        for (size_t bit = 0; bit < 8 * strlen(sample); bit++) {
                 struct state_file *s = NULL;
-                char *exact = malloc(strlen(some));
+                char *exact = malloc(strlen(sample));
 
-                memcpy(exact, some, strlen(some));
+                memcpy(exact, sample, strlen(sample));
                 exact[bit / 8] = (char)(exact[bit / 8] ^ 1 << bit % 8);
-                ck_assert_msg(state_file_parse(&s, exact, strlen(some), NULL) < 0, "bit %zu", bit);
+                ck_assert_msg(state_file_parse(&s, exact, strlen(sample), NULL) < 0, "bit %zu", bit);
                 ck_assert_ptr_null(s);
                 free(exact);
         }
@@ -175,7 +175,7 @@ static uint32_t slow_crc(const char *p, size_t len)
 static const struct {
         const char *text;
         int want;
-} foreign_cases[] = {
+} checksummed_cases[] = {
         { HEAD "end 0 ", 0 },
         { HEAD "1.2.3.4 a/b\nend 1 ", 0 },
         { HEAD "1.2.3.4 a/b\nend 01 ", 0 },
@@ -217,31 +217,31 @@ static const struct {
         { HEAD " a/b\nend 1 ", ERR_MALFORMED },
 };
 
-START_TEST(foreign_text)
+START_TEST(content_is_validated_despite_correct_checksum)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
-        const char *text = foreign_cases[_i].text;
+        const char *text = checksummed_cases[_i].text;
         struct err e = { "" };
-        char whole[512];
+        char file[512];
         int r;
 
-        (void)snprintf(whole, sizeof(whole), "%s%08x\n", text, slow_crc(text, strlen(text)));
-        r = state_file_parse(&s, whole, strlen(whole), &e);
-        ck_assert_msg(r == foreign_cases[_i].want, "%d %s: %s", r, e.text, whole);
+        (void)snprintf(file, sizeof(file), "%s%08x\n", text, slow_crc(text, strlen(text)));
+        r = state_file_parse(&s, file, strlen(file), &e);
+        ck_assert_msg(r == checksummed_cases[_i].want, "%d %s: %s", r, e.text, file);
         ck_assert((s != NULL) == (r == 0) && (e.text[0] == '\0') == (r == 0));
 }
 END_TEST
 
-START_TEST(a_nul_is_no_end)
+START_TEST(embedded_nul_is_rejected)
 {
-        char whole[128] = HEAD "1.2.3.4 a/b";
+        char file[128] = HEAD "1.2.3.4 a/b";
         struct state_file *s = NULL;
-        size_t len = strlen(whole);
+        size_t len = strlen(file);
 
-        whole[len++] = '\0';
-        len += (size_t)snprintf(whole + len, sizeof(whole) - len, "x\nend 1 ");
-        len += (size_t)snprintf(whole + len, sizeof(whole) - len, "%08x\n", slow_crc(whole, len));
-        ck_assert_int_eq(state_file_parse(&s, whole, len, NULL), ERR_MALFORMED);
+        file[len++] = '\0';
+        len += (size_t)snprintf(file + len, sizeof(file) - len, "x\nend 1 ");
+        len += (size_t)snprintf(file + len, sizeof(file) - len, "%08x\n", slow_crc(file, len));
+        ck_assert_int_eq(state_file_parse(&s, file, len, NULL), ERR_MALFORMED);
 }
 END_TEST
 
@@ -253,7 +253,7 @@ static struct ip plus(const struct ip *ip, unsigned n)
         return ip_from_u128(ip->family, v);
 }
 
-START_TEST(ten_thousand_come_back)
+START_TEST(ten_thousand_vips_round_trip)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
@@ -275,7 +275,7 @@ START_TEST(ten_thousand_come_back)
 }
 END_TEST
 
-START_TEST(too_large_is_refused)
+START_TEST(oversized_file_is_rejected)
 {
         struct state_file_writer w = { .n = 0 };
         struct ip ip = ip_of("fd00::");
@@ -298,14 +298,14 @@ START_TEST(too_large_is_refused)
 }
 END_TEST
 
-START_TEST(without_memory)
+START_TEST(survives_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct state_file *s = NULL;
                 int r;
 
                 alloc_fault_arm(n);
-                r = state_file_parse(&s, some, strlen(some), NULL);
+                r = state_file_parse(&s, sample, strlen(sample), NULL);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         state_file_free(s);
@@ -318,9 +318,9 @@ START_TEST(without_memory)
                 struct state_file_writer w = { .n = 0 };
 
                 alloc_fault_arm(n);
-                write_some(&w);
+                write_sample(&w);
                 if (!alloc_fault_disarm()) {
-                        ck_assert_str_eq(buf_str(&w.out), some);
+                        ck_assert_str_eq(buf_str(&w.out), sample);
                         buf_fini(&w.out);
                         break;
                 }
@@ -335,17 +335,17 @@ static Suite *suite(void)
         Suite *s = suite_create("saved");
         TCase *tc = tcase_create("saved");
 
-        tcase_add_test(tc, writes_what_is_documented);
-        tcase_add_test(tc, reads_what_was_written);
-        tcase_add_test(tc, an_empty_set_is_one);
-        tcase_add_loop_test(tc, odd_interface_names, 0, (int)ARRAY_LEN(odd_cases));
-        tcase_add_test(tc, every_cut_is_refused);
-        tcase_add_test(tc, every_flipped_bit_is_refused);
-        tcase_add_loop_test(tc, foreign_text, 0, (int)ARRAY_LEN(foreign_cases));
-        tcase_add_test(tc, a_nul_is_no_end);
-        tcase_add_test(tc, ten_thousand_come_back);
-        tcase_add_test(tc, too_large_is_refused);
-        tcase_add_test(tc, without_memory);
+        tcase_add_test(tc, writes_documented_format);
+        tcase_add_test(tc, parses_written_file);
+        tcase_add_test(tc, empty_set_is_valid);
+        tcase_add_loop_test(tc, invalid_interface_names_are_omitted, 0, (int)ARRAY_LEN(odd_cases));
+        tcase_add_test(tc, truncated_file_is_rejected);
+        tcase_add_test(tc, flipped_bit_is_rejected);
+        tcase_add_loop_test(tc, content_is_validated_despite_correct_checksum, 0, (int)ARRAY_LEN(checksummed_cases));
+        tcase_add_test(tc, embedded_nul_is_rejected);
+        tcase_add_test(tc, ten_thousand_vips_round_trip);
+        tcase_add_test(tc, oversized_file_is_rejected);
+        tcase_add_test(tc, survives_allocation_failure);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -15,34 +15,34 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
-        struct warm_start *boot;
+        struct warm_start *warm_start;
         struct metrics *reg;
         struct metrics_family *announced;
         struct view *view;
         struct members members;
-        char folder[32], path[64];
+        char dir[32], path[64];
         /* The last published set, such as "192.0.2.1?eth0 ...", where "?" marks probe_first. */
-        char posted[256];
-        unsigned n_posts, n_closed;
+        char published[256];
+        unsigned n_published, n_closed;
         const char *services[4]; /* The VIPs that this node announces, each as "ip ns name". */
         unsigned n_more; /* Number of additional generated VIPs. */
         unsigned n_writes;
         int log_fd;
 };
 
-static void on_post(void *ctx, struct desired *d)
+static void on_publish(void *ctx, struct desired *d)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
         char text[IP_TEXT_MAX];
 
-        r->n_posts++;
-        r->posted[0] = '\0';
+        r->n_published++;
+        r->published[0] = '\0';
         for (size_t i = 0; i < d->n; i++) {
-                size_t len = strlen(r->posted);
+                size_t len = strlen(r->published);
 
-                (void)snprintf(r->posted + len, sizeof(r->posted) - len, "%s%s%s%s", i > 0 ? " " : "",
+                (void)snprintf(r->published + len, sizeof(r->published) - len, "%s%s%s%s", i > 0 ? " " : "",
                         ip_format(&d->vips[i].ip, text), d->vips[i].probe_first ? "?" : "",
                         d->vips[i].n_interfaces ? d->vips[i].interfaces[0] : "");
         }
@@ -51,7 +51,7 @@ static void on_post(void *ctx, struct desired *d)
 
 static void on_write(void *ctx, struct state_file_writer *w)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
         r->n_writes++;
         for (unsigned i = 0; i < r->n_more; i++)
@@ -69,17 +69,17 @@ static void on_write(void *ctx, struct state_file_writer *w)
 
 static void on_closed(void *ctx)
 {
-        ((struct rig *)ctx)->n_closed++;
+        ((struct fixture *)ctx)->n_closed++;
 }
 
-static void rig_init(struct rig *r)
+static void fixture_init(struct fixture *r)
 {
         static const char *const labels[] = { "ip", "node", "protocol", "service", NULL };
 
-        *r = (struct rig){ .folder = "/tmp/check_boot.XXXXXX" };
-        ck_assert_ptr_nonnull(mkdtemp(r->folder));
-        (void)snprintf(r->path, sizeof(r->path), "%s/announced", r->folder);
-        r->log_fd = open(r->folder, O_TMPFILE | O_RDWR, 0600);
+        *r = (struct fixture){ .dir = "/tmp/check_boot.XXXXXX" };
+        ck_assert_ptr_nonnull(mkdtemp(r->dir));
+        (void)snprintf(r->path, sizeof(r->path), "%s/announced", r->dir);
+        r->log_fd = open(r->dir, O_TMPFILE | O_RDWR, 0600);
         ck_assert_int_ge(r->log_fd, 0);
         log_set_fd(r->log_fd);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
@@ -91,9 +91,9 @@ static void rig_init(struct rig *r)
                 0);
 }
 
-static int start_conf(struct rig *r, const char *path, uint32_t wait_ms)
+static int start_conf(struct fixture *r, const char *path, uint32_t wait_ms)
 {
-        return warm_start_new(&r->boot,
+        return warm_start_new(&r->warm_start,
                 &(struct warm_start_conf){ .loop = &r->loop,
                         .path = path,
                         .wait_ms = wait_ms,
@@ -101,37 +101,37 @@ static int start_conf(struct rig *r, const char *path, uint32_t wait_ms)
                         .node = "n1",
                         .reg = r->reg,
                         .announced = r->announced,
-                        .publish = on_post,
+                        .publish = on_publish,
                         .write = on_write,
                         .ctx = r });
 }
 
-static void start(struct rig *r)
+static void start(struct fixture *r)
 {
         ck_assert_int_eq(start_conf(r, r->path, 1), 0);
 }
 
 static bool is_closed(void *ctx)
 {
-        return ((struct rig *)ctx)->n_closed > 0;
+        return ((struct fixture *)ctx)->n_closed > 0;
 }
 
-static void stop(struct rig *r)
+static void stop(struct fixture *r)
 {
         r->n_closed = 0;
-        warm_start_close(r->boot, on_closed, r);
-        warm_start_close(r->boot, on_closed, r);
+        warm_start_close(r->warm_start, on_closed, r);
+        warm_start_close(r->warm_start, on_closed, r);
         ck_assert_uint_eq(r->n_closed, 0);
         ck_assert(fake_run_until(&r->loop, is_closed, r));
         ck_assert_uint_eq(r->n_closed, 1);
-        r->boot = NULL;
+        r->warm_start = NULL;
 }
 
-static void rig_fini(struct rig *r)
+static void fixture_fini(struct fixture *r)
 {
         char next[80];
 
-        if (r->boot)
+        if (r->warm_start)
                 stop(r);
         fake_finish_loop(&r->loop);
         metrics_free(r->reg);
@@ -141,10 +141,10 @@ static void rig_fini(struct rig *r)
         (void)snprintf(next, sizeof(next), "%s.new", r->path);
         ck_assert_msg(access(next, F_OK) < 0, "the second file is left behind");
         (void)unlink(r->path);
-        ck_assert_int_eq(rmdir(r->folder), 0);
+        ck_assert_int_eq(rmdir(r->dir), 0);
 }
 
-static void put_file(struct rig *r, const char *text, size_t len)
+static void put_file(struct fixture *r, const char *text, size_t len)
 {
         int fd = open(r->path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
 
@@ -154,7 +154,7 @@ static void put_file(struct rig *r, const char *text, size_t len)
 }
 
 /* Writes a state file as a speaker on @node would. */
-static void put_saved(struct rig *r, const char *node)
+static void put_saved(struct fixture *r, const char *node)
 {
         struct state_file_writer w = { .n = 0 };
         struct ip a, b;
@@ -171,7 +171,7 @@ static void put_saved(struct rig *r, const char *node)
         buf_fini(&w.out);
 }
 
-static bool has_metric(struct rig *r, const char *line)
+static bool has_metric(struct fixture *r, const char *line)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -179,7 +179,7 @@ static bool has_metric(struct rig *r, const char *line)
         return strstr(buf_str(&b), line) != NULL;
 }
 
-static bool has_announced(struct rig *r, const char *ip, const char *service)
+static bool has_announced(struct fixture *r, const char *ip, const char *service)
 {
         char line[256];
 
@@ -189,7 +189,7 @@ static bool has_announced(struct rig *r, const char *ip, const char *service)
         return has_metric(r, line);
 }
 
-static unsigned logged(struct rig *r, const char *words)
+static unsigned logged(struct fixture *r, const char *needle)
 {
         static char text[1 << 16];
         ssize_t len = pread(r->log_fd, text, sizeof(text) - 1, 0);
@@ -197,102 +197,102 @@ static unsigned logged(struct rig *r, const char *words)
 
         ck_assert_int_ge(len, 0);
         text[len] = '\0';
-        for (const char *p = text; (p = strstr(p, words)) != NULL; p++)
+        for (const char *p = text; (p = strstr(p, needle)) != NULL; p++)
                 n++;
         return n;
 }
 
-static void asked(struct rig *r, const char *ip, bool answered)
+static void send_probe_result(struct fixture *r, const char *ip, bool answered)
 {
         struct dataplane_probe_result v = { .answered = answered, .mac = { 2, 0, 0, 0, 0, 9 } };
 
         ck_assert_int_eq(ip_parse(&v.ip, ip), 0);
-        warm_start_on_probe_results(r->boot, &v, 1);
+        warm_start_on_probe_results(r->warm_start, &v, 1);
 }
 
-static bool has_posted(void *ctx)
+static bool has_published(void *ctx)
 {
-        return ((struct rig *)ctx)->n_posts > 0;
+        return ((struct fixture *)ctx)->n_published > 0;
 }
 
 /* ---- starting from the file ---- */
 
-START_TEST(goes_on_and_ends)
+START_TEST(announces_saved_vips_until_converged)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_saved(&r, "n1");
         start(&r);
-        ck_assert(!warm_start_is_active(r.boot));
-        ck_assert(fake_run_until(&r.loop, has_posted, &r));
-        ck_assert_str_eq(r.posted, "192.0.2.1? 2001:db8::1?eth0");
-        ck_assert(warm_start_is_active(r.boot));
+        ck_assert(!warm_start_is_active(r.warm_start));
+        ck_assert(fake_run_until(&r.loop, has_published, &r));
+        ck_assert_str_eq(r.published, "192.0.2.1? 2001:db8::1?eth0");
+        ck_assert(warm_start_is_active(r.warm_start));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 1\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"asking\"} 2\n"));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
 
-        asked(&r, "192.0.2.1", false);
+        send_probe_result(&r, "192.0.2.1", false);
         ck_assert(has_announced(&r, "192.0.2.1", "default/web"));
         ck_assert(has_announced(&r, "192.0.2.1", "default/shares"));
-        asked(&r, "2001:db8::1", true);
-        asked(&r, "192.0.2.99", false); /* A result for a VIP from an earlier set is ignored. */
+        send_probe_result(&r, "2001:db8::1", true);
+        send_probe_result(&r, "192.0.2.99", false); /* A result for a VIP from an earlier set is ignored. */
         ck_assert(!has_metric(&r, "2001:db8::1"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"announced\"} 1\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"elsewhere\"} 1\n"));
         ck_assert_uint_eq(logged(&r, "\"event\":\"savedElsewhere\""), 1);
         ck_assert_uint_eq(logged(&r, "02:00:00:00:00:09"), 1);
-        asked(&r, "2001:db8::1", false); /* The other host has gone away. */
+        send_probe_result(&r, "2001:db8::1", false); /* The other host has gone away. */
         ck_assert(has_announced(&r, "2001:db8::1", "default/web"));
-        asked(&r, "2001:db8::1", true); /* The other host is back. */
+        send_probe_result(&r, "2001:db8::1", true); /* The other host is back. */
         ck_assert(!has_announced(&r, "2001:db8::1", "default/web"));
-        asked(&r, "2001:db8::1", false);
+        send_probe_result(&r, "2001:db8::1", false);
 
-        warm_start_on_converged(r.boot, r.view); /* The view has no Services, so all VIPs are withdrawn. */
-        ck_assert(!warm_start_is_active(r.boot));
+        warm_start_on_converged(r.warm_start, r.view); /* The view has no Services, so all VIPs are withdrawn. */
+        ck_assert(!warm_start_is_active(r.warm_start));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 0\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"announced\"} 0\n"));
         ck_assert_uint_eq(logged(&r, "\"withdrawn\":2"), 1);
-        asked(&r, "192.0.2.1", false); /* A late result is ignored. */
+        send_probe_result(&r, "192.0.2.1", false); /* A late result is ignored. */
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
-        ck_assert_uint_eq(r.n_posts, 1);
-        rig_fini(&r);
+        ck_assert_uint_eq(r.n_published, 1);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(what_nobody_hears_is_not_shown_as_announced)
+START_TEST(vip_on_unusable_link_is_not_shown_as_announced)
 {
-        static const enum link_state voices[] = { LINK_STATE_USABLE, LINK_STATE_NO_CARRIER, LINK_STATE_USABLE, LINK_STATE_NO_SOCKET };
-        struct rig r;
+        static const enum link_state states[] = { LINK_STATE_USABLE, LINK_STATE_NO_CARRIER, LINK_STATE_USABLE, LINK_STATE_NO_SOCKET };
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_saved(&r, "n1");
         start(&r);
-        ck_assert(fake_run_until(&r.loop, has_posted, &r));
-        asked(&r, "192.0.2.1", false);
-        for (size_t i = 0; i < ARRAY_LEN(voices); i++) {
-                warm_start_on_links(r.boot, &(struct link_state_iface){ .name = "eth0", .arp = voices[i] }, 1);
-                ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (voices[i] == LINK_STATE_USABLE));
+        ck_assert(fake_run_until(&r.loop, has_published, &r));
+        send_probe_result(&r, "192.0.2.1", false);
+        for (size_t i = 0; i < ARRAY_LEN(states); i++) {
+                warm_start_on_links(r.warm_start, &(struct link_state_iface){ .name = "eth0", .arp = states[i] }, 1);
+                ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (states[i] == LINK_STATE_USABLE));
         }
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(not_when_the_picture_comes_first)
+START_TEST(file_is_unused_when_sync_comes_first)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_saved(&r, "n1");
         start(&r);
-        warm_start_on_synced(r.boot);
+        warm_start_on_synced(r.warm_start);
         fake_run_for(&r.loop, 50);
-        ck_assert_uint_eq(r.n_posts, 0);
-        warm_start_on_converged(r.boot, r.view);
+        ck_assert_uint_eq(r.n_published, 0);
+        warm_start_on_converged(r.warm_start, r.view);
         fake_run_for(&r.loop, 50);
-        ck_assert_uint_eq(r.n_posts, 0);
-        rig_fini(&r);
+        ck_assert_uint_eq(r.n_published, 0);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -306,26 +306,26 @@ static const struct {
         { "garbage\n", 1 },
 };
 
-START_TEST(files_that_are_not_used)
+START_TEST(missing_or_invalid_file_is_ignored)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         if (unused_cases[_i].text)
                 put_file(&r, unused_cases[_i].text, strlen(unused_cases[_i].text));
         start(&r);
         fake_run_for(&r.loop, 30);
-        ck_assert_uint_eq(r.n_posts, 0);
+        ck_assert_uint_eq(r.n_published, 0);
         ck_assert_uint_eq(logged(&r, "is not used"), unused_cases[_i].warnings);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(neither_of_another_node_nor_a_folder_nor_a_giant)
+START_TEST(other_node_directory_and_oversized_file_are_ignored)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_saved(&r, "n2");
         start(&r);
         fake_run_for(&r.loop, 30);
@@ -335,17 +335,17 @@ START_TEST(neither_of_another_node_nor_a_folder_nor_a_giant)
         start(&r);
         fake_run_for(&r.loop, 30);
         stop(&r);
-        ck_assert_int_eq(start_conf(&r, r.folder, 1), 0);
+        ck_assert_int_eq(start_conf(&r, r.dir, 1), 0);
         fake_run_for(&r.loop, 30);
-        ck_assert_uint_eq(r.n_posts, 0);
+        ck_assert_uint_eq(r.n_published, 0);
         ck_assert_uint_eq(logged(&r, "is not used"), 3);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* ---- writing the file ---- */
 
-static char *file_text(struct rig *r)
+static char *file_text(struct fixture *r)
 {
         static char text[4096];
         int fd = open(r->path, O_RDONLY);
@@ -372,19 +372,19 @@ static bool file_is_empty_set(void *ctx)
         return strstr(file_text(ctx), "node n1\nend 0 ") != NULL;
 }
 
-START_TEST(writes_what_is_ours)
+START_TEST(writes_announced_vips)
 {
         struct stat st;
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         start(&r);
         r.services[0] = "192.0.2.1 default a";
-        warm_start_mark_dirty(r.boot);
+        warm_start_mark_dirty(r.warm_start);
         fake_run_for(&r.loop, 20);
         /* The file is not written before all elections have run. */
         ck_assert_int_lt(access(r.path, F_OK), 0);
-        warm_start_on_converged(r.boot, r.view);
+        warm_start_on_converged(r.warm_start, r.view);
         ck_assert(fake_run_until(&r.loop, file_has_a, &r));
         ck_assert_int_eq(stat(r.path, &st), 0);
         ck_assert_uint_eq(st.st_mode & 0777, 0600);
@@ -394,73 +394,73 @@ START_TEST(writes_what_is_ours)
         ck_assert_int_lt(access(r.path, F_OK), 0); /* Without changes, nothing is written. */
         for (int i = 0; i < 50; i++) { /* Changes that arrive during a write must reach the file too. */
                 r.services[0] = i % 2 ? "192.0.2.2 default b" : "192.0.2.1 default a";
-                warm_start_mark_dirty(r.boot);
+                warm_start_mark_dirty(r.warm_start);
                 fake_run_for(&r.loop, (unsigned)i % 3);
         }
         ck_assert(fake_run_until(&r.loop, file_has_b, &r));
         r.services[0] = NULL;
-        warm_start_mark_dirty(r.boot);
+        warm_start_mark_dirty(r.warm_start);
         ck_assert(fake_run_until(&r.loop, file_is_empty_set, &r));
         stop(&r);
         start(&r);
         fake_run_for(&r.loop, 30);
-        ck_assert_uint_eq(r.n_posts, 0); /* The file lists no VIP to resume. */
-        rig_fini(&r);
+        ck_assert_uint_eq(r.n_published, 0); /* The file lists no VIP to resume. */
+        fixture_fini(&r);
 }
 END_TEST
 
 START_TEST(a_long_file_is_written_less_often)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         r.n_more = 10000; /* About 250,000 bytes. */
         start(&r);
-        warm_start_on_converged(r.boot, r.view);
+        warm_start_on_converged(r.warm_start, r.view);
         for (int i = 0; i < 100; i++) { /* Writes are short, so few of these changes arrive during a write. */
                 fake_run_for(&r.loop, 100);
-                warm_start_mark_dirty(r.boot);
+                warm_start_mark_dirty(r.warm_start);
         }
         ck_assert_uint_ge(r.n_writes, 3);
         ck_assert_uint_le(r.n_writes, 5);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
 /* The old file must be removed, because its content would be stale. */
-START_TEST(what_cannot_be_written_is_removed)
+START_TEST(stale_file_is_removed_when_write_fails)
 {
         char block[80];
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_saved(&r, "n1");
         (void)snprintf(block, sizeof(block), "%s.new", r.path);
         ck_assert_int_eq(mkdir(block, 0700), 0); /* Prevents the temporary file from being created. */
         start(&r);
-        warm_start_on_synced(r.boot);
-        warm_start_on_converged(r.boot, r.view);
+        warm_start_on_synced(r.warm_start);
+        warm_start_on_converged(r.warm_start, r.view);
         for (int i = 0; i < 400 && access(r.path, F_OK) == 0; i++)
                 fake_run_for(&r.loop, 5);
         ck_assert_int_lt(access(r.path, F_OK), 0);
         fake_run_for(&r.loop, 50);
         ck_assert_uint_eq(logged(&r, "cannot be kept"), 1);
         ck_assert_int_eq(rmdir(block), 0);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(off)
+START_TEST(empty_path_disables_warm_start)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         ck_assert_int_eq(start_conf(&r, "", 1), 0);
-        warm_start_on_converged(r.boot, r.view);
-        warm_start_mark_dirty(r.boot);
+        warm_start_on_converged(r.warm_start, r.view);
+        warm_start_mark_dirty(r.warm_start);
         fake_run_for(&r.loop, 30);
         ck_assert_uint_eq(logged(&r, "\n"), 0);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -468,31 +468,31 @@ END_TEST
  * write. */
 START_TEST(closes_at_any_step)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r);
+        fixture_init(&r);
         put_saved(&r, "n1");
         start(&r);
         if (_i >= 1)
                 fake_run_for(&r.loop, (unsigned)_i * 2);
         if (_i >= 4) {
-                warm_start_on_converged(r.boot, r.view);
-                warm_start_mark_dirty(r.boot);
+                warm_start_on_converged(r.warm_start, r.view);
+                warm_start_mark_dirty(r.warm_start);
         }
         for (int i = 4; i < _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         stop(&r);
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(without_memory)
+START_TEST(survives_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
-                struct rig r;
+                struct fixture r;
                 int e;
 
-                rig_init(&r);
+                fixture_init(&r);
                 put_saved(&r, "n1");
                 alloc_fault_arm(n);
                 e = start_conf(&r, r.path, 1);
@@ -501,10 +501,10 @@ START_TEST(without_memory)
                 bool hit = alloc_fault_disarm();
                 ck_assert(e == 0 || (e == -ENOMEM && hit));
                 if (!hit)
-                        ck_assert_str_eq(r.posted, "192.0.2.1? 2001:db8::1?eth0");
-                if (e == 0 && !warm_start_is_active(r.boot))
-                        ck_assert_uint_eq(r.n_posts, 0);
-                rig_fini(&r);
+                        ck_assert_str_eq(r.published, "192.0.2.1? 2001:db8::1?eth0");
+                if (e == 0 && !warm_start_is_active(r.warm_start))
+                        ck_assert_uint_eq(r.n_published, 0);
+                fixture_fini(&r);
                 if (!hit)
                         break;
         }
@@ -517,17 +517,17 @@ static Suite *suite(void)
         TCase *tc = tcase_create("boot");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, goes_on_and_ends);
-        tcase_add_test(tc, not_when_the_picture_comes_first);
-        tcase_add_loop_test(tc, files_that_are_not_used, 0, (int)ARRAY_LEN(unused_cases));
-        tcase_add_test(tc, neither_of_another_node_nor_a_folder_nor_a_giant);
-        tcase_add_test(tc, writes_what_is_ours);
+        tcase_add_test(tc, announces_saved_vips_until_converged);
+        tcase_add_test(tc, file_is_unused_when_sync_comes_first);
+        tcase_add_loop_test(tc, missing_or_invalid_file_is_ignored, 0, (int)ARRAY_LEN(unused_cases));
+        tcase_add_test(tc, other_node_directory_and_oversized_file_are_ignored);
+        tcase_add_test(tc, writes_announced_vips);
         tcase_add_test(tc, a_long_file_is_written_less_often);
-        tcase_add_test(tc, what_cannot_be_written_is_removed);
-        tcase_add_test(tc, off);
+        tcase_add_test(tc, stale_file_is_removed_when_write_fails);
+        tcase_add_test(tc, empty_path_disables_warm_start);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 12);
-        tcase_add_test(tc, without_memory);
-        tcase_add_test(tc, what_nobody_hears_is_not_shown_as_announced);
+        tcase_add_test(tc, survives_allocation_failure);
+        tcase_add_test(tc, vip_on_unusable_link_is_not_shown_as_announced);
         suite_add_tcase(s, tc);
         return s;
 }
