@@ -26,7 +26,7 @@
 
 /* Creates a LAN with the local interface a0 and the remote interface b0, and opens a socket on b0. Returns
  * false if the LAN cannot be created. */
-static bool plug(int *ret_b0)
+static bool setup_lan(int *ret_b0)
 {
         if (!lan_new())
                 return false;
@@ -35,12 +35,12 @@ static bool plug(int *ret_b0)
         return true;
 }
 
-START_TEST(answers_what_it_owns)
+START_TEST(replies_only_for_owned_vips)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
@@ -63,7 +63,7 @@ static const struct {
         uint8_t bytes[10];
         size_t len; /* Number of bytes to send; 0 sends the whole frame. */
         const char *counter; /* The expected drop reason; NULL if the kernel filter drops the frame. */
-} silent_cases[] = {
+} ignored_cases[] = {
         { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, 0, NULL },
         { "hardware type 6", 14, 2, { 0, 6 }, 0, "malformed" },
         { "hardware length 5", 18, 1, { 5 }, 0, "malformed" },
@@ -89,14 +89,14 @@ static bool counted(struct dataplane_fixture *b, const void *arg)
         return dataplane_fixture_metric(b, series) == 1;
 }
 
-START_TEST(stays_silent)
+START_TEST(ignores_invalid_and_unrelated_frames)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
         char reason[32];
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11", "192.0.2.12");
@@ -104,8 +104,8 @@ START_TEST(stays_silent)
         while (lan_receive(b0, (uint8_t[2048]){ 0 }) > 0)
                 continue;
         (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.77");
-        memcpy(frame + silent_cases[_i].at, silent_cases[_i].bytes, silent_cases[_i].n);
-        lan_send(b0, frame, silent_cases[_i].len ? silent_cases[_i].len : ARP_FRAME_LEN);
+        memcpy(frame + ignored_cases[_i].at, ignored_cases[_i].bytes, ignored_cases[_i].n);
+        lan_send(b0, frame, ignored_cases[_i].len ? ignored_cases[_i].len : ARP_FRAME_LEN);
         dataplane_fixture_request(b0, "192.0.2.12", "192.0.2.77");
         for (unsigned i = 0;; i++) {
                 uint8_t got[2048];
@@ -119,18 +119,18 @@ START_TEST(stays_silent)
                 }
                 if (arp_parse(&m, got, len) < 0 || eth_mac_is_broadcast(m.eth_dst))
                         continue;
-                ck_assert_msg(m.spa[3] == 12, "%s: was answered", silent_cases[_i].name);
+                ck_assert_msg(m.spa[3] == 12, "%s: was answered", ignored_cases[_i].name);
                 break;
         }
-        if (silent_cases[_i].counter) {
-                (void)snprintf(reason, sizeof(reason), "%s", silent_cases[_i].counter);
-                dataplane_fixture_until(&b, counted, reason, silent_cases[_i].name);
+        if (ignored_cases[_i].counter) {
+                (void)snprintf(reason, sizeof(reason), "%s", ignored_cases[_i].counter);
+                dataplane_fixture_until(&b, counted, reason, ignored_cases[_i].name);
         }
         dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool conflict_told(struct dataplane_fixture *b, const void *arg)
+static bool conflict_reported(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_conflicts > 0;
@@ -143,7 +143,7 @@ START_TEST(reports_conflict)
         struct ip want;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
@@ -153,7 +153,7 @@ START_TEST(reports_conflict)
                 frame[21] = _i == 0 ? ARP_REQUEST : ARP_REPLY;
                 lan_send(b0, frame, ARP_FRAME_LEN);
         }
-        dataplane_fixture_until(&b, conflict_told, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, conflict_reported, NULL, "a conflict is told");
         ck_assert_int_eq(ip_parse(&want, "192.0.2.10"), 0);
         ck_assert(ip_equal(&b.conflict.ip, &want));
         ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
@@ -169,14 +169,14 @@ END_TEST
 
 /* A host that probes before using the address must get a reply (RFC 5227). So must a host that checks
  * reachability with a unicast request. */
-START_TEST(defends_and_is_reachable)
+START_TEST(replies_to_probes_and_unicast_requests)
 {
         static const uint8_t a0[6] = { 2, 0, 0, 0, 0, 0x0a };
         struct dataplane_fixture b;
         uint8_t mac[6];
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -205,7 +205,7 @@ START_TEST(announces_at_once)
         unsigned seen = 0;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -230,14 +230,14 @@ END_TEST
 
 /* If a VLAN has no local interface, the kernel strips the tag and delivers the frame on the parent interface,
  * where the frame must get no reply. A priority tag (VLAN 0) does not denote a VLAN. */
-START_TEST(vlan_tags)
+START_TEST(ignores_vlan_tagged_but_not_priority_tagged_requests)
 {
         uint8_t frame[160], tagged[160], got[2048];
         struct dataplane_fixture b;
         size_t len;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
@@ -266,12 +266,12 @@ START_TEST(vlan_tags)
 }
 END_TEST
 
-START_TEST(interface_filter)
+START_TEST(replies_only_on_allowed_interfaces)
 {
         struct dataplane_fixture b;
         int b0, b1;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_veth("a1", "b1", 1);
         b1 = lan_socket("b1", true);
@@ -317,21 +317,21 @@ static bool no_sockets(struct dataplane_fixture *b, const void *arg)
         return packet_sockets() == 0;
 }
 
-static bool links_told(struct dataplane_fixture *b, const void *arg)
+static bool links_reported(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_link_events > 0;
 }
 
-START_TEST(no_address_no_socket)
+START_TEST(socket_is_open_only_while_vips_exist)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
-        dataplane_fixture_until(&b, links_told, NULL, "links are told");
+        dataplane_fixture_until(&b, links_reported, NULL, "links are told");
         ck_assert_int_eq(packet_sockets(), 0);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
@@ -353,7 +353,7 @@ static bool limited(struct dataplane_fixture *b, const void *arg)
         return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}") > 50;
 }
 
-START_TEST(one_sender_cannot_have_it_all)
+START_TEST(replies_are_rate_limited_per_sender)
 {
         struct dataplane_conf conf = { .max_sender_s = 20 };
         uint8_t frame[128], got[2048];
@@ -362,7 +362,7 @@ START_TEST(one_sender_cannot_have_it_all)
         size_t len;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, &conf);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -391,14 +391,14 @@ static bool warned(struct dataplane_fixture *b, const void *arg)
 }
 
 /* The dataplane's threads inherit the capabilities of the test's thread. */
-START_TEST(without_net_raw)
+START_TEST(missing_net_raw_is_reported_once)
 {
         struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, 0 };
         struct __user_cap_data_struct caps[2];
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_veth("a1", "b1", 1);
         ck_assert_int_eq(syscall(SYS_capget, &head, caps), 0);
@@ -423,21 +423,21 @@ static bool is_alive(struct dataplane_fixture *b, const void *want)
 }
 
 /* The thread hangs while writing a log line to a full pipe. */
-START_TEST(a_thread_that_stands_still)
+START_TEST(hung_thread_fails_liveness_check)
 {
-        static const char line[4096];
+        static const char filler[4096];
         const bool yes = true, no = false;
-        char text[sizeof(line)];
+        char text[sizeof(filler)];
         int b0, log[2], seen = 0;
         struct dataplane_fixture b;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .heartbeat_ms = 20 });
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(pipe2(log, O_NONBLOCK), 0);
-        while (write(log[1], line, sizeof(line)) > 0)
+        while (write(log[1], filler, sizeof(filler)) > 0)
                 continue;
         ck_assert_int_eq(fcntl(log[1], F_SETFL, 0), 0);
         log_set_fd(log[1]);
@@ -465,14 +465,14 @@ static bool is_up(struct dataplane_fixture *b, const void *up)
 }
 
 /* Other nodes must learn that this node cannot announce, or its VIPs would never move. */
-START_TEST(without_descriptors)
+START_TEST(link_without_socket_counts_as_down)
 {
         const bool up = true, down = false;
         struct rlimit was, none;
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         dataplane_fixture_until(&b, is_up, &up, "the link is up");
@@ -494,7 +494,7 @@ START_TEST(without_descriptors)
 }
 END_TEST
 
-START_TEST(without_interfaces)
+START_TEST(no_usable_interface_is_reported_once)
 {
         struct dataplane_fixture b;
 
@@ -512,7 +512,7 @@ START_TEST(without_interfaces)
 }
 END_TEST
 
-static void noted(void *ctx)
+static void count_call(void *ctx)
 {
         unsigned *n = ctx;
 
@@ -524,7 +524,7 @@ START_TEST(close_at_every_step)
 {
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         for (unsigned step = 0; step < 40; step++) {
                 struct dataplane_fixture b;
@@ -540,8 +540,8 @@ START_TEST(close_at_every_step)
                 }
                 if (step % 3 == 0)
                         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
-                dataplane_close(b.dataplane, noted, &n);
-                dataplane_close(b.dataplane, noted, &n); /* A second close has no effect. */
+                dataplane_close(b.dataplane, count_call, &n);
+                dataplane_close(b.dataplane, count_call, &n); /* A second close has no effect. */
                 DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
@@ -552,12 +552,12 @@ START_TEST(close_at_every_step)
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(survives_allocation_failure_at_startup)
 {
         uv_loop_t loop;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         for (unsigned n = 0;; n++) {
@@ -573,7 +573,7 @@ START_TEST(no_memory)
                 hit = alloc_fault_disarm();
                 ck_assert_msg(r == (hit ? -ENOMEM : 0), "allocation %u: %s", n, e.text);
                 if (w)
-                        dataplane_close(w, noted, &closed);
+                        dataplane_close(w, count_call, &closed);
                 ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(closed, hit ? 0 : 1);
                 if (!hit)
@@ -583,19 +583,19 @@ START_TEST(no_memory)
 }
 END_TEST
 
-static bool taken(struct dataplane_fixture *b, const void *arg)
+static bool vip_acquired(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_taken > 0;
 }
 
 /* The control loop publishes each set only once, so the engine must retry by itself. */
-START_TEST(no_memory_for_a_set)
+START_TEST(set_is_retried_after_allocation_failure)
 {
         bool hit = true;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         for (unsigned n = 0; hit; n++) {
                 struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
@@ -605,7 +605,7 @@ START_TEST(no_memory_for_a_set)
                 alloc_fault_arm(n);
                 engine_set_desired(b.engine, d);
                 hit = alloc_fault_disarm();
-                dataplane_fixture_until(&b, taken, NULL, "the set is in force");
+                dataplane_fixture_until(&b, vip_acquired, NULL, "the set is in force");
                 dataplane_fixture_stop(&b);
         }
 }
@@ -620,12 +620,12 @@ static void write_file(const char *path, const char *text)
         ck_assert_int_eq(fclose(f), 0);
 }
 
-static bool one_link(struct dataplane_fixture *b, const void *arg)
+static bool has_n_links(struct dataplane_fixture *b, const void *arg)
 {
         return b->n_links == *(const size_t *)arg;
 }
 
-START_TEST(exclusion_file)
+START_TEST(exclusion_file_is_reloaded)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
@@ -633,7 +633,7 @@ START_TEST(exclusion_file)
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
@@ -642,10 +642,10 @@ START_TEST(exclusion_file)
         dataplane_fixture_start(&b, &conf);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
-        dataplane_fixture_until(&b, one_link, &one, "one interface is left");
+        dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
         ck_assert_str_eq(b.links[0].name, "a0");
         write_file(path, "announcedInterfacesToExclude: []\n");
-        dataplane_fixture_until(&b, one_link, &two, "the change is seen");
+        dataplane_fixture_until(&b, has_n_links, &two, "the change is seen");
         write_file(path, "announcedInterfacesToExclude: ['(']\n");
         dataplane_fixture_until(&b, warned, NULL, "a broken file is told");
         ck_assert_msg(
@@ -658,7 +658,7 @@ START_TEST(exclusion_file)
 END_TEST
 
 /* MetalLB's manifests mount the file readable by root only, and this speaker runs as another user. */
-START_TEST(exclusion_file_for_root_alone)
+START_TEST(unreadable_exclusion_file_uses_default_list)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
@@ -666,7 +666,7 @@ START_TEST(exclusion_file_for_root_alone)
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         ck_assert_ptr_nonnull(mkdtemp(dir));
         ck_assert_int_eq(chmod(dir, 0755), 0);
@@ -679,12 +679,12 @@ START_TEST(exclusion_file_for_root_alone)
                 dataplane_fixture_start(&b, &conf);
                 DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
                 (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
-                dataplane_fixture_until(&b, one_link, &one, "one interface is left");
+                dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
                 dataplane_fixture_until(&b, warned, NULL, "it is told");
                 ck_assert_msg(strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
                 (void)setfsuid(0);
                 ck_assert_int_eq(chmod(path, 0444), 0);
-                dataplane_fixture_until(&b, one_link, &two, "it is read as soon as it may be");
+                dataplane_fixture_until(&b, has_n_links, &two, "it is read as soon as it may be");
                 dataplane_fixture_stop(&b);
         }
         ck_assert_int_eq(unlink(path), 0);
@@ -692,7 +692,7 @@ START_TEST(exclusion_file_for_root_alone)
 }
 END_TEST
 
-START_TEST(broken_exclusion_file_at_start)
+START_TEST(invalid_exclusion_file_aborts_startup)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
@@ -720,28 +720,28 @@ int main(void)
         TCase *tc = tcase_create("answers");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, answers_what_it_owns);
-        tcase_add_loop_test(tc, stays_silent, 0, (int)ARRAY_LEN(silent_cases));
+        tcase_add_test(tc, replies_only_for_owned_vips);
+        tcase_add_loop_test(tc, ignores_invalid_and_unrelated_frames, 0, (int)ARRAY_LEN(ignored_cases));
         tcase_add_loop_test(tc, reports_conflict, 0, 2);
-        tcase_add_loop_test(tc, defends_and_is_reachable, 0, 2);
+        tcase_add_loop_test(tc, replies_to_probes_and_unicast_requests, 0, 2);
         tcase_add_test(tc, announces_at_once);
-        tcase_add_loop_test(tc, vlan_tags, 0, 2);
-        tcase_add_test(tc, interface_filter);
-        tcase_add_test(tc, no_address_no_socket);
-        tcase_add_test(tc, one_sender_cannot_have_it_all);
+        tcase_add_loop_test(tc, ignores_vlan_tagged_but_not_priority_tagged_requests, 0, 2);
+        tcase_add_test(tc, replies_only_on_allowed_interfaces);
+        tcase_add_test(tc, socket_is_open_only_while_vips_exist);
+        tcase_add_test(tc, replies_are_rate_limited_per_sender);
         suite_add_tcase(s, tc);
         tc = tcase_create("life");
         tcase_set_timeout(tc, 90);
-        tcase_add_test(tc, without_net_raw);
-        tcase_add_test(tc, a_thread_that_stands_still);
-        tcase_add_test(tc, without_descriptors);
-        tcase_add_test(tc, without_interfaces);
+        tcase_add_test(tc, missing_net_raw_is_reported_once);
+        tcase_add_test(tc, hung_thread_fails_liveness_check);
+        tcase_add_test(tc, link_without_socket_counts_as_down);
+        tcase_add_test(tc, no_usable_interface_is_reported_once);
         tcase_add_test(tc, close_at_every_step);
-        tcase_add_test(tc, no_memory);
-        tcase_add_test(tc, no_memory_for_a_set);
-        tcase_add_test(tc, exclusion_file);
-        tcase_add_test(tc, exclusion_file_for_root_alone);
-        tcase_add_test(tc, broken_exclusion_file_at_start);
+        tcase_add_test(tc, survives_allocation_failure_at_startup);
+        tcase_add_test(tc, set_is_retried_after_allocation_failure);
+        tcase_add_test(tc, exclusion_file_is_reloaded);
+        tcase_add_test(tc, unreadable_exclusion_file_uses_default_list);
+        tcase_add_test(tc, invalid_exclusion_file_aborts_startup);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -28,7 +28,7 @@ static void on_closed(void *ctx)
         *(bool *)ctx = true;
 }
 
-static bool plug(int *ret_b0)
+static bool setup_lan(int *ret_b0)
 {
         if (!lan_new())
                 return false;
@@ -45,12 +45,12 @@ static const struct link_state_iface *link_of(const struct dataplane_fixture *b,
         return NULL;
 }
 
-static bool is_there(struct dataplane_fixture *b, const void *name)
+static bool is_present(struct dataplane_fixture *b, const void *name)
 {
         return link_of(b, name) != NULL;
 }
 
-static bool is_gone(struct dataplane_fixture *b, const void *name)
+static bool is_absent(struct dataplane_fixture *b, const void *name)
 {
         return link_of(b, name) == NULL;
 }
@@ -65,12 +65,12 @@ static bool is_down(struct dataplane_fixture *b, const void *name)
         return link_of(b, name) && !link_of(b, name)->up;
 }
 
-START_TEST(carrier_comes_back)
+START_TEST(announces_when_carrier_returns)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -105,19 +105,19 @@ static void flap(const char *name)
         (void)close(fd);
 }
 
-START_TEST(down_and_up)
+START_TEST(announces_after_interface_down_and_up)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 lan_ip("link set a0 down");
-                dataplane_fixture_until(&b, is_gone, "a0", "a0 is down");
+                dataplane_fixture_until(&b, is_absent, "a0", "a0 is down");
                 lan_ip("link set a0 up");
                 dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
                 (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
@@ -146,12 +146,12 @@ static short flags_of(const char *name)
 }
 
 /* The carrier flaps while the engine is not running, so the link state is the same before and after. */
-START_TEST(down_and_up_unseen)
+START_TEST(announces_after_unobserved_carrier_flap)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start_inline(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -179,18 +179,18 @@ static void set_mtu(const char *name, int mtu)
         (void)close(fd);
 }
 
-static void on_news(void *ctx)
+static void on_links_changed(void *ctx)
 {
         ++*(unsigned *)ctx;
 }
 
 /* More changes occur than the netlink socket can buffer. The last change, a new MAC address, must still be
  * known before the callback runs. */
-START_TEST(no_news_is_missed_while_standing_still)
+START_TEST(no_link_change_is_missed_during_a_stall)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0x55, 0x66 };
         struct netlink_monitor *l = NULL;
-        unsigned n_news = 0;
+        unsigned n_changes = 0;
         bool closed = false;
         uv_loop_t loop;
 
@@ -198,8 +198,8 @@ START_TEST(no_news_is_missed_while_standing_still)
                 return;
         lan_veth("a0", "b0", 0);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(netlink_monitor_new(&l, &loop, on_news, &n_news, NULL), 0);
-        while (n_news == 0)
+        ck_assert_int_eq(netlink_monitor_new(&l, &loop, on_links_changed, &n_changes, NULL), 0);
+        while (n_changes == 0)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         /* With 40 changes nothing overflows, but several reads are needed. */
         for (int i = 0; i < (_i == 0 ? 40 : 2000); i++)
@@ -207,7 +207,7 @@ START_TEST(no_news_is_missed_while_standing_still)
         lan_ip("link set a0 address 02:00:00:00:55:66");
         (void)uv_run(&loop, UV_RUN_NOWAIT);
         ck_assert_ptr_nonnull(linktab_by_mac(netlink_monitor_table(l), mac));
-        ck_assert_uint_eq(n_news, 2);
+        ck_assert_uint_eq(n_changes, 2);
         netlink_monitor_close(l, on_closed, &closed);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert(closed);
@@ -215,12 +215,12 @@ START_TEST(no_news_is_missed_while_standing_still)
 }
 END_TEST
 
-START_TEST(changes_its_mac)
+START_TEST(announces_after_mac_change)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -232,24 +232,24 @@ START_TEST(changes_its_mac)
 }
 END_TEST
 
-START_TEST(is_renamed)
+START_TEST(follows_interface_rename)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_veth("a1", "b1", 1);
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "lan", "192.0.2.10");
-        dataplane_fixture_until(&b, is_there, "a0", "a0 is known");
+        dataplane_fixture_until(&b, is_present, "a0", "a0 is known");
         lan_ip("link set a0 name lan");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         lan_ip("link set lan name lan0");
-        dataplane_fixture_until(&b, is_there, "lan0", "the new name is known");
+        dataplane_fixture_until(&b, is_present, "lan0", "the new name is known");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan\"}"), -1);
         ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan0\"}"), 1);
@@ -257,12 +257,12 @@ START_TEST(is_renamed)
 }
 END_TEST
 
-START_TEST(appears_and_vanishes)
+START_TEST(follows_added_and_removed_interface)
 {
         struct dataplane_fixture b;
         int b0, b1;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -272,7 +272,7 @@ START_TEST(appears_and_vanishes)
                 b1 = lan_socket("b1", true);
                 ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b1, "192.0.2.10"), A1);
                 lan_ip("link del a1");
-                dataplane_fixture_until(&b, is_gone, "a1", "a1 is gone");
+                dataplane_fixture_until(&b, is_absent, "a1", "a1 is gone");
                 ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"a1\"}"), -1);
                 ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
                 (void)close(b1);
@@ -290,14 +290,14 @@ static bool all_open(struct dataplane_fixture *b, const void *n)
         return open == *(const size_t *)n;
 }
 
-static bool all_gone(struct dataplane_fixture *b, const void *unused)
+static bool all_removed(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
         return b->n_links == 0;
 }
 
 /* Opens and closes more sockets than may be opened concurrently. */
-START_TEST(a_busy_node)
+START_TEST(handles_many_interfaces)
 {
         const size_t n = 40;
         struct dataplane_fixture b;
@@ -321,14 +321,14 @@ START_TEST(a_busy_node)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, last, "2001:db8::10"), (n - 1) << 8 | 0x0a);
         for (unsigned i = 0; i < n; i++)
                 lan_ip("link del a%u", i);
-        dataplane_fixture_until(&b, all_gone, NULL, "all are gone");
+        dataplane_fixture_until(&b, all_removed, NULL, "all are gone");
         dataplane_fixture_stop(&b);
 }
 END_TEST
 
 /* The node metadata has room for only a few interfaces and subnets, so the important interfaces must come
  * first. */
-START_TEST(what_matters_comes_first)
+START_TEST(interfaces_with_subnets_are_listed_first)
 {
         struct dataplane_fixture b;
 
@@ -339,7 +339,7 @@ START_TEST(what_matters_comes_first)
         for (int i = 1; i <= 5; i++)
                 lan_ip("addr add 192.0.2.%d/24 dev bond0", i);
         dataplane_fixture_start(&b, NULL);
-        dataplane_fixture_until(&b, is_there, "pod1", "both are known");
+        dataplane_fixture_until(&b, is_present, "pod1", "both are known");
         ck_assert_str_eq(b.links[0].name, "bond0");
         ck_assert_uint_le(b.links[0].n_subnets, 2); /* One IPv4 subnet, plus fe80::/64. */
         dataplane_fixture_stop(&b);
@@ -351,7 +351,7 @@ START_TEST(late_interface_is_announced_on)
         struct dataplane_fixture b;
         int b0, b1;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10");
@@ -366,12 +366,12 @@ START_TEST(late_interface_is_announced_on)
 END_TEST
 
 /* A bridge port does not reply. The bridge replies, with its own MAC address. */
-START_TEST(bridge)
+START_TEST(bridge_replies_instead_of_its_port)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_ip("link add br0 address 02:00:00:00:99:99 type bridge");
         lan_ip("link set br0 up");
@@ -379,27 +379,27 @@ START_TEST(bridge)
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         lan_ip("link set a0 master br0");
-        dataplane_fixture_until(&b, is_gone, "a0", "a0 is a port now");
+        dataplane_fixture_until(&b, is_absent, "a0", "a0 is a port now");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), 0x9999);
         lan_ip("link set a0 nomaster");
-        dataplane_fixture_until(&b, is_there, "a0", "a0 is free again");
+        dataplane_fixture_until(&b, is_present, "a0", "a0 is free again");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         dataplane_fixture_stop(&b);
 }
 END_TEST
 
-START_TEST(no_arp_no_answer)
+START_TEST(noarp_interface_is_unused)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         lan_ip("link set a0 arp off");
-        dataplane_fixture_until(&b, is_gone, "a0", "a0 does not speak");
+        dataplane_fixture_until(&b, is_absent, "a0", "a0 does not speak");
         lan_ip("link set a0 arp on");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
@@ -408,12 +408,12 @@ END_TEST
 
 /* The kernel replies for an address that is configured on the interface, so the speaker must not send a
  * second reply. */
-START_TEST(kernel_has_it)
+START_TEST(no_reply_for_address_on_the_interface)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
@@ -438,7 +438,7 @@ static bool sharing(struct dataplane_fixture *b, const void *n)
 
 /* Puts two NICs on one LAN by making both remote veth ends ports of one bridge. Returns a socket on the
  * bridge. */
-static int one_segment(void)
+static int setup_shared_lan(void)
 {
         lan_veth("a0", "b0", 0);
         lan_veth("a1", "b1", 1);
@@ -450,7 +450,7 @@ static int one_segment(void)
         return lan_socket("br0", true);
 }
 
-static bool both_looked(struct dataplane_fixture *b, const void *drops)
+static bool drops_reached(struct dataplane_fixture *b, const void *drops)
 {
         return dataplane_fixture_metric(b, SEGMENT_DROPS) >= *(const double *)drops;
 }
@@ -463,11 +463,11 @@ static void expect_one_answer(struct dataplane_fixture *b, int fd)
         uint8_t mac[6];
 
         ck_assert_uint_eq(dataplane_fixture_answers_before(b, fd, "192.0.2.11", "192.0.2.10"), 1);
-        dataplane_fixture_until(b, both_looked, &drops, "the silent card hears the questions");
+        dataplane_fixture_until(b, drops_reached, &drops, "the silent card hears the questions");
         ck_assert(!dataplane_fixture_answered(fd, "192.0.2.11", mac));
 }
 
-START_TEST(two_cards_one_answer)
+START_TEST(two_nics_on_one_lan_reply_once)
 {
         unsigned two = 2, none = 0;
         struct dataplane_fixture b;
@@ -475,7 +475,7 @@ START_TEST(two_cards_one_answer)
 
         if (!lan_new())
                 return;
-        br0 = one_segment();
+        br0 = setup_shared_lan();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -504,7 +504,7 @@ END_TEST
 
 /* A cable is moved behind the switch, so no carrier is lost. The NICs detect the change because they no
  * longer receive each other's announcements. */
-START_TEST(a_card_is_moved_to_another_lan)
+START_TEST(detects_nic_moved_to_another_lan)
 {
         const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, none = 0;
@@ -513,7 +513,7 @@ START_TEST(a_card_is_moved_to_another_lan)
 
         if (!lan_new())
                 return;
-        br0 = one_segment();
+        br0 = setup_shared_lan();
         dataplane_fixture_start(&b, &often);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -531,7 +531,7 @@ END_TEST
 
 /* The non-replying NIC announces VIPs that are allowed only on that NIC. The other NIC must still count these
  * frames as proof of a shared LAN. */
-START_TEST(addresses_of_one_card_only)
+START_TEST(vips_restricted_to_one_nic_keep_lan_shared)
 {
         const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, n = 0;
@@ -543,7 +543,7 @@ START_TEST(addresses_of_one_card_only)
 
         if (!lan_new())
                 return;
-        br0 = one_segment();
+        br0 = setup_shared_lan();
         dataplane_fixture_start(&b, &often);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -565,7 +565,7 @@ END_TEST
 
 /* The non-replying NIC has no IPv6 socket and misses the other NIC's IPv6 announcements, which must not count
  * as a split LAN. Afterwards, the IPv4 VIP is restricted to the non-replying NIC. */
-START_TEST(a_family_of_one_card_only)
+START_TEST(family_restricted_to_one_nic_keeps_lan_shared)
 {
         const struct dataplane_conf once = { .refresh_ms = UINT32_MAX };
         unsigned two = 2;
@@ -576,7 +576,7 @@ START_TEST(a_family_of_one_card_only)
 
         if (!lan_new())
                 return;
-        br0 = one_segment();
+        br0 = setup_shared_lan();
         dataplane_fixture_start(&b, &once);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -596,7 +596,7 @@ START_TEST(a_family_of_one_card_only)
 }
 END_TEST
 
-static bool own_heard(struct dataplane_fixture *b, const void *unused)
+static bool own_frames_received(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
         return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >= 8;
@@ -604,7 +604,7 @@ static bool own_heard(struct dataplane_fixture *b, const void *unused)
 
 /* Four NICs on two LANs share two MAC addresses. The sender of a frame cannot be identified, so every NIC
  * replies. */
-START_TEST(cards_of_one_mac)
+START_TEST(nics_with_duplicate_macs_all_reply)
 {
         unsigned answers = 0;
         struct dataplane_fixture b;
@@ -613,7 +613,7 @@ START_TEST(cards_of_one_mac)
 
         if (!lan_new())
                 return;
-        br0 = one_segment();
+        br0 = setup_shared_lan();
         lan_veth("a2", "b2", 2);
         lan_veth("a3", "b3", 3);
         lan_ip("link set a2 address 02:00:00:00:00:0a");
@@ -624,7 +624,7 @@ START_TEST(cards_of_one_mac)
         lan_ip_remote("link set br1 up");
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        dataplane_fixture_until(&b, own_heard, NULL, "own frames are heard");
+        dataplane_fixture_until(&b, own_frames_received, NULL, "own frames are heard");
         ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_shared_interfaces"), 0);
         (void)dataplane_fixture_until_answered(&b, br0, "192.0.2.10");
         while (dataplane_fixture_answered(br0, "192.0.2.10", mac))
@@ -639,14 +639,14 @@ START_TEST(cards_of_one_mac)
 }
 END_TEST
 
-START_TEST(allowed_card_answers_alone)
+START_TEST(only_allowed_nic_replies)
 {
         struct dataplane_fixture b;
         int br0;
 
         if (!lan_new())
                 return;
-        br0 = one_segment();
+        br0 = setup_shared_lan();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A1);
@@ -662,13 +662,13 @@ static bool both_open(struct dataplane_fixture *b, const void *unused)
 }
 
 /* A macvlan interface and its parent are on the same LAN, although neither receives the other's frames. */
-START_TEST(macvlan)
+START_TEST(macvlan_and_parent_reply_once)
 {
         unsigned two = 2, none = 0;
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_ip("link add mv0 link a0 address 02:00:00:00:77:77 type macvlan mode bridge");
         lan_ip("link set mv0 up");
@@ -720,7 +720,7 @@ START_TEST(dead_socket_is_reopened)
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_veth("other", "p1", 1);
         dataplane_fixture_start(&b, NULL);
@@ -737,12 +737,12 @@ END_TEST
 
 /* Changes desired sets and links while requests arrive, for the benefit of the sanitizers. Afterwards both
  * VIPs must be answered. */
-START_TEST(churn)
+START_TEST(survives_concurrent_changes)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         for (unsigned i = 0; i < 60; i++) {
@@ -772,16 +772,16 @@ END_TEST
 
 struct failure {
         uint64_t at_ms;
-        char words[128];
+        char message[128];
 };
 
-static void on_failure(void *ctx, bool open, const char *words)
+static void on_failure(void *ctx, bool open, const char *message)
 {
         struct failure *f = ctx;
 
-        ck_assert(!open && words && !f->at_ms);
+        ck_assert(!open && message && !f->at_ms);
         f->at_ms = uv_hrtime() / 1000000;
-        (void)snprintf(f->words, sizeof(f->words), "%s", words);
+        (void)snprintf(f->message, sizeof(f->message), "%s", message);
 }
 
 static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns)
@@ -794,7 +794,7 @@ static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns
 
 /* Container interfaces come and go constantly. Failing to open a socket on a removed interface is an error
  * only if the removal is never reported. */
-START_TEST(gone_before_it_was_open)
+START_TEST(open_failure_on_removed_interface_is_reported_late)
 {
         struct failure f = { 0 };
         struct bpf_socket_filter filter;
@@ -815,7 +815,7 @@ START_TEST(gone_before_it_was_open)
         uv_loop_t loop;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         conf.ifindex = if_nametoindex("a0");
         bpf_build_fallback(&filter, IP_V4);
@@ -826,7 +826,7 @@ START_TEST(gone_before_it_was_open)
         while (!f.at_ms)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         ck_assert_uint_ge(f.at_ms - begun, 1000); /* The second failure is reported, not the first. */
-        ck_assert_str_eq(f.words, "a0: No such device exists");
+        ck_assert_str_eq(f.message, "a0: No such device exists");
         packet_socket_close(r, on_closed, &closed);
         while (!closed)
                 (void)uv_run(&loop, UV_RUN_ONCE);
@@ -840,29 +840,29 @@ int main(void)
         TCase *tc = tcase_create("links");
 
         tcase_set_timeout(tc, 90);
-        tcase_add_test(tc, carrier_comes_back);
-        tcase_add_test(tc, down_and_up);
-        tcase_add_test(tc, down_and_up_unseen);
-        tcase_add_loop_test(tc, no_news_is_missed_while_standing_still, 0, 2);
-        tcase_add_test(tc, changes_its_mac);
-        tcase_add_test(tc, is_renamed);
-        tcase_add_test(tc, appears_and_vanishes);
-        tcase_add_test(tc, a_busy_node);
-        tcase_add_test(tc, what_matters_comes_first);
+        tcase_add_test(tc, announces_when_carrier_returns);
+        tcase_add_test(tc, announces_after_interface_down_and_up);
+        tcase_add_test(tc, announces_after_unobserved_carrier_flap);
+        tcase_add_loop_test(tc, no_link_change_is_missed_during_a_stall, 0, 2);
+        tcase_add_test(tc, announces_after_mac_change);
+        tcase_add_test(tc, follows_interface_rename);
+        tcase_add_test(tc, follows_added_and_removed_interface);
+        tcase_add_test(tc, handles_many_interfaces);
+        tcase_add_test(tc, interfaces_with_subnets_are_listed_first);
         tcase_add_test(tc, late_interface_is_announced_on);
-        tcase_add_test(tc, bridge);
-        tcase_add_test(tc, no_arp_no_answer);
-        tcase_add_test(tc, kernel_has_it);
-        tcase_add_test(tc, two_cards_one_answer);
-        tcase_add_test(tc, a_card_is_moved_to_another_lan);
-        tcase_add_test(tc, addresses_of_one_card_only);
-        tcase_add_test(tc, a_family_of_one_card_only);
-        tcase_add_test(tc, cards_of_one_mac);
-        tcase_add_test(tc, allowed_card_answers_alone);
-        tcase_add_test(tc, macvlan);
+        tcase_add_test(tc, bridge_replies_instead_of_its_port);
+        tcase_add_test(tc, noarp_interface_is_unused);
+        tcase_add_test(tc, no_reply_for_address_on_the_interface);
+        tcase_add_test(tc, two_nics_on_one_lan_reply_once);
+        tcase_add_test(tc, detects_nic_moved_to_another_lan);
+        tcase_add_test(tc, vips_restricted_to_one_nic_keep_lan_shared);
+        tcase_add_test(tc, family_restricted_to_one_nic_keeps_lan_shared);
+        tcase_add_test(tc, nics_with_duplicate_macs_all_reply);
+        tcase_add_test(tc, only_allowed_nic_replies);
+        tcase_add_test(tc, macvlan_and_parent_reply_once);
         tcase_add_test(tc, dead_socket_is_reopened);
-        tcase_add_test(tc, churn);
-        tcase_add_test(tc, gone_before_it_was_open);
+        tcase_add_test(tc, survives_concurrent_changes);
+        tcase_add_test(tc, open_failure_on_removed_interface_is_reported_late);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

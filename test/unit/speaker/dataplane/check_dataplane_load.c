@@ -15,11 +15,11 @@
 #include "test/lib/unit.h"
 
 #define MANY  1000
-#define SLICE 80 /* Maximum number of frames sent in one loop iteration. */
+#define FRAMES_PER_STEP_MAX 80 /* Maximum number of frames sent in one loop iteration. */
 
 /* Reads the next announcement. Returns its ARP operation, or 0 if none is pending, and stores the last two
  * bytes of its IP address in @ret_ip. */
-static uint16_t announced(int fd, unsigned *ret_ip)
+static uint16_t next_announcement(int fd, unsigned *ret_ip)
 {
         uint8_t frame[2048];
         struct arp_msg m;
@@ -36,7 +36,7 @@ static uint16_t announced(int fd, unsigned *ret_ip)
 }
 
 /* Returns the number of frames that the local NICs have sent. */
-static unsigned long sent(void)
+static unsigned long frames_sent(void)
 {
         FILE *f = fopen("/proc/net/dev", "re");
         unsigned long n, sum = 0;
@@ -51,7 +51,7 @@ static unsigned long sent(void)
 }
 
 /* Builds a set of @n consecutive addresses from 10.9.0.0, plus 10.9.200.1. */
-static struct desired *addresses(unsigned n)
+static struct desired *build_set(unsigned n)
 {
         struct desired *d = NULL;
 
@@ -68,10 +68,10 @@ static struct desired *addresses(unsigned n)
 
 /* With one or two LANs, every VIP must be announced once on the LAN of its subnet before any other
  * announcement is sent. The loop must keep polling its sockets in between. */
-START_TEST(a_thousand_at_once)
+START_TEST(announces_a_thousand_vips_in_priority_order)
 {
-        unsigned cards = 1 + (unsigned)_i, heard = 0, frames = 0, ip = 0, others = 0;
-        char here[3] = "a0", there[3] = "b0";
+        unsigned nics = 1 + (unsigned)_i, received = 0, frames = 0, ip = 0, others = 0;
+        char local[3] = "a0", remote[3] = "b0";
         bool seen[MANY] = { false };
         uint64_t begun;
         struct dataplane_fixture b;
@@ -79,39 +79,39 @@ START_TEST(a_thousand_at_once)
 
         if (!lan_new())
                 return;
-        for (unsigned i = 0; i < cards; i++) {
-                here[1] = there[1] = (char)('0' + i);
-                lan_veth(here, there, i);
+        for (unsigned i = 0; i < nics; i++) {
+                local[1] = remote[1] = (char)('0' + i);
+                lan_veth(local, remote, i);
         }
-        lan_ip("addr add 10.9.100.1/16 dev %s", here);
+        lan_ip("addr add 10.9.100.1/16 dev %s", local);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, addresses(0));
-        for (unsigned i = 0; i < cards; i++) {
-                there[1] = (char)('0' + i);
-                fd[i] = lan_socket(there, true);
+        engine_set_desired(b.engine, build_set(0));
+        for (unsigned i = 0; i < nics; i++) {
+                remote[1] = (char)('0' + i);
+                fd[i] = lan_socket(remote, true);
                 dataplane_fixture_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
         }
         begun = uv_hrtime();
-        engine_set_desired(b.engine, addresses(MANY));
-        while (heard < MANY) {
-                unsigned long before = sent();
+        engine_set_desired(b.engine, build_set(MANY));
+        while (received < MANY) {
+                unsigned long before = frames_sent();
 
                 dataplane_fixture_step(&b);
-                ck_assert_uint_le(sent() - before, SLICE);
-                for (uint16_t op; heard < MANY && (op = announced(fd[_i], &ip)) != 0; frames++) {
+                ck_assert_uint_le(frames_sent() - before, FRAMES_PER_STEP_MAX);
+                for (uint16_t op; received < MANY && (op = next_announcement(fd[_i], &ip)) != 0; frames++) {
                         if (ip >= MANY)
                                 continue;
                         ck_assert_msg(op == ARP_REQUEST && !seen[ip], "%u again, when %u were not heard", ip,
-                                MANY - heard);
+                                MANY - received);
                         seen[ip] = true;
-                        heard++;
+                        received++;
                 }
         }
-        while (_i == 1 && announced(fd[0], &ip) != 0)
+        while (_i == 1 && next_announcement(fd[0], &ip) != 0)
                 others += ip < MANY;
-        ck_assert_uint_le(others, SLICE);
+        ck_assert_uint_le(others, FRAMES_PER_STEP_MAX);
         if (getenv("SHOW_TIMES"))
-                printf("%u cards: the last of %u after %.0f ms, %u frames\n", cards, MANY,
+                printf("%u cards: the last of %u after %.0f ms, %u frames\n", nics, MANY,
                         (double)(uv_hrtime() - begun) / 1e6, frames);
         dataplane_fixture_stop(&b);
 }
@@ -119,10 +119,10 @@ END_TEST
 
 /* A host that receives an announcement and then sends a request must get a reply. That holds on every NIC,
  * even though the filters of many sockets cannot all be updated at once. */
-START_TEST(who_hears_it_may_ask)
+START_TEST(announced_vip_is_answered_on_every_interface)
 {
-        static const unsigned cards[] = { 1, 8, 9, 20 };
-        char here[16], there[16];
+        static const unsigned nics[] = { 1, 8, 9, 20 };
+        char local[16], remote[16];
         unsigned ip = MANY;
         uint8_t mac[6];
         struct dataplane_fixture b;
@@ -130,21 +130,21 @@ START_TEST(who_hears_it_may_ask)
 
         if (!lan_new())
                 return;
-        for (unsigned i = 0; i < cards[_i]; i++) {
-                (void)snprintf(here, sizeof(here), "a%u", i);
-                (void)snprintf(there, sizeof(there), "b%u", i);
-                lan_veth(here, there, i);
+        for (unsigned i = 0; i < nics[_i]; i++) {
+                (void)snprintf(local, sizeof(local), "a%u", i);
+                (void)snprintf(remote, sizeof(remote), "b%u", i);
+                lan_veth(local, remote, i);
         }
-        fd = lan_socket(there, true);
+        fd = lan_socket(remote, true);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, addresses(0));
+        engine_set_desired(b.engine, build_set(0));
         (void)dataplane_fixture_until_answered(&b, fd, "10.9.200.1");
         for (uint64_t end = uv_hrtime() + 200000000; uv_hrtime() < end;)
                 dataplane_fixture_step(&b);
-        while (announced(fd, &ip) != 0)
+        while (next_announcement(fd, &ip) != 0)
                 continue;
-        engine_set_desired(b.engine, addresses(1));
-        while (announced(fd, &ip) == 0 || ip != 0)
+        engine_set_desired(b.engine, build_set(1));
+        while (next_announcement(fd, &ip) == 0 || ip != 0)
                 (void)uv_run(&b.loop, UV_RUN_NOWAIT);
         dataplane_fixture_request(fd, "10.9.0.0", "10.9.100.77");
         for (uint64_t end = uv_hrtime() + 500000000; uv_hrtime() < end;)
@@ -156,7 +156,7 @@ END_TEST
 
 /* The NIC's transmit queue is full at first. Announcements that did not fit must be sent as soon as there is
  * room, not in the next round. */
-START_TEST(a_full_queue)
+START_TEST(announcements_are_retried_when_tx_queue_is_full)
 {
         unsigned n = 0, ip;
         struct dataplane_fixture b;
@@ -168,16 +168,16 @@ START_TEST(a_full_queue)
         b0 = lan_socket("b0", true);
         lan_tc("qdisc replace dev a0 root pfifo limit 0");
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, addresses(9));
+        engine_set_desired(b.engine, build_set(9));
         for (uint64_t end = uv_hrtime() + 1500000000;
                 uv_hrtime() < end;) /* Longer than the interval between rounds. */
                 dataplane_fixture_step(&b);
-        ck_assert_uint_eq(announced(b0, &ip), 0);
+        ck_assert_uint_eq(next_announcement(b0, &ip), 0);
         lan_tc("qdisc del dev a0 root");
         for (uint64_t end = uv_hrtime() + (uint64_t)DATAPLANE_FIXTURE_TIMEOUT_MS * 1000000;
                 n < 10 * ANNOUNCE_ROUNDS && uv_hrtime() < end;) {
                 dataplane_fixture_step(&b);
-                for (uint16_t op; (op = announced(b0, &ip)) != 0;)
+                for (uint16_t op; (op = next_announcement(b0, &ip)) != 0;)
                         n += op == ARP_REQUEST;
         }
         ck_assert_uint_eq(n, 10 * ANNOUNCE_ROUNDS);
@@ -186,7 +186,7 @@ START_TEST(a_full_queue)
 END_TEST
 
 /* Builds a partial set from "+ADDRESS" (add) or "-ADDRESS" (remove). */
-static struct desired *change(const char *text)
+static struct desired *partial_set(const char *text)
 {
         struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ text + 1, NULL });
 
@@ -197,7 +197,7 @@ static struct desired *change(const char *text)
 
 /* Case 0 goes through the thread's mailbox. In case n, the engine runs without a thread and the n-th
  * allocation fails. */
-START_TEST(single_changes)
+START_TEST(applies_partial_sets)
 {
         static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
                 "+2001:db8::7" };
@@ -215,7 +215,7 @@ START_TEST(single_changes)
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
         (void)dataplane_fixture_until_answered(&b, b0, "10.9.0.0");
         for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
-                struct desired *d = change(changes[i]);
+                struct desired *d = partial_set(changes[i]);
 
                 if (_i > 0 && i == 0)
                         alloc_fault_arm((unsigned)_i - 1);
@@ -235,7 +235,7 @@ START_TEST(single_changes)
 }
 END_TEST
 
-START_TEST(a_single_change_says_whether_the_node_is_out)
+START_TEST(partial_set_carries_node_eligibility)
 {
         struct dataplane_fixture b;
 
@@ -244,7 +244,7 @@ START_TEST(a_single_change_says_whether_the_node_is_out)
         dataplane_fixture_start_inline(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0");
         for (int out = 1; out >= 0; out--) {
-                struct desired *d = change("+10.9.0.1");
+                struct desired *d = partial_set("+10.9.0.1");
                 struct failover_flags flags;
 
                 d->node_ineligible = out;
@@ -262,11 +262,11 @@ int main(void)
         TCase *tc = tcase_create("wire_many");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, a_thousand_at_once, 0, 2);
-        tcase_add_loop_test(tc, who_hears_it_may_ask, 0, 4);
-        tcase_add_test(tc, a_full_queue);
-        tcase_add_loop_test(tc, single_changes, 0, 10);
-        tcase_add_test(tc, a_single_change_says_whether_the_node_is_out);
+        tcase_add_loop_test(tc, announces_a_thousand_vips_in_priority_order, 0, 2);
+        tcase_add_loop_test(tc, announced_vip_is_answered_on_every_interface, 0, 4);
+        tcase_add_test(tc, announcements_are_retried_when_tx_queue_is_full);
+        tcase_add_loop_test(tc, applies_partial_sets, 0, 10);
+        tcase_add_test(tc, partial_set_carries_node_eligibility);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

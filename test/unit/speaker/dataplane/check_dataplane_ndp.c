@@ -20,7 +20,7 @@
 
 static const uint8_t a0_mac[6] = { 2, 0, 0, 0, 0, 0x0a };
 
-static bool plug(int *ret_b0)
+static bool setup_lan(int *ret_b0)
 {
         if (!lan_new())
                 return false;
@@ -29,12 +29,12 @@ static bool plug(int *ret_b0)
         return true;
 }
 
-START_TEST(answers_what_it_owns)
+START_TEST(replies_only_for_owned_vips)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11", "192.0.2.10");
@@ -74,31 +74,31 @@ static struct ndp_msg next_advert(struct dataplane_fixture *b, int fd, const cha
 }
 
 /* A reachability probe is addressed to the VIP itself and to the owner's MAC address. */
-START_TEST(unicast_solicitation)
+START_TEST(replies_to_unicast_solicitation)
 {
         uint8_t frame[128];
-        struct ndp_msg ask, m;
+        struct ndp_msg request, m;
         struct dataplane_fixture b;
         size_t len;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         len = dataplane_fixture_build_request(frame, "fd00::10", "fd00::99");
-        ck_assert_int_eq(ndp_parse(&ask, frame, len), 0);
-        memcpy(ask.eth_dst, a0_mac, 6);
-        memcpy(ask.dst, ask.target, 16);
-        ask.has_lladdr = _i == 0; /* Test both with and without the source link-layer address option. */
-        lan_send(b0, frame, ndp_build(frame, &ask));
+        ck_assert_int_eq(ndp_parse(&request, frame, len), 0);
+        memcpy(request.eth_dst, a0_mac, 6);
+        memcpy(request.dst, request.target, 16);
+        request.has_lladdr = _i == 0; /* Test both with and without the source link-layer address option. */
+        lan_send(b0, frame, ndp_build(frame, &request));
         do {
                 m = next_advert(&b, b0, "fd00::10");
-        } while (memcmp(m.dst, ask.src, 16) != 0);
+        } while (memcmp(m.dst, request.src, 16) != 0);
         ck_assert_mem_eq(m.eth_dst, dataplane_fixture_client_mac, 6);
         ck_assert_mem_eq(m.eth_src, a0_mac, 6);
-        ck_assert_mem_eq(m.src, ask.target, 16);
+        ck_assert_mem_eq(m.src, request.target, 16);
         ck_assert_int_eq(m.flags, NDP_SOLICITED | NDP_OVERRIDE);
         ck_assert(m.has_lladdr && eth_mac_equal(m.lladdr, a0_mac));
         dataplane_fixture_stop(&b);
@@ -106,13 +106,13 @@ START_TEST(unicast_solicitation)
 END_TEST
 
 /* A host that runs duplicate address detection must learn that the address is in use (RFC 4862). */
-START_TEST(duplicate_address_probe)
+START_TEST(replies_to_dad_probe)
 {
         struct dataplane_fixture b;
         struct ndp_msg m;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .refresh_ms = UINT32_MAX });
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
@@ -133,7 +133,7 @@ static const struct {
         size_t at, n;
         uint8_t bytes[6];
         const char *counter; /* The expected drop reason; NULL if the kernel filter drops the frame. */
-} silent_cases[] = {
+} ignored_cases[] = {
         { "hop limit 64", 21, 1, { 64 }, NULL },
         { "checksum", 56, 2, { 0xde, 0xad }, "malformed" },
         { "code 1", 55, 1, { 1 }, "malformed" },
@@ -152,14 +152,14 @@ static bool counted(struct dataplane_fixture *b, const void *reason)
         return dataplane_fixture_metric(b, series) >= 1;
 }
 
-START_TEST(stays_silent)
+START_TEST(ignores_invalid_and_unrelated_frames)
 {
         uint8_t frame[128], mac[6];
         struct dataplane_fixture b;
         size_t len;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
@@ -168,17 +168,17 @@ START_TEST(stays_silent)
         while (dataplane_fixture_answered(b0, "fd00::11", mac))
                 continue;
         len = dataplane_fixture_build_request(frame, "fd00::11", "fd00::99");
-        memcpy(frame + silent_cases[_i].at, silent_cases[_i].bytes, silent_cases[_i].n);
+        memcpy(frame + ignored_cases[_i].at, ignored_cases[_i].bytes, ignored_cases[_i].n);
         lan_send(b0, frame, len);
         (void)dataplane_fixture_answers_before(&b, b0, "fd00::12", "fd00::10");
-        ck_assert_msg(!dataplane_fixture_answered(b0, "fd00::11", mac), "%s: was answered", silent_cases[_i].name);
-        if (silent_cases[_i].counter)
-                dataplane_fixture_until(&b, counted, silent_cases[_i].counter, silent_cases[_i].name);
+        ck_assert_msg(!dataplane_fixture_answered(b0, "fd00::11", mac), "%s: was answered", ignored_cases[_i].name);
+        if (ignored_cases[_i].counter)
+                dataplane_fixture_until(&b, counted, ignored_cases[_i].counter, ignored_cases[_i].name);
         dataplane_fixture_stop(&b);
 }
 END_TEST
 
-static bool conflict_told(struct dataplane_fixture *b, const void *arg)
+static bool conflict_reported(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_conflicts > 0;
@@ -191,7 +191,7 @@ START_TEST(reports_conflict)
         struct ip ip;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
@@ -199,7 +199,7 @@ START_TEST(reports_conflict)
         ck_assert_int_eq(ip_parse(&ip, "fd00::10"), 0);
         ndp_build_announcement(frame, &ip, dataplane_fixture_client_mac);
         lan_send(b0, frame, sizeof(frame));
-        dataplane_fixture_until(&b, conflict_told, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, conflict_reported, NULL, "a conflict is told");
         ck_assert(ip_equal(&b.conflict.ip, &ip));
         ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
         ck_assert_str_eq(b.conflict.link, "a0");
@@ -207,14 +207,14 @@ START_TEST(reports_conflict)
 }
 END_TEST
 
-struct grouping {
+struct group_expectation {
         const char *interface, *group; /* In the format of /proc/net/igmp6. */
         bool member;
 };
 
-static bool grouped(struct dataplane_fixture *b, const void *arg)
+static bool group_matches(struct dataplane_fixture *b, const void *arg)
 {
-        const struct grouping *g = arg;
+        const struct group_expectation *g = arg;
         FILE *f = fopen("/proc/net/igmp6", "r");
         char line[256], name[32], group[40];
         bool member = false;
@@ -230,20 +230,20 @@ static bool grouped(struct dataplane_fixture *b, const void *arg)
 
 static void until_group(struct dataplane_fixture *b, const char *interface, const char *group, bool member)
 {
-        const struct grouping g = { interface, group, member };
+        const struct group_expectation g = { interface, group, member };
 
-        dataplane_fixture_until(b, grouped, &g, member ? "the group is joined" : "the group is left");
+        dataplane_fixture_until(b, group_matches, &g, member ? "the group is joined" : "the group is left");
 }
 
 #define G10 "ff0200000000000000000001ff000010"
 #define G11 "ff0200000000000000000001ff000011"
 
-START_TEST(joins_groups)
+START_TEST(joins_solicited_node_groups)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_veth("a1", "b1", 1);
         dataplane_fixture_start(&b, NULL);
@@ -278,12 +278,12 @@ START_TEST(joins_groups)
 END_TEST
 
 /* Work that failed for lack of memory is retried later, including the multicast joins. */
-START_TEST(groups_of_a_late_socket)
+START_TEST(groups_are_joined_after_allocation_failure)
 {
         bool hit = true;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         for (unsigned n = 0; hit; n++) {
                 struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ "fd00::10", NULL });
@@ -301,7 +301,7 @@ END_TEST
 
 /* The kernel rejects a join on an interface that was removed, or whose MTU is too small for IPv6, before
  * netlink reports the change. */
-START_TEST(an_interface_that_goes_is_no_fault)
+START_TEST(removed_interface_causes_no_join_warning)
 {
         enum { ADDRESSES = 500, ROUNDS = 25 };
         const char *texts[ADDRESSES + 1] = { NULL };
@@ -309,7 +309,7 @@ START_TEST(an_interface_that_goes_is_no_fault)
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         for (unsigned i = 0; i < ADDRESSES; i++) {
                 (void)snprintf(text[i], sizeof(text[i]), "fd00::20:%x", i * 16);
@@ -333,16 +333,16 @@ START_TEST(an_interface_that_goes_is_no_fault)
 }
 END_TEST
 
-static const struct crowd {
+static const struct many_groups_case {
         unsigned n;
         /* The sysctl that limits a socket's option memory; NULL leaves the value unchanged. */
         const char *optmem_max;
-} crowds[] = {
+} many_groups_cases[] = {
         { 700, NULL }, /* More than twice MCAST_PER_SOCKET_MAX. */
         { 200, "2048" }, /* A socket then holds about thirty groups, and no sizable filter program. */
 };
 
-static bool crowd_is(struct dataplane_fixture *b, const void *n)
+static bool group_count_is(struct dataplane_fixture *b, const void *n)
 {
         FILE *f = fopen("/proc/net/igmp6", "r");
         char line[256], group[40];
@@ -371,9 +371,9 @@ static unsigned open_files(void)
 
 /* Memberships are spread over several sockets. A filter that is too large for the kernel is replaced by a
  * more permissive filter. */
-START_TEST(many_groups)
+START_TEST(spreads_many_groups_over_sockets)
 {
-        const unsigned n = crowds[_i].n, none = 0, one = 1;
+        const unsigned n = many_groups_cases[_i].n, none = 0, one = 1;
         unsigned files;
         const char **texts = calloc(n + 1, sizeof(char *));
         char(*text)[24] = calloc(n, sizeof(*text)), last[24];
@@ -381,10 +381,10 @@ START_TEST(many_groups)
         int b0;
 
         ck_assert(texts && text);
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
-        if (crowds[_i].optmem_max)
-                lan_sysctl(false, "net/core/optmem_max", crowds[_i].optmem_max);
+        if (many_groups_cases[_i].optmem_max)
+                lan_sysctl(false, "net/core/optmem_max", many_groups_cases[_i].optmem_max);
         for (unsigned i = 0; i < n; i++) {
                 /* Leave gaps, so that the filter cannot merge the addresses into ranges. */
                 (void)snprintf(text[i], sizeof(text[i]), "fd00::10:%x", i * 16);
@@ -393,35 +393,35 @@ START_TEST(many_groups)
         (void)snprintf(last, sizeof(last), "%s", text[n - 1]);
         dataplane_fixture_start(&b, NULL);
         dataplane_fixture_publish(&b, NULL, texts);
-        dataplane_fixture_until(&b, crowd_is, &n, "all groups are joined");
+        dataplane_fixture_until(&b, group_count_is, &n, "all groups are joined");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10:0"), A0);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, last), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::10:1", last), 0);
-        if (crowds[_i].optmem_max)
+        if (many_groups_cases[_i].optmem_max)
                 ck_assert_double_ge(
                         dataplane_fixture_metric(&b, "metallb_layer2_dropped_total{protocol=\"ndp\",reason=\"unowned\"}"),
                         1);
         ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         files = open_files();
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, last);
-        dataplane_fixture_until(&b, crowd_is, &one, "all but one are left");
+        dataplane_fixture_until(&b, group_count_is, &one, "all but one are left");
         dataplane_fixture_publish(&b, NULL, texts);
-        dataplane_fixture_until(&b, crowd_is, &n, "all are joined again");
+        dataplane_fixture_until(&b, group_count_is, &n, "all are joined again");
         ck_assert_uint_eq(open_files(), files); /* The existing sockets are reused. */
         dataplane_fixture_stop(&b);
-        ck_assert(crowd_is(&b, &none));
+        ck_assert(group_count_is(&b, &none));
         free(text);
         free(texts);
 }
 END_TEST
 
 /* IPv6 is disabled on the node's interface, but the packet socket still sends and receives frames. */
-START_TEST(without_own_address)
+START_TEST(replies_with_ipv6_disabled_on_interface)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_sysctl(false, "net/ipv6/conf/a0/disable_ipv6", "1");
         dataplane_fixture_start(&b, NULL);
@@ -457,7 +457,7 @@ START_TEST(real_client_stays_reachable)
         struct dataplane_fixture b;
         int b0, a0, udp;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         lan_sysctl(true, "net/ipv6/neigh/b0/base_reachable_time_ms", "200");
         lan_sysctl(true, "net/ipv6/neigh/b0/delay_first_probe_time", "0");
@@ -492,16 +492,16 @@ int main(void)
         TCase *tc = tcase_create("ndp");
 
         tcase_set_timeout(tc, 90);
-        tcase_add_test(tc, answers_what_it_owns);
-        tcase_add_loop_test(tc, unicast_solicitation, 0, 2);
-        tcase_add_test(tc, duplicate_address_probe);
-        tcase_add_loop_test(tc, stays_silent, 0, (int)ARRAY_LEN(silent_cases));
+        tcase_add_test(tc, replies_only_for_owned_vips);
+        tcase_add_loop_test(tc, replies_to_unicast_solicitation, 0, 2);
+        tcase_add_test(tc, replies_to_dad_probe);
+        tcase_add_loop_test(tc, ignores_invalid_and_unrelated_frames, 0, (int)ARRAY_LEN(ignored_cases));
         tcase_add_test(tc, reports_conflict);
-        tcase_add_test(tc, joins_groups);
-        tcase_add_test(tc, groups_of_a_late_socket);
-        tcase_add_test(tc, an_interface_that_goes_is_no_fault);
-        tcase_add_loop_test(tc, many_groups, 0, (int)ARRAY_LEN(crowds));
-        tcase_add_test(tc, without_own_address);
+        tcase_add_test(tc, joins_solicited_node_groups);
+        tcase_add_test(tc, groups_are_joined_after_allocation_failure);
+        tcase_add_test(tc, removed_interface_causes_no_join_warning);
+        tcase_add_loop_test(tc, spreads_many_groups_over_sockets, 0, (int)ARRAY_LEN(many_groups_cases));
+        tcase_add_test(tc, replies_with_ipv6_disabled_on_interface);
         tcase_add_test(tc, real_client_stays_reachable);
         suite_add_tcase(s, tc);
         return unit_main(s);

@@ -16,9 +16,9 @@
 
 #define A0 0x000a
 
-#define OWN_IF_SILENT(b, ...) dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
+#define PUBLISH_PROBE_FIRST(b, ...) dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
 
-static bool plug(int *ret_b0)
+static bool setup_lan(int *ret_b0)
 {
         if (!lan_new())
                 return false;
@@ -27,14 +27,14 @@ static bool plug(int *ret_b0)
         return true;
 }
 
-static bool verdicts(struct dataplane_fixture *b, const void *arg)
+static bool has_probe_results(struct dataplane_fixture *b, const void *arg)
 {
         return b->n_unanswered + b->n_answered >= *(const unsigned *)arg;
 }
 
-static void until_verdicts(struct dataplane_fixture *b, unsigned n)
+static void until_probe_results(struct dataplane_fixture *b, unsigned n)
 {
-        dataplane_fixture_until(b, verdicts, &n, "the LAN was asked");
+        dataplane_fixture_until(b, has_probe_results, &n, "the LAN was asked");
 }
 
 static const struct {
@@ -42,21 +42,21 @@ static const struct {
 } family_cases[] = { { { "192.0.2.10", "192.0.2.11" } }, { { "2001:db8::10", "2001:db8::11" } } };
 
 /* A VIP is neither announced nor answered before the probe result, and is both afterwards. */
-START_TEST(nobody_is_there)
+START_TEST(announces_when_probes_go_unanswered)
 {
         const char *const *ips = family_cases[_i].ips;
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
-        OWN_IF_SILENT(&b, ips[0], ips[1]);
-        until_verdicts(&b, 2);
+        PUBLISH_PROBE_FIRST(&b, ips[0], ips[1]);
+        until_probe_results(&b, 2);
         ck_assert_uint_eq(b.n_unanswered, 2);
         dataplane_fixture_until_announced(&b, b0, ips[0], 0x0a);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
-        OWN_IF_SILENT(&b, ips[1]); /* A VIP that stays in the set is not probed again. */
+        PUBLISH_PROBE_FIRST(&b, ips[1]); /* A VIP that stays in the set is not probed again. */
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
         ck_assert_uint_eq(b.n_unanswered, 2);
         dataplane_fixture_stop(&b);
@@ -64,21 +64,21 @@ START_TEST(nobody_is_there)
 END_TEST
 
 /* Another host's kernel has the first address. */
-START_TEST(somebody_is_there)
+START_TEST(blocks_when_another_host_answers)
 {
         const char *const *ips = family_cases[_i].ips;
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         if (_i == 0)
                 lan_ip_remote("addr add %s/24 dev b0", ips[0]);
         else
                 lan_ip_remote("addr add %s/64 dev b0 nodad", ips[0]);
         dataplane_fixture_start(&b, NULL);
-        OWN_IF_SILENT(&b, ips[0], ips[1]);
-        until_verdicts(&b, 2);
+        PUBLISH_PROBE_FIRST(&b, ips[0], ips[1]);
+        until_probe_results(&b, 2);
         ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 1);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
@@ -90,7 +90,7 @@ START_TEST(somebody_is_there)
 }
 END_TEST
 
-static bool conflict_told(struct dataplane_fixture *b, const void *arg)
+static bool conflict_reported(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
         return b->n_conflicts > 0;
@@ -98,20 +98,20 @@ static bool conflict_told(struct dataplane_fixture *b, const void *arg)
 
 /* A foreign host that claims the VIP later is answered with an announcement, and produces no new probe
  * result. */
-START_TEST(a_claim_is_no_verdict)
+START_TEST(later_conflict_does_not_change_probe_result)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start_with_memberlist(&b);
-        OWN_IF_SILENT(&b, "192.0.2.10");
-        until_verdicts(&b, 1);
+        PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
+        until_probe_results(&b, 1);
         (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.10");
         lan_send(b0, frame, ARP_FRAME_LEN);
-        dataplane_fixture_until(&b, conflict_told, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, conflict_reported, NULL, "a conflict is told");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 0);
@@ -120,7 +120,7 @@ START_TEST(a_claim_is_no_verdict)
 END_TEST
 
 /* Other hosts must see exactly three ARP probes, which change no ARP cache. */
-START_TEST(what_is_asked)
+START_TEST(sends_three_arp_probes)
 {
         uint8_t frame[2048];
         struct arp_msg m;
@@ -129,11 +129,11 @@ START_TEST(what_is_asked)
         size_t len;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
-        OWN_IF_SILENT(&b, "192.0.2.11");
-        until_verdicts(&b, 1);
+        PUBLISH_PROBE_FIRST(&b, "192.0.2.11");
+        until_probe_results(&b, 1);
         while ((len = lan_receive(b0, frame)) > 0) {
                 if (arp_parse(&m, frame, len) < 0 || m.tpa[3] != 11 || m.spa[3] == 11)
                         continue;
@@ -156,7 +156,7 @@ static bool has_link(struct dataplane_fixture *b, const void *arg)
 
 /* Without an interface no probe can be sent, so the VIP is not taken. Once the interface exists, the probe is
  * sent and the other host answers. */
-START_TEST(an_interface_comes_late)
+START_TEST(probing_waits_for_an_interface)
 {
         struct dataplane_fixture b;
         int b0;
@@ -164,13 +164,13 @@ START_TEST(an_interface_comes_late)
         if (!lan_new())
                 return;
         dataplane_fixture_start(&b, NULL);
-        OWN_IF_SILENT(&b, "192.0.2.10");
+        PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
         dataplane_fixture_step(&b);
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         lan_ip_remote("addr add 192.0.2.10/24 dev b0");
         dataplane_fixture_until(&b, has_link, NULL, "a socket is open");
-        until_verdicts(&b, 1);
+        until_probe_results(&b, 1);
         ck_assert_uint_eq(b.n_answered, 1);
         (void)b0;
         dataplane_fixture_stop(&b);
@@ -183,22 +183,22 @@ static bool has_no_socket(struct dataplane_fixture *b, const void *arg)
         return b->n_links > 0 && b->links[0].ndp == LINK_STATE_NO_SOCKET;
 }
 
-static bool verdict_among_sets(struct dataplane_fixture *b, const void *arg)
+static bool republish_until_result(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
-        OWN_IF_SILENT(b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
+        PUBLISH_PROBE_FIRST(b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
         return b->n_unanswered > 0;
 }
 
 /* With each new set, probes wait for sockets that are being opened. They must not wait for a socket that has
  * failed to open. */
-START_TEST(a_failed_socket_holds_up_no_question)
+START_TEST(failed_socket_does_not_delay_probes)
 {
         struct rlimit was, none;
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -209,7 +209,7 @@ START_TEST(a_failed_socket_holds_up_no_question)
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "2001:db8::10");
         dataplane_fixture_until(&b, has_no_socket, NULL, "there is no socket for IPv6");
-        dataplane_fixture_until(&b, verdict_among_sets, NULL, "the LAN was asked");
+        dataplane_fixture_until(&b, republish_until_result, NULL, "the LAN was asked");
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
         dataplane_fixture_stop(&b);
 }
@@ -217,7 +217,7 @@ END_TEST
 
 /* If two hosts probe at the same time, the lower MAC address wins, even if the other host has not seen the
  * competing probe. */
-START_TEST(two_ask_at_once)
+START_TEST(lower_mac_wins_simultaneous_probes)
 {
         static const uint8_t low[6] = { 2, 0, 0, 0, 0, 1 };
         struct arp_msg m = { .op = ARP_REQUEST, .tpa = { 192, 0, 2, 10 } };
@@ -225,7 +225,7 @@ START_TEST(two_ask_at_once)
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         memset(m.eth_dst, 0xff, 6);
         /* The client's MAC address is higher than the local address. */
@@ -233,7 +233,7 @@ START_TEST(two_ask_at_once)
         memcpy(m.sha, m.eth_src, 6);
         arp_build(frame, &m);
         dataplane_fixture_start(&b, NULL);
-        OWN_IF_SILENT(&b, "192.0.2.10");
+        PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
         while (b.n_unanswered + b.n_answered == 0) {
                 /* Keep probing until there is a result, however slow the machine is. */
                 lan_send(b0, frame, sizeof(frame));
@@ -247,15 +247,15 @@ START_TEST(two_ask_at_once)
 END_TEST
 
 /* Closing in any phase of probing must leak nothing. */
-START_TEST(closes_while_asking)
+START_TEST(closes_while_probing)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
-        OWN_IF_SILENT(&b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
+        PUBLISH_PROBE_FIRST(&b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
         for (int i = 0; i < 20 * _i; i++)
                 dataplane_fixture_step(&b);
         dataplane_fixture_stop(&b);
@@ -275,42 +275,42 @@ static bool resumed(struct dataplane_fixture *b, const void *arg)
 }
 
 /* Builds a set with the VIP 192.0.2.10 and the candidates n1 and n2, in that order. */
-static struct desired *in_line(void)
+static struct desired *set_with_two_candidates(void)
 {
-        const struct candidate_list_entry places[] = { { .node = "n1" }, { .node = "n2" } };
+        const struct candidate_list_entry entries[] = { { .node = "n1" }, { .node = "n2" } };
         const struct ip vip = { IP_V4, { 192, 0, 2, 10 } };
         struct desired *d = NULL;
-        struct candidate_list *line;
+        struct candidate_list *list;
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
         ck_assert_int_eq(desired_add(d, &vip, NULL, 0), 0);
-        ck_assert_int_eq(candidate_list_get(&line, NULL, places, ARRAY_LEN(places)), 0);
-        desired_set_candidates(d, &vip, line);
+        ck_assert_int_eq(candidate_list_get(&list, NULL, entries, ARRAY_LEN(entries)), 0);
+        desired_set_candidates(d, &vip, list);
         desired_seal(d);
         return d;
 }
 
 /* The other candidate may have taken over while the machine was suspended. A clock that stops during suspend
  * would not reveal that. */
-START_TEST(the_machine_has_slept)
+START_TEST(probes_after_suspend)
 {
         const struct ip peer = { IP_V4, { 127, 0, 0, 2 } };
-        struct memberlist_conf ring = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
-        const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };
+        struct memberlist_conf gossip = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
+        const struct dataplane_conf conf = { .node = "n1", .gossip = &gossip };
         struct memberlist *other;
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         ck_assert_int_eq(log_set_level("error"), 0);
         lan_ip("link set lo up");
         dataplane_fixture_start(&b, &conf);
-        ring.name = "n2";
-        ring.bind = peer;
-        ck_assert_int_eq(memberlist_new(&other, &b.loop, &ring, NULL), 0);
+        gossip.name = "n2";
+        gossip.bind = peer;
+        ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
         ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1), 0);
-        dataplane_publish(b.dataplane, in_line());
+        dataplane_publish(b.dataplane, set_with_two_candidates());
         dataplane_fixture_until(&b, two_members, NULL, "the other member is known");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_uint_eq(b.n_resumed, 0);
@@ -322,12 +322,12 @@ START_TEST(the_machine_has_slept)
 }
 END_TEST
 
-struct said { /* Frames about 192.0.2.10 that one interface has sent. */
-        unsigned answers, announcements, questions;
+struct frame_counts { /* Frames about 192.0.2.10 that one interface has sent. */
+        unsigned answers, announcements, probes;
         unsigned moved; /* Announcements that carry the interface's new MAC address. */
 };
 
-static void listen_to(int fd, struct said *s)
+static void count_frames(int fd, struct frame_counts *s)
 {
         uint8_t frame[2048];
         struct arp_msg m;
@@ -339,7 +339,7 @@ static void listen_to(int fd, struct said *s)
                 s->moved += m.spa[3] == 10 && m.sha[5] == 0x66;
                 if (m.sha[5] != 0x0a)
                         continue;
-                s->questions += m.spa[3] == 0 && m.tpa[3] == 10;
+                s->probes += m.spa[3] == 0 && m.tpa[3] == 10;
                 s->announcements += m.spa[3] == 10 && eth_mac_is_broadcast(m.eth_dst);
                 s->answers += m.spa[3] == 10 && !eth_mac_is_broadcast(m.eth_dst);
         }
@@ -348,15 +348,15 @@ static void listen_to(int fd, struct said *s)
 /* Without memberlist, the process stalls in the middle of its announcements, with requests queued. In case 0,
  * another host takes the address meanwhile. In case 1, no host does, but one of the two interfaces gets a new
  * MAC address. */
-START_TEST(stood_still)
+START_TEST(probes_and_drops_stale_requests_after_stall)
 {
         const char *alone[] = { "192.0.2.10", NULL };
-        struct said b0 = { .answers = 0 }, b1 = b0;
+        struct frame_counts b0 = { .answers = 0 }, b1 = b0;
         bool taken = _i == 0;
         struct dataplane_fixture b;
         int fd0, fd1;
 
-        if (!plug(&fd0))
+        if (!setup_lan(&fd0))
                 return;
         lan_veth("a1", "b1", 1);
         fd1 = lan_socket("b1", true);
@@ -375,25 +375,25 @@ START_TEST(stood_still)
                 continue;
         for (uint64_t end = uv_hrtime() + DATAPLANE_FIXTURE_TIMEOUT_MS * 1000000ull; uv_hrtime() < end;) {
                 dataplane_fixture_step(&b);
-                listen_to(fd0, &b0);
-                listen_to(fd1, &b1);
-                if (taken ? b0.questions >= 3 : b0.announcements >= 2 && b1.moved >= 2)
+                count_frames(fd0, &b0);
+                count_frames(fd1, &b1);
+                if (taken ? b0.probes >= 3 : b0.announcements >= 2 && b1.moved >= 2)
                         break;
         }
         ck_assert_uint_eq(b0.answers, 0);
         ck_assert(taken ? b0.announcements == 0 : b0.announcements >= 2);
         ck_assert_uint_eq(b1.announcements, 0);
-        ck_assert(taken ? b0.questions >= 3 : b1.moved >= 2);
+        ck_assert(taken ? b0.probes >= 3 : b1.moved >= 2);
         dataplane_fixture_stop(&b);
 }
 END_TEST
 
-START_TEST(the_machine_has_slept_without_a_ring)
+START_TEST(probes_after_suspend_without_memberlist)
 {
         struct dataplane_fixture b;
         int b0;
 
-        if (!plug(&b0))
+        if (!setup_lan(&b0))
                 return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -411,17 +411,17 @@ static Suite *suite(void)
         TCase *tc = tcase_create("wire_ask");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, nobody_is_there, 0, (int)ARRAY_LEN(family_cases));
-        tcase_add_loop_test(tc, somebody_is_there, 0, (int)ARRAY_LEN(family_cases));
-        tcase_add_test(tc, a_claim_is_no_verdict);
-        tcase_add_test(tc, what_is_asked);
-        tcase_add_test(tc, an_interface_comes_late);
-        tcase_add_test(tc, a_failed_socket_holds_up_no_question);
-        tcase_add_test(tc, the_machine_has_slept);
-        tcase_add_test(tc, the_machine_has_slept_without_a_ring);
-        tcase_add_loop_test(tc, stood_still, 0, 2);
-        tcase_add_loop_test(tc, two_ask_at_once, 0, 2);
-        tcase_add_loop_test(tc, closes_while_asking, 0, 12);
+        tcase_add_loop_test(tc, announces_when_probes_go_unanswered, 0, (int)ARRAY_LEN(family_cases));
+        tcase_add_loop_test(tc, blocks_when_another_host_answers, 0, (int)ARRAY_LEN(family_cases));
+        tcase_add_test(tc, later_conflict_does_not_change_probe_result);
+        tcase_add_test(tc, sends_three_arp_probes);
+        tcase_add_test(tc, probing_waits_for_an_interface);
+        tcase_add_test(tc, failed_socket_does_not_delay_probes);
+        tcase_add_test(tc, probes_after_suspend);
+        tcase_add_test(tc, probes_after_suspend_without_memberlist);
+        tcase_add_loop_test(tc, probes_and_drops_stale_requests_after_stall, 0, 2);
+        tcase_add_loop_test(tc, lower_mac_wins_simultaneous_probes, 0, 2);
+        tcase_add_loop_test(tc, closes_while_probing, 0, 12);
         suite_add_tcase(s, tc);
         return s;
 }
