@@ -13,9 +13,9 @@
 #include "test/lib/unit.h"
 
 /* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is NULL. */
-static struct candidate_list *line_of(struct candidate_list_table *known, const char *text)
+static struct candidate_list *list_of(struct candidate_list_table *table, const char *text)
 {
-        struct candidate_list_entry places[8] = { 0 };
+        struct candidate_list_entry entries[8] = { 0 };
         const char *names[8][4];
         char *copy = strdup(text), *save, *more;
         struct candidate_list *l;
@@ -24,14 +24,14 @@ static struct candidate_list *line_of(struct candidate_list_table *known, const 
         for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save), n++) {
                 char *interfaces = strchr(one, ':');
 
-                places[n] = (struct candidate_list_entry){ one, names[n], 0 };
+                entries[n] = (struct candidate_list_entry){ one, names[n], 0 };
                 if (!interfaces)
                         continue;
                 *interfaces++ = '\0';
                 for (char *i = strtok_r(interfaces, ",", &more); i; i = strtok_r(NULL, ",", &more))
-                        names[n][places[n].n_interfaces++] = i;
+                        names[n][entries[n].n_interfaces++] = i;
         }
-        ck_assert_int_eq(candidate_list_get(&l, known, places, n), 0);
+        ck_assert_int_eq(candidate_list_get(&l, table, entries, n), 0);
         free(copy);
         return l;
 }
@@ -49,12 +49,12 @@ static const struct {
         { "n1:eth0 n2", "n1 n2:eth0" },
 };
 
-START_TEST(each_is_kept_once)
+START_TEST(equal_lists_are_interned)
 {
-        struct candidate_list_table known = { 0 };
-        struct candidate_list *a = line_of(&known, differences[_i].one), *b = line_of(&known, differences[_i].other);
-        struct candidate_list *again = line_of(&known, differences[_i].one),
-                    *apart = line_of(NULL, differences[_i].one);
+        struct candidate_list_table table = { 0 };
+        struct candidate_list *a = list_of(&table, differences[_i].one), *b = list_of(&table, differences[_i].other);
+        struct candidate_list *again = list_of(&table, differences[_i].one),
+                    *apart = list_of(NULL, differences[_i].one);
 
         ck_assert_ptr_eq(a, again);
         ck_assert_ptr_ne(a, b);
@@ -62,7 +62,7 @@ START_TEST(each_is_kept_once)
         ck_assert_uint_ne(a->digest, b->digest);
         ck_assert_uint_eq(a->digest, apart->digest);
         candidate_list_unref(a);
-        candidate_list_table_fini(&known); /* Lists that are still referenced outlive the table. */
+        candidate_list_table_fini(&table); /* Lists that are still referenced outlive the table. */
         ck_assert_str_eq(again->entries[0].node, "n1");
         candidate_list_unref(again);
         candidate_list_unref(b);
@@ -70,7 +70,7 @@ START_TEST(each_is_kept_once)
 }
 END_TEST
 
-START_TEST(nobody_is_no_line)
+START_TEST(empty_list_is_null)
 {
         struct candidate_list *l;
 
@@ -82,28 +82,28 @@ START_TEST(nobody_is_no_line)
 }
 END_TEST
 
-START_TEST(those_that_nobody_has_are_let_go)
+START_TEST(unreferenced_lists_are_freed)
 {
-        struct candidate_list_table known = { 0 };
-        struct candidate_list *kept = line_of(&known, "kept");
+        struct candidate_list_table table = { 0 };
+        struct candidate_list *kept = list_of(&table, "kept");
         char name[16];
 
         for (unsigned i = 0; i < 1000; i++) {
                 (void)snprintf(name, sizeof(name), "n%u", i);
-                candidate_list_unref(line_of(&known, name));
-                ck_assert_uint_le(known.n_after_sweep, 2);
+                candidate_list_unref(list_of(&table, name));
+                ck_assert_uint_le(table.n_after_sweep, 2);
         }
-        ck_assert_ptr_eq(line_of(&known, "kept"), kept);
+        ck_assert_ptr_eq(list_of(&table, "kept"), kept);
         candidate_list_unref(kept);
         candidate_list_unref(kept);
-        candidate_list_table_fini(&known);
+        candidate_list_table_fini(&table);
 }
 END_TEST
 
 /* This thread reads and releases lists while the main thread creates lists and frees unreferenced lists. The
  * mailbox orders memory accesses in one direction only, so the reference counts must provide the ordering in
  * the other direction. */
-static void other_loop(void *arg)
+static void consumer_thread(void *arg)
 {
         _Atomic(struct candidate_list *) *box = arg;
 
@@ -121,19 +121,19 @@ static void other_loop(void *arg)
         }
 }
 
-START_TEST(both_loops_share_them)
+START_TEST(lists_are_shared_between_threads)
 {
         _Atomic(struct candidate_list *) box = NULL;
-        struct candidate_list_table known = { 0 };
+        struct candidate_list_table table = { 0 };
         uv_thread_t thread;
         char name[16];
 
-        ck_assert_int_eq(uv_thread_create(&thread, other_loop, &box), 0);
+        ck_assert_int_eq(uv_thread_create(&thread, consumer_thread, &box), 0);
         for (unsigned i = 0; i < 2000; i++) {
                 struct candidate_list *l, *none = NULL;
 
                 (void)snprintf(name, sizeof(name), "n%u n2", i % 50);
-                l = line_of(&known, name);
+                l = list_of(&table, name);
                 while (!atomic_compare_exchange_weak_explicit(
                         &box, &none, l, memory_order_release, memory_order_relaxed)) {
                         none = NULL;
@@ -141,26 +141,26 @@ START_TEST(both_loops_share_them)
                 }
         }
         ck_assert_int_eq(uv_thread_join(&thread), 0);
-        candidate_list_table_fini(&known);
+        candidate_list_table_fini(&table);
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(survives_allocation_failure)
 {
-        const struct candidate_list_entry place = { .node = "n1" };
+        const struct candidate_list_entry entry = { .node = "n1" };
 
         for (unsigned n = 0;; n++) {
-                struct candidate_list_table known = { 0 };
+                struct candidate_list_table table = { 0 };
                 struct candidate_list *l;
                 bool hit;
                 int r;
 
                 alloc_fault_arm(n);
-                r = candidate_list_get(&l, &known, &place, 1);
+                r = candidate_list_get(&l, &table, &entry, 1);
                 hit = alloc_fault_disarm();
                 ck_assert(r == 0 || (hit && r == -ENOMEM && !l));
                 candidate_list_unref(l);
-                candidate_list_table_fini(&known);
+                candidate_list_table_fini(&table);
                 if (!hit)
                         break;
         }
@@ -172,11 +172,11 @@ int main(void)
         Suite *s = suite_create("line");
         TCase *tc = tcase_create("line");
 
-        tcase_add_loop_test(tc, each_is_kept_once, 0, (int)ARRAY_LEN(differences));
-        tcase_add_test(tc, nobody_is_no_line);
-        tcase_add_test(tc, those_that_nobody_has_are_let_go);
-        tcase_add_test(tc, both_loops_share_them);
-        tcase_add_test(tc, no_memory);
+        tcase_add_loop_test(tc, equal_lists_are_interned, 0, (int)ARRAY_LEN(differences));
+        tcase_add_test(tc, empty_list_is_null);
+        tcase_add_test(tc, unreferenced_lists_are_freed);
+        tcase_add_test(tc, lists_are_shared_between_threads);
+        tcase_add_test(tc, survives_allocation_failure);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -22,11 +22,11 @@ static struct ip ip_of(const char *text)
 static int add_ip(struct desired *d, struct ip ip, const char *names)
 {
         const char *v[8];
-        char text[64], *rest = text;
+        char text[64], *remaining = text;
         size_t n = 0;
 
         (void)snprintf(text, sizeof(text), "%s", names);
-        while (*names && (v[n] = strsep(&rest, ",")))
+        while (*names && (v[n] = strsep(&remaining, ",")))
                 n++;
         return desired_add(d, &ip, v, n);
 }
@@ -39,7 +39,7 @@ static int add(struct desired *d, const char *ip_text, const char *names)
 static const struct {
         /* The interfaces of two additions of the same VIP, and the expected result. */
         const char *first, *second, *want;
-} unite_cases[] = {
+} merge_cases[] = {
         { "eth0", "eth0", "eth0" },
         { "eth0", "eth1", "eth0,eth1" },
         { "eth1", "eth0", "eth0,eth1" },
@@ -50,7 +50,7 @@ static const struct {
         { "", "", "" },
 };
 
-START_TEST(unites)
+START_TEST(adding_twice_merges_interfaces)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         const struct desired_vip *v;
@@ -58,8 +58,8 @@ START_TEST(unites)
         char got[64] = "";
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
-        ck_assert_int_eq(add(d, "192.0.2.1", unite_cases[_i].first), 0);
-        ck_assert_int_eq(add(d, "192.0.2.1", unite_cases[_i].second), 0);
+        ck_assert_int_eq(add(d, "192.0.2.1", merge_cases[_i].first), 0);
+        ck_assert_int_eq(add(d, "192.0.2.1", merge_cases[_i].second), 0);
         desired_seal(d);
         ck_assert_uint_eq(d->n, 1);
         v = desired_find(d, &ip);
@@ -69,14 +69,14 @@ START_TEST(unites)
 
                 (void)snprintf(got + len, sizeof(got) - len, "%s%s", i ? "," : "", v->interfaces[i]);
         }
-        ck_assert_str_eq(got, unite_cases[_i].want);
+        ck_assert_str_eq(got, merge_cases[_i].want);
         ck_assert(desired_vip_allows(v, "zz9") == (v->n_interfaces == 0));
         for (size_t i = 0; i < v->n_interfaces; i++)
                 ck_assert(desired_vip_allows(v, v->interfaces[i]));
 }
 END_TEST
 
-START_TEST(finds_all_and_only_those)
+START_TEST(finds_exactly_the_added_vips)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct rng rng = { 3 };
@@ -102,7 +102,7 @@ START_TEST(finds_all_and_only_those)
 }
 END_TEST
 
-START_TEST(empty)
+START_TEST(empty_set_finds_nothing)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct ip ip = ip_of("192.0.2.1");
@@ -116,23 +116,23 @@ START_TEST(empty)
 END_TEST
 
 static uint64_t digest_of(
-        const char *first, const char *second, const char *interfaces, struct candidate_list_entry place, bool ask)
+        const char *first, const char *second, const char *interfaces, struct candidate_list_entry entry, bool probe_first)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct ip ip = ip_of("192.0.2.1");
-        struct candidate_list *line;
+        struct candidate_list *list;
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
         ck_assert_int_eq(add(d, first, interfaces), 0);
         ck_assert_int_eq(add(d, second, interfaces), 0);
-        ck_assert_int_eq(candidate_list_get(&line, NULL, &place, 1), 0);
-        desired_set_candidates(d, &ip, line);
+        ck_assert_int_eq(candidate_list_get(&list, NULL, &entry, 1), 0);
+        desired_set_candidates(d, &ip, list);
         desired_seal(d);
-        d->vips[0].probe_first = ask;
+        d->vips[0].probe_first = probe_first;
         return desired_digest(d);
 }
 
-START_TEST(a_digest_tells_any_difference)
+START_TEST(digest_changes_with_any_difference)
 {
         static const char *const eth0[] = { "eth0" };
         const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" }, n1_eth0 = { "n1", eth0, 1 };
@@ -179,7 +179,7 @@ static int build(struct desired **d)
         return r;
 }
 
-START_TEST(no_memory)
+START_TEST(survives_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct desired *d = NULL;
@@ -202,12 +202,12 @@ int main(void)
         Suite *s = suite_create("desired");
         TCase *tc = tcase_create("set");
 
-        tcase_add_loop_test(tc, unites, 0, (int)ARRAY_LEN(unite_cases));
-        tcase_add_test(tc, finds_all_and_only_those);
-        tcase_add_test(tc, empty);
-        tcase_add_test(tc, a_digest_tells_any_difference);
+        tcase_add_loop_test(tc, adding_twice_merges_interfaces, 0, (int)ARRAY_LEN(merge_cases));
+        tcase_add_test(tc, finds_exactly_the_added_vips);
+        tcase_add_test(tc, empty_set_finds_nothing);
+        tcase_add_test(tc, digest_changes_with_any_difference);
         tcase_add_test(tc, names_are_copied);
-        tcase_add_test(tc, no_memory);
+        tcase_add_test(tc, survives_allocation_failure);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -20,12 +20,12 @@ static const struct node_meta_link links[] = {
         { "eth1", { 2, 0, 0, 0, 0, 2 }, false, false, subnets + 2, 1 },
         { "bond0.4094", { 2, 0, 0, 0, 0, 3 }, true, false, NULL, 0 },
 };
-static const struct node_meta whole = { true, true, false, false, false, links, ARRAY_LEN(links) };
+static const struct node_meta sample = { true, true, false, false, false, links, ARRAY_LEN(links) };
 
-START_TEST(what_is_put_is_got)
+START_TEST(encode_decode_round_trip)
 {
         uint8_t bytes[NODE_META_MAX];
-        size_t n = node_meta_encode(bytes, &whole);
+        size_t n = node_meta_encode(bytes, &sample);
         struct node_meta *m = node_meta_decode(bytes, n);
 
         ck_assert_ptr_nonnull(m);
@@ -46,7 +46,7 @@ START_TEST(what_is_put_is_got)
 END_TEST
 
 /* The encoding must not change, because speakers of different versions exchange metadata. */
-START_TEST(layout)
+START_TEST(encoding_is_stable)
 {
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
                 'h', '0', 1, 4, 24, 192, 0, 2 };
@@ -65,10 +65,10 @@ START_TEST(layout)
 }
 END_TEST
 
-START_TEST(cut_or_changed_is_nobodys)
+START_TEST(truncated_or_corrupt_input_is_handled)
 {
         uint8_t bytes[NODE_META_MAX];
-        size_t n = node_meta_encode(bytes, &whole);
+        size_t n = node_meta_encode(bytes, &sample);
 
         for (size_t cut = 0; cut < n; cut++) {
                 struct node_meta *m = node_meta_decode(bytes, cut);
@@ -90,7 +90,7 @@ START_TEST(cut_or_changed_is_nobodys)
 }
 END_TEST
 
-START_TEST(too_many_links_are_cut)
+START_TEST(excess_links_are_omitted)
 {
         static struct node_meta_link many[40];
         uint8_t bytes[NODE_META_MAX];
@@ -120,8 +120,8 @@ END_TEST
 
 static const struct {
         const char *what, *ip, *interface;
-        enum node_meta_reach able;
-} able_cases[] = {
+        enum node_meta_reach reach;
+} reachability_cases[] = {
         { "on the subnet", "192.0.2.77", NULL, NODE_META_REACHABLE },
         { "on the subnet, named", "192.0.2.77", "eth0", NODE_META_REACHABLE },
         { "its link is down", "10.200.0.1", "eth1", NODE_META_UNREACHABLE },
@@ -132,15 +132,15 @@ static const struct {
         { "IPv6 elsewhere", "2001:db8:1::1", "eth0", NODE_META_OFF_SUBNET },
 };
 
-START_TEST(able)
+START_TEST(reachability_depends_on_links_and_subnets)
 {
-        const char *const names[] = { able_cases[_i].interface };
+        const char *const names[] = { reachability_cases[_i].interface };
         size_t n = names[0] ? 1 : 0;
-        struct node_meta m = whole;
+        struct node_meta m = sample;
         struct ip ip;
 
-        ck_assert_int_eq(ip_parse(&ip, able_cases[_i].ip), 0);
-        ck_assert_msg(node_meta_reachability(&m, &ip, names, n) == able_cases[_i].able, "%s", able_cases[_i].what);
+        ck_assert_int_eq(ip_parse(&ip, reachability_cases[_i].ip), 0);
+        ck_assert_msg(node_meta_reachability(&m, &ip, names, n) == reachability_cases[_i].reach, "%s", reachability_cases[_i].what);
         m.truncated = true;
         ck_assert(node_meta_reachability(&m, &ip, names, n) == NODE_META_REACHABLE);
         m = (struct node_meta){ .native = false };
@@ -152,8 +152,8 @@ static const struct {
         const char *what;
         /* The other node's subnet, and the local interface to check (NULL for any). */
         const char *subnet, *interface;
-        bool up, meets;
-} meets_cases[] = {
+        bool up, shared;
+} shared_subnet_cases[] = {
         { "the same subnet", "192.0.2.0/24", NULL, true, true },
         { "on the named one", "192.0.2.0/24", "eth0", true, true },
         { "not on the named one", "192.0.2.0/24", "eth1", true, false },
@@ -164,40 +164,40 @@ static const struct {
         { "ours is", "10.128.0.0/9", NULL, true, false },
 };
 
-START_TEST(meets)
+START_TEST(detects_shared_subnet)
 {
-        const char *const names[] = { meets_cases[_i].interface };
+        const char *const names[] = { shared_subnet_cases[_i].interface };
         size_t n = names[0] ? 1 : 0;
         struct ip_prefix subnet;
         const struct node_meta_link link = {
-                .name = "br0", .up = meets_cases[_i].up, .subnets = &subnet, .n_subnets = 1
+                .name = "br0", .up = shared_subnet_cases[_i].up, .subnets = &subnet, .n_subnets = 1
         };
         const struct node_meta other = { .native = true, .links = &link, .n_links = 1 }, none = { .native = false };
         struct err e;
 
-        ck_assert_int_eq(ip_prefix_parse(&subnet, meets_cases[_i].subnet, &e), 0);
+        ck_assert_int_eq(ip_prefix_parse(&subnet, shared_subnet_cases[_i].subnet, &e), 0);
         ck_assert_msg(
-                node_meta_shares_subnet(&whole, names, n, &other) == meets_cases[_i].meets, "%s", meets_cases[_i].what);
-        ck_assert(!node_meta_shares_subnet(&whole, names, n, &none) && !node_meta_shares_subnet(&none, names, n, &whole));
+                node_meta_shares_subnet(&sample, names, n, &other) == shared_subnet_cases[_i].shared, "%s", shared_subnet_cases[_i].what);
+        ck_assert(!node_meta_shares_subnet(&sample, names, n, &none) && !node_meta_shares_subnet(&none, names, n, &sample));
 }
 END_TEST
 
 /* ---- the control loop's member list ---- */
 
-struct heard {
+struct change_log {
         char text[128];
 };
 
 static void on_change(void *ctx, const char *node, const struct ip *ip, bool joined)
 {
-        struct heard *h = ctx;
+        struct change_log *h = ctx;
 
         (void)ip;
         (void)snprintf(h->text + strlen(h->text), sizeof(h->text) - strlen(h->text), "%s%s",
                 joined ? "+" : "-", node);
 }
 
-START_TEST(roster_tells_who_came_and_went)
+START_TEST(members_reports_joins_and_leaves)
 {
         static const char *const eth1[] = { "eth1" };
         const struct node_meta_link eth0 = { .name = "eth0", .up = true };
@@ -207,7 +207,7 @@ START_TEST(roster_tells_who_came_and_went)
         struct dataplane_member m[] = { { .name = "b", .alive = true },
                 { .name = "a", .alive = true, .self = true }, { .name = "c", .alive = false } };
         struct control_members r = { .known = false };
-        struct heard h = { "" };
+        struct change_log h = { "" };
 
         ck_assert(!control_members_has(&r, "a"));
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
@@ -251,14 +251,14 @@ END_TEST
 
 /* Otherwise, after a switch restart, a truncated candidate list could omit the only nodes that are on the
  * VIP's LAN. */
-START_TEST(roster_counts_a_link_that_has_just_come_back)
+START_TEST(members_counts_dampened_link_as_reachable)
 {
         const struct ip ip = { IP_V4, { 10, 0, 0, 7 } };
         const struct ip_prefix lan = { { IP_V4, { 10 } }, 24 };
         const struct node_meta_link eth0 = { .name = "eth0", .dampened = _i, .subnets = &lan, .n_subnets = 1 };
         uint8_t meta[NODE_META_MAX];
         struct control_members r = { 0 };
-        struct heard h = { "" };
+        struct change_log h = { "" };
         struct dataplane_member m = { .name = "a", .alive = true, .meta = meta };
 
         m.n_meta = node_meta_encode(meta, &(struct node_meta){ .links = &eth0, .n_links = 1 });
@@ -273,14 +273,14 @@ static Suite *suite(void)
         Suite *s = suite_create("meta");
         TCase *t = tcase_create("meta");
 
-        tcase_add_test(t, what_is_put_is_got);
-        tcase_add_test(t, layout);
-        tcase_add_test(t, cut_or_changed_is_nobodys);
-        tcase_add_test(t, too_many_links_are_cut);
-        tcase_add_loop_test(t, able, 0, (int)ARRAY_LEN(able_cases));
-        tcase_add_loop_test(t, meets, 0, (int)ARRAY_LEN(meets_cases));
-        tcase_add_test(t, roster_tells_who_came_and_went);
-        tcase_add_loop_test(t, roster_counts_a_link_that_has_just_come_back, 0, 2);
+        tcase_add_test(t, encode_decode_round_trip);
+        tcase_add_test(t, encoding_is_stable);
+        tcase_add_test(t, truncated_or_corrupt_input_is_handled);
+        tcase_add_test(t, excess_links_are_omitted);
+        tcase_add_loop_test(t, reachability_depends_on_links_and_subnets, 0, (int)ARRAY_LEN(reachability_cases));
+        tcase_add_loop_test(t, detects_shared_subnet, 0, (int)ARRAY_LEN(shared_subnet_cases));
+        tcase_add_test(t, members_reports_joins_and_leaves);
+        tcase_add_loop_test(t, members_counts_dampened_link_as_reachable, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }
