@@ -14,7 +14,7 @@
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 
-static struct swim_addr at(unsigned i)
+static struct swim_addr peer_addr(unsigned i)
 {
         return (struct swim_addr){ { IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } }, 7946 };
 }
@@ -26,19 +26,19 @@ static bool in_set(void *ctx, const struct swim_addr *a)
         return strchr(members, a->ip.b[3]) != NULL;
 }
 
-static void set(struct join_list *j, const char *peers, uint64_t now)
+static void set_peers(struct join_list *j, const char *peers, uint64_t now)
 {
         struct swim_addr list[64];
         size_t n = strlen(peers);
 
         for (size_t i = 0; i < n; i++)
-                list[i] = at((unsigned char)peers[i]);
+                list[i] = peer_addr((unsigned char)peers[i]);
         ck_assert_int_eq(join_set_peers(j, list, n, now), 0);
 }
 
 /* Checks that exactly the peers in @want are dialed at @now, given the live @members. Each peer is one
  * letter. Peers in @ok succeed; the others connect but fail the exchange. */
-static void expect(struct join_list *j, uint64_t now, const char *members, const char *ok, const char *want)
+static void expect_dials(struct join_list *j, uint64_t now, const char *members, const char *ok, const char *want)
 {
         char got[64] = "", set_of[64];
         struct swim_addr to;
@@ -49,29 +49,29 @@ static void expect(struct join_list *j, uint64_t now, const char *members, const
                 got[n++] = (char)to.ip.b[3];
         ck_assert_msg(strcmp(got, want) == 0, "at %d: \"%s\", expected \"%s\"", (int)now, got, want);
         for (size_t i = 0; i < n; i++) {
-                to = at((unsigned char)got[i]);
+                to = peer_addr((unsigned char)got[i]);
                 join_done(j, &to, strchr(ok, got[i]) ? JOIN_OK : JOIN_EXCHANGE_FAILED, now);
         }
 }
 
-START_TEST(dials_who_is_out)
+START_TEST(dials_peers_that_are_not_members)
 {
         struct join_list j;
 
         join_list_init(&j, 1);
         ck_assert(join_deadline(&j) == UINT64_MAX && !join_first_pass_done(&j));
-        set(&j, "dbcab", 1000);
+        set_peers(&j, "dbcab", 1000);
         ck_assert(join_deadline(&j) == 1000 && !join_first_pass_done(&j));
-        expect(&j, 1000, "b", "", "acd");
+        expect_dials(&j, 1000, "b", "", "acd");
         ck_assert(join_first_pass_done(&j) && join_count_missing(&j) == 3);
-        expect(&j, 1000, "b", "", "");
+        expect_dials(&j, 1000, "b", "", "");
         ck_assert_uint_eq(join_deadline(&j), 2000);
-        expect(&j, 1999, "b", "", "");
-        expect(&j, 3000, "b", "d", "acd"); /* the first backoff is about one second */
+        expect_dials(&j, 1999, "b", "", "");
+        expect_dials(&j, 3000, "b", "d", "acd"); /* the first backoff is about one second */
         ck_assert_uint_eq(join_count_missing(&j), 2);
-        expect(&j, 4100, "bd", "", ""); /* the second backoff is about two seconds */
-        expect(&j, 5600, "bd", "", "ac");
-        expect(&j, 6700, "d", "", "b"); /* b is no longer a member and is dialed at once */
+        expect_dials(&j, 4100, "bd", "", ""); /* the second backoff is about two seconds */
+        expect_dials(&j, 5600, "bd", "", "ac");
+        expect_dials(&j, 6700, "d", "", "b"); /* b is no longer a member and is dialed at once */
         join_list_fini(&j);
 }
 END_TEST
@@ -80,8 +80,8 @@ static const struct {
         const char *name;
         unsigned peers;
         enum join_result end;
-        unsigned least, most; /* bounds on the dials per peer in ten minutes */
-} paces[] = {
+        unsigned min, max; /* bounds on the dials per peer in ten minutes */
+} retry_cases[] = {
         { "has another key", 3, JOIN_EXCHANGE_FAILED, 50, 80 },
         { "is gone", 3, JOIN_UNREACHABLE, 250, 620 },
         { "is gone, of many", 100, JOIN_UNREACHABLE, 90, 130 },
@@ -89,70 +89,70 @@ static const struct {
         { "says yes, and stays out", 3, JOIN_OK, 50, 80 },
 };
 
-START_TEST(it_goes_on_for_ever)
+START_TEST(retries_forever_at_expected_rate)
 {
         struct swim_addr list[1000], to;
-        unsigned n = 0, peers = paces[_i].peers;
+        unsigned n = 0, peers = retry_cases[_i].peers;
         struct join_list j;
 
         join_list_init(&j, 2);
         for (unsigned i = 0; i < peers; i++)
-                list[i] = at(i + 1);
+                list[i] = peer_addr(i + 1);
         ck_assert_int_eq(join_set_peers(&j, list, peers, 0), 0);
         for (uint64_t now = 0; now < 600000; now += 100)
                 while (join_next(&j, in_set, (char[]){ "" }, now, &to)) {
-                        join_done(&j, &to, paces[_i].end, now);
+                        join_done(&j, &to, retry_cases[_i].end, now);
                         n++;
                 }
         n /= peers;
         ck_assert_msg(
-                n >= paces[_i].least && n <= paces[_i].most, "%s: %u in ten minutes", paces[_i].name, n);
+                n >= retry_cases[_i].min && n <= retry_cases[_i].max, "%s: %u in ten minutes", retry_cases[_i].name, n);
         join_list_fini(&j);
 }
 END_TEST
 
-START_TEST(lists_change)
+START_TEST(peer_list_change_keeps_backoff)
 {
         struct join_list j;
         struct swim_addr to;
 
         join_list_init(&j, 3);
-        set(&j, "ab", 0);
-        expect(&j, 0, "", "", "ab");
-        set(&j, "bc", 10); /* b has just failed and keeps its backoff */
-        expect(&j, 10, "", "", "c");
-        set(&j, "", 20);
+        set_peers(&j, "ab", 0);
+        expect_dials(&j, 0, "", "", "ab");
+        set_peers(&j, "bc", 10); /* b has just failed and keeps its backoff */
+        expect_dials(&j, 10, "", "", "c");
+        set_peers(&j, "", 20);
         ck_assert(join_deadline(&j) == UINT64_MAX);
-        expect(&j, 2000, "", "", "");
-        set(&j, "x", 3000);
+        expect_dials(&j, 2000, "", "", "");
+        set_peers(&j, "x", 3000);
         ck_assert(join_next(&j, in_set, (char[]){ "" }, 3000, &to));
-        set(&j, "x", 3000); /* x is being dialed and is not dialed twice */
-        expect(&j, 3000, "", "", "");
-        set(&j, "y", 3000);
+        set_peers(&j, "x", 3000); /* x is being dialed and is not dialed twice */
+        expect_dials(&j, 3000, "", "", "");
+        set_peers(&j, "y", 3000);
         join_done(&j, &to, JOIN_OK, 3001); /* x is no longer listed, but its success still counts */
         ck_assert(join_first_pass_done(&j) && j.n_dialing == 0);
         join_list_fini(&j);
 }
 END_TEST
 
-START_TEST(an_empty_list_is_settled)
+START_TEST(empty_list_completes_first_pass)
 {
         struct join_list j;
 
         join_list_init(&j, 4);
-        set(&j, "", 0);
+        set_peers(&j, "", 0);
         ck_assert(join_first_pass_done(&j));
         join_list_fini(&j);
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_keeps_list)
 {
         struct join_list j;
-        struct swim_addr one = at(1);
+        struct swim_addr one = peer_addr(1);
 
         join_list_init(&j, 5);
-        set(&j, "a", 0);
+        set_peers(&j, "a", 0);
         alloc_fault_arm(0);
         ck_assert_int_eq(join_set_peers(&j, &one, 1, 0), -ENOMEM);
         ck_assert(alloc_fault_disarm());
@@ -179,7 +179,7 @@ static const char *path_of(const char *name)
         return path;
 }
 
-static void put(const char *name, const char *bytes, size_t n)
+static void write_file(const char *name, const char *bytes, size_t n)
 {
         int fd = open(path_of(name), O_WRONLY | O_CREAT | O_TRUNC, 0600);
 
@@ -195,7 +195,7 @@ static void remove_dir(void)
         (void)rmdir(dir);
 }
 
-START_TEST(reads_the_secret)
+START_TEST(loads_secret_file)
 {
         struct keyring k = { .n = 0 };
         struct err e = { "" };
@@ -206,23 +206,23 @@ START_TEST(reads_the_secret)
         ck_assert_uint_eq(k.n, 0);
         ck_assert_int_eq(config_files_load_key(&k, dir, &e), -ENOENT);
         ck_assert_msg(strstr(e.text, "/secretkey: No such file"), "%s", e.text);
-        put("secretkey", "", 0);
+        write_file("secretkey", "", 0);
         ck_assert_int_eq(config_files_load_key(&k, dir, &e), 0);
         ck_assert_uint_eq(k.n, 0);
-        put("secretkey", "abc\n", 4);
+        write_file("secretkey", "abc\n", 4);
         ck_assert_int_eq(config_files_load_key(&k, dir, &e), 0);
         hex_expect("abc", k.keys[0].bytes, 32,
                 "6162630ae3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b");
-        put("secretkey", "xyz", 3); /* after a change, the old key is still accepted */
+        write_file("secretkey", "xyz", 3); /* after a change, the old key is still accepted */
         ck_assert_int_eq(config_files_load_key(&k, dir, &e), 0);
         ck_assert(k.n == 2 && k.keys[0].bytes[0] == 'x' && k.keys[1].bytes[0] == 'a');
-        put("secretkey", large, sizeof(large));
+        write_file("secretkey", large, sizeof(large));
         ck_assert_int_eq(config_files_load_key(&k, dir, &e), -E2BIG);
         remove_dir();
 }
 END_TEST
 
-START_TEST(reads_the_tuning)
+START_TEST(loads_tuning_file)
 {
         struct tuning t;
         struct err e = { "" };
@@ -232,10 +232,10 @@ START_TEST(reads_the_tuning)
         ck_assert_uint_eq(t.probe_interval, 1000);
         ck_assert_int_eq(config_files_load_tuning(&t, true, path_of("config.json"), &e), 0);
         ck_assert_uint_eq(t.probe_interval, 5000);
-        put("config.json", "{\"GossipNodes\":5}", 17);
+        write_file("config.json", "{\"GossipNodes\":5}", 17);
         ck_assert_int_eq(config_files_load_tuning(&t, true, path_of("config.json"), &e), 1);
         ck_assert(t.probe_interval == 1000 && t.gossip_nodes == 5);
-        put("config.json", "{\"GossipNodes\":0}", 17);
+        write_file("config.json", "{\"GossipNodes\":0}", 17);
         ck_assert_int_eq(config_files_load_tuning(&t, false, path_of("config.json"), &e), -EINVAL);
         ck_assert_msg(strstr(e.text, "config.json: GossipNodes"), "%s", e.text);
         ck_assert_int_eq(config_files_load_tuning(&t, false, dir, &e), -EISDIR);
@@ -248,13 +248,13 @@ int main(void)
         Suite *s = suite_create("joins");
         TCase *tc = tcase_create("all");
 
-        tcase_add_test(tc, dials_who_is_out);
-        tcase_add_loop_test(tc, it_goes_on_for_ever, 0, ARRAY_LEN(paces));
-        tcase_add_test(tc, lists_change);
-        tcase_add_test(tc, an_empty_list_is_settled);
-        tcase_add_test(tc, no_memory);
-        tcase_add_test(tc, reads_the_secret);
-        tcase_add_test(tc, reads_the_tuning);
+        tcase_add_test(tc, dials_peers_that_are_not_members);
+        tcase_add_loop_test(tc, retries_forever_at_expected_rate, 0, ARRAY_LEN(retry_cases));
+        tcase_add_test(tc, peer_list_change_keeps_backoff);
+        tcase_add_test(tc, empty_list_completes_first_pass);
+        tcase_add_test(tc, allocation_failure_keeps_list);
+        tcase_add_test(tc, loads_secret_file);
+        tcase_add_test(tc, loads_tuning_file);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

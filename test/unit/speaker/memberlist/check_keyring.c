@@ -15,10 +15,10 @@ static struct packet_conf conf_of(const struct keyring *keys, const char *label,
         return (struct packet_conf){ label, keys, true, true, compress, 0 };
 }
 
-START_TEST(derives)
+START_TEST(derives_both_key_variants)
 {
         static const struct {
-                const char *secret, *before, *now; /* sha256 is the output of sha256sum */
+                const char *secret, *legacy, *sha256; /* sha256 is the output of sha256sum */
         } rows[] = {
                 { "abc", "616263e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b78",
                         "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" },
@@ -45,8 +45,8 @@ START_TEST(derives)
                         keyring_derive(&key, (const uint8_t *)rows[i].secret, strlen(rows[i].secret)), 0);
                 ck_assert(key.has_sha256);
                 ck_assert_uint_eq(key.n, 32);
-                hex_expect(rows[i].secret, key.bytes, key.n, rows[i].before);
-                hex_expect(rows[i].secret, key.sha256, sizeof(key.sha256), rows[i].now);
+                hex_expect(rows[i].secret, key.bytes, key.n, rows[i].legacy);
+                hex_expect(rows[i].secret, key.sha256, sizeof(key.sha256), rows[i].sha256);
         }
         key.n = 99;
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"", 0), -EINVAL);
@@ -55,19 +55,19 @@ START_TEST(derives)
 END_TEST
 
 /* The expected bytes are a datagram from a MetalLB 0.16.1 cluster. */
-START_TEST(metallb_datagram)
+START_TEST(encrypts_like_metallb)
 {
         static const uint8_t a0[PACKET_NONCE_LEN] = { 0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8,
                 0xa9, 0xaa, 0xab };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *plain = NULL;
-        struct keyring ring = { .n = 0 };
+        struct keyring keys = { .n = 0 };
         struct keyring_key key;
-        struct packet_conf c = conf_of(&ring, NULL, false);
+        struct packet_conf c = conf_of(&keys, NULL, false);
         size_t n;
 
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"AAECAwQFBgcICQoLDA0ODw", 22), 0);
-        ck_assert_int_eq(keyring_use(&ring, &key), 0);
+        ck_assert_int_eq(keyring_use(&keys, &key), 0);
         plain = hex_bytes("0383a446726f6da26e31ab496e6361726e6174696f6e01a44e6f6465a26e32", &n);
         ck_assert_int_eq(packet_encode(&out, &c, plain, n, false, a0), 0);
         hex_expect("suspect", out.p, out.len,
@@ -84,7 +84,7 @@ static struct keyring_key key_of(char c)
         return k;
 }
 
-static void ring_is(const struct keyring *k, const char *want)
+static void expect_keys(const struct keyring *k, const char *want)
 {
         char got[KEYRING_MAX + 1] = "";
 
@@ -93,54 +93,54 @@ static void ring_is(const struct keyring *k, const char *want)
         ck_assert_str_eq(got, want);
 }
 
-START_TEST(keyring_order)
+START_TEST(use_add_and_remove_keep_key_order)
 {
-        struct keyring ring = { .n = 0 };
+        struct keyring keys = { .n = 0 };
         struct keyring_key k;
 
         for (const char *p = "abc"; *p; p++) {
                 k = key_of(*p);
-                ck_assert_int_eq(keyring_add(&ring, &k), 0);
-                ck_assert_int_eq(keyring_add(&ring, &k), 0);
+                ck_assert_int_eq(keyring_add(&keys, &k), 0);
+                ck_assert_int_eq(keyring_add(&keys, &k), 0);
         }
-        ring_is(&ring, "abc");
-        ck_assert_int_eq(keyring_use(&ring, &k), 0);
-        ring_is(&ring, "cab");
-        ck_assert_int_eq(keyring_use(&ring, &ring.keys[2]), 0);
-        ring_is(&ring, "bca");
+        expect_keys(&keys, "abc");
+        ck_assert_int_eq(keyring_use(&keys, &k), 0);
+        expect_keys(&keys, "cab");
+        ck_assert_int_eq(keyring_use(&keys, &keys.keys[2]), 0);
+        expect_keys(&keys, "bca");
         k = key_of('d');
-        ck_assert_int_eq(keyring_use(&ring, &k), 0);
-        ring_is(&ring, "dbca");
-        keyring_remove(&ring, &k);
-        ring_is(&ring, "dbca");
+        ck_assert_int_eq(keyring_use(&keys, &k), 0);
+        expect_keys(&keys, "dbca");
+        keyring_remove(&keys, &k);
+        expect_keys(&keys, "dbca");
         k = key_of('c');
-        keyring_remove(&ring, &k);
-        keyring_remove(&ring, &k);
-        ring_is(&ring, "dba");
+        keyring_remove(&keys, &k);
+        keyring_remove(&keys, &k);
+        expect_keys(&keys, "dba");
         for (const char *p = "efghi"; *p; p++) {
                 k = key_of(*p);
-                ck_assert_int_eq(keyring_add(&ring, &k), 0);
+                ck_assert_int_eq(keyring_add(&keys, &k), 0);
         }
         k = key_of('j');
-        ck_assert_int_eq(keyring_add(&ring, &k), -ENOSPC);
-        ck_assert_int_eq(keyring_use(&ring, &k), -ENOSPC);
-        ring_is(&ring, "dbaefghi");
+        ck_assert_int_eq(keyring_add(&keys, &k), -ENOSPC);
+        ck_assert_int_eq(keyring_use(&keys, &k), -ENOSPC);
+        expect_keys(&keys, "dbaefghi");
         k = key_of('i');
-        ck_assert_int_eq(keyring_use(&ring, &k), 0);
-        ring_is(&ring, "idbaefgh");
+        ck_assert_int_eq(keyring_use(&keys, &k), 0);
+        expect_keys(&keys, "idbaefgh");
         k.n = 17;
-        ck_assert_int_eq(keyring_use(&ring, &k), -EINVAL);
-        ck_assert_int_eq(keyring_add(&ring, &k), -EINVAL);
-        keyring_wipe(&ring);
-        ring_is(&ring, "");
-        ck_assert_int_eq(ring.keys[3].bytes[7], 0);
+        ck_assert_int_eq(keyring_use(&keys, &k), -EINVAL);
+        ck_assert_int_eq(keyring_add(&keys, &k), -EINVAL);
+        keyring_wipe(&keys);
+        expect_keys(&keys, "");
+        ck_assert_int_eq(keys.keys[3].bytes[7], 0);
 }
 END_TEST
 
-START_TEST(keyring_change)
+START_TEST(staging_replaces_secondary_keys)
 {
         static const struct {
-                char offered;
+                char staged;
                 int want;
                 const char *after, *used;
         } steps[] = {
@@ -149,36 +149,36 @@ START_TEST(keyring_change)
                 { 'c', 1, "bc", "cb" }, /* Old keys do not accumulate, so any number of rotations works. */
                 { 'b', 1, "cb", "bc" },
         };
-        struct keyring ring = { .n = 0 };
+        struct keyring keys = { .n = 0 };
         struct keyring_key k = key_of('a');
 
-        ck_assert_int_eq(keyring_stage(&ring, &k), 1);
-        ring_is(&ring, "a");
+        ck_assert_int_eq(keyring_stage(&keys, &k), 1);
+        expect_keys(&keys, "a");
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-                k = key_of(steps[i].offered);
-                ck_assert_int_eq(keyring_stage(&ring, &k), steps[i].want);
-                ring_is(&ring, steps[i].after);
-                ck_assert_int_eq(keyring_use(&ring, &k), 0);
-                ring_is(&ring, steps[i].used);
+                k = key_of(steps[i].staged);
+                ck_assert_int_eq(keyring_stage(&keys, &k), steps[i].want);
+                expect_keys(&keys, steps[i].after);
+                ck_assert_int_eq(keyring_use(&keys, &k), 0);
+                expect_keys(&keys, steps[i].used);
         }
         k.n = 17;
-        ck_assert_int_eq(keyring_stage(&ring, &k), -EINVAL);
-        ring_is(&ring, "bc");
+        ck_assert_int_eq(keyring_stage(&keys, &k), -EINVAL);
+        expect_keys(&keys, "bc");
 }
 END_TEST
 
 /* During a key rotation, members with the old primary key and members with the new one can decrypt each
  * other's messages. */
-START_TEST(rotation)
+START_TEST(old_and_new_keys_interoperate)
 {
         struct keyring_key old = key_of('o'), new = key_of('n');
-        struct keyring rings[3] = { { { old }, 1, false }, { { old, new }, 2, false },
+        struct keyring keyrings[3] = { { { old }, 1, false }, { { old, new }, 2, false },
                 { { new, old }, 2, false } };
 
         for (int from = 0; from < 3; from++)
                 for (int to = 0; to < 3; to++) {
-                        struct packet_conf a = conf_of(&rings[from], "", false),
-                                           b = conf_of(&rings[to], "", false);
+                        struct packet_conf a = conf_of(&keyrings[from], "", false),
+                                           b = conf_of(&keyrings[to], "", false);
                         CLEANUP(buf_fini) struct buf out = BUF_INIT, scratch = BUF_INIT;
                         struct memberlist_bytes plain;
                         enum packet_drop_reason why;
@@ -194,15 +194,15 @@ END_TEST
 
 /* A peer that encrypts with the staged key may know no other key. Once that key is primary, the previous key
  * is no longer used for any peer. */
-START_TEST(the_next_key)
+START_TEST(replies_with_staged_key_until_it_is_primary)
 {
-        struct keyring ours = { .n = 0 }, theirs = { .n = 0 };
+        struct keyring local = { .n = 0 }, remote = { .n = 0 };
         struct keyring_key old = key_of('o'), new = key_of('n');
-        struct packet_conf a = conf_of(&ours, "", false), b = conf_of(&theirs, "", false);
+        struct packet_conf a = conf_of(&local, "", false), b = conf_of(&remote, "", false);
 
-        ck_assert_int_eq(keyring_stage(&ours, &old), 1);
-        ck_assert_int_eq(keyring_stage(&ours, &new), 1);
-        ck_assert_int_eq(keyring_use(&theirs, &new), 0);
+        ck_assert_int_eq(keyring_stage(&local, &old), 1);
+        ck_assert_int_eq(keyring_stage(&local, &new), 1);
+        ck_assert_int_eq(keyring_use(&remote, &new), 0);
         for (int used = 0; used < 2; used++) {
                 CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT, scratch = BUF_INIT;
                 struct memberlist_bytes plain;
@@ -214,56 +214,56 @@ START_TEST(the_next_key)
                 ck_assert_int_eq(packet_encode(&in, &b, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
                 ck_assert_int_eq(packet_decode(&plain, &a, (uint8_t *)in.p, in.len, &scratch, &why),
                         used ? 0 : KEYRING_VARIANT_NEXT);
-                ck_assert_int_eq(keyring_use(&ours, &new), 0);
+                ck_assert_int_eq(keyring_use(&local, &new), 0);
         }
-        ck_assert_int_eq(keyring_stage(&ours, &old), 1);
-        keyring_remove(&ours, &old);
-        ck_assert(!ours.has_next);
+        ck_assert_int_eq(keyring_stage(&local, &old), 1);
+        keyring_remove(&local, &old);
+        ck_assert(!local.has_next);
 }
 END_TEST
 
 /* One secret gives two key variants. metallb-c decrypts both and reports which one matched. A Go speaker
  * decrypts only its own. */
-START_TEST(both_forms)
+START_TEST(decrypts_and_reports_both_variants)
 {
-        struct keyring ours = { .n = 0 }, theirs[2] = { { .n = 1 }, { .n = 1 } };
+        struct keyring local = { .n = 0 }, remote[2] = { { .n = 1 }, { .n = 1 } };
         struct keyring_key key;
 
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"abc", 3), 0);
-        ck_assert_int_eq(keyring_use(&ours, &key), 0);
-        theirs[0].keys[0] = (struct keyring_key){ .n = 32 };
-        memcpy(theirs[0].keys[0].bytes, key.bytes, 32);
-        theirs[1].keys[0] = (struct keyring_key){ .n = 32 };
-        memcpy(theirs[1].keys[0].bytes, key.sha256, 32);
-        for (int newer = 0; newer < 2; newer++) {
+        ck_assert_int_eq(keyring_use(&local, &key), 0);
+        remote[0].keys[0] = (struct keyring_key){ .n = 32 };
+        memcpy(remote[0].keys[0].bytes, key.bytes, 32);
+        remote[1].keys[0] = (struct keyring_key){ .n = 32 };
+        memcpy(remote[1].keys[0].bytes, key.sha256, 32);
+        for (int use_sha256 = 0; use_sha256 < 2; use_sha256++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
-                struct packet_conf c = conf_of(&ours, "", true);
+                struct packet_conf c = conf_of(&local, "", true);
                 struct packet_stream s = { .outbound = true };
                 struct memberlist_bytes plain;
                 enum packet_drop_reason why;
-                const char *words;
+                const char *error;
 
-                c.key_variant = newer ? KEYRING_VARIANT_SHA256 : 0;
+                c.key_variant = use_sha256 ? KEYRING_VARIANT_SHA256 : 0;
                 ck_assert_int_eq(packet_encode(&out, &c, (const uint8_t *)"\x08hi", 3, true, nonce), 0);
                 ck_assert_int_eq(
                         packet_encode_stream(&stream, &c, true, (const uint8_t *)"\x08hi", 3, nonce), 0);
-                ck_assert_int_eq(packet_decode(&plain, &c, (uint8_t *)out.p, out.len, &scratch, &why), newer);
+                ck_assert_int_eq(packet_decode(&plain, &c, (uint8_t *)out.p, out.len, &scratch, &why), use_sha256);
                 ck_assert_int_eq(
-                        packet_decode_stream(&plain, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words),
-                        newer);
+                        packet_decode_stream(&plain, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &error),
+                        use_sha256);
                 ck_assert_uint_eq(plain.n, 3);
                 for (int i = 0; i < 2; i++) {
-                        struct packet_conf their = conf_of(&theirs[i], "", true);
+                        struct packet_conf remote_conf = conf_of(&remote[i], "", true);
 
                         ck_assert_int_eq(
-                                packet_decode(&plain, &their, (uint8_t *)out.p, out.len, &scratch, &why),
-                                i == newer ? 0 : -EBADMSG);
+                                packet_decode(&plain, &remote_conf, (uint8_t *)out.p, out.len, &scratch, &why),
+                                i == use_sha256 ? 0 : -EBADMSG);
                 }
         }
 }
 END_TEST
 
-START_TEST(who_speaks_how)
+START_TEST(key_hints_remember_last_variant)
 {
         static struct key_hints d;
         struct ip ip = { IP_V4, { 10, 0, 0, 1 } };
@@ -303,14 +303,14 @@ int main(void)
         TCase *tc = tcase_create("all");
 
         tcase_set_timeout(tc, 20);
-        tcase_add_test(tc, derives);
-        tcase_add_test(tc, metallb_datagram);
-        tcase_add_test(tc, keyring_order);
-        tcase_add_test(tc, keyring_change);
-        tcase_add_test(tc, rotation);
-        tcase_add_test(tc, the_next_key);
-        tcase_add_test(tc, both_forms);
-        tcase_add_test(tc, who_speaks_how);
+        tcase_add_test(tc, derives_both_key_variants);
+        tcase_add_test(tc, encrypts_like_metallb);
+        tcase_add_test(tc, use_add_and_remove_keep_key_order);
+        tcase_add_test(tc, staging_replaces_secondary_keys);
+        tcase_add_test(tc, old_and_new_keys_interoperate);
+        tcase_add_test(tc, replies_with_staged_key_until_it_is_primary);
+        tcase_add_test(tc, decrypts_and_reports_both_variants);
+        tcase_add_test(tc, key_hints_remember_last_variant);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -24,7 +24,7 @@ static uint32_t crc_of(const void *bytes, size_t n)
         return ~crc;
 }
 
-static void expect_back(const uint8_t *lzw, size_t n, const uint8_t *plain, size_t n_plain)
+static void expect_decodes_to(const uint8_t *lzw, size_t n, const uint8_t *plain, size_t n_plain)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -46,7 +46,7 @@ static const struct {
                 "00a93c1152e48914274fa808246810a1c281050f265c18d16140" },
 };
 
-START_TEST(short_vectors)
+START_TEST(short_inputs_match_go)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *plain = NULL, *lzw = NULL;
@@ -56,7 +56,7 @@ START_TEST(short_vectors)
         lzw = hex_bytes(short_rows[_i].lzw, &n_lzw);
         ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
         hex_expect(short_rows[_i].plain, out.p, out.len, short_rows[_i].lzw);
-        expect_back(lzw, n_lzw, plain, n);
+        expect_decodes_to(lzw, n_lzw, plain, n);
         for (size_t len = 0; len < n_lzw; len++) {
                 CLEANUP(freep) uint8_t *part = malloc(len ? len : 1);
 
@@ -89,7 +89,7 @@ static const struct {
         { LCG, 20000, 0xcf663805, 27360, 0x4786a543 },
 };
 
-START_TEST(long_vectors)
+START_TEST(long_inputs_match_go)
 {
         size_t n = long_rows[_i].n;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -107,7 +107,7 @@ START_TEST(long_vectors)
         ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
         ck_assert_uint_eq(out.len, long_rows[_i].n_lzw);
         ck_assert_uint_eq(crc_of(out.p, out.len), long_rows[_i].crc_lzw);
-        expect_back((uint8_t *)out.p, out.len, plain, n);
+        expect_decodes_to((uint8_t *)out.p, out.len, plain, n);
 }
 END_TEST
 
@@ -118,7 +118,7 @@ struct bits {
         size_t n;
 };
 
-static void put(struct bits *b, unsigned code, unsigned width)
+static void put_code(struct bits *b, unsigned code, unsigned width)
 {
         for (unsigned i = 0; i < width; i++, b->n++)
                 if (code >> i & 1)
@@ -130,8 +130,8 @@ static const struct {
         unsigned codes[12]; /* nine-bit codes, terminated by 0xffff */
         int want;
         const char *plain;
-        size_t more; /* extra bytes after the end code */
-} odd_rows[] = {
+        size_t trailing; /* extra bytes after the end code */
+} unusual_rows[] = {
         { "no clear code at first", { 'h', 'i', 257, 0xffff }, 0, "hi", 0 },
         { "two clear codes", { 256, 256, 'h', 'i', 257, 0xffff }, 0, "hi", 0 },
         { "a clear code in between", { 256, 'a', 'b', 256, 'c', 'd', 258, 257, 0xffff }, 0, "abcdcd", 0 },
@@ -146,31 +146,31 @@ static const struct {
         { "nothing at all", { 0xffff }, -EBADMSG, "", 0 },
 };
 
-START_TEST(odd_streams)
+START_TEST(decodes_unusual_code_sequences)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct bits b = { .n = 0 };
         int r;
 
-        for (const unsigned *c = odd_rows[_i].codes; *c != 0xffff; c++)
-                put(&b, *c, 9);
-        r = lzw_decode(&out, b.p, (b.n + 7) / 8 + odd_rows[_i].more, 100);
-        ck_assert_msg(r == odd_rows[_i].want, "%s: got %d", odd_rows[_i].name, r);
+        for (const unsigned *c = unusual_rows[_i].codes; *c != 0xffff; c++)
+                put_code(&b, *c, 9);
+        r = lzw_decode(&out, b.p, (b.n + 7) / 8 + unusual_rows[_i].trailing, 100);
+        ck_assert_msg(r == unusual_rows[_i].want, "%s: got %d", unusual_rows[_i].name, r);
         if (r == 0)
-                ck_assert_str_eq(buf_str(&out), odd_rows[_i].plain);
+                ck_assert_str_eq(buf_str(&out), unusual_rows[_i].plain);
 }
 END_TEST
 
 /* Simulates an encoder that never sends a clear code, so the table fills up and stops changing. The input is
  * literals only, followed by the table's last code. */
-START_TEST(full_table_stays)
+START_TEST(decodes_with_full_table)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct bits b = { .n = 0 };
         unsigned width = 9, hi = 257;
 
         for (unsigned i = 0; i < 6000; i++) {
-                put(&b, i & 255, width);
+                put_code(&b, i & 255, width);
                 hi++;
                 if (hi >= 1u << width) {
                         if (width < 12)
@@ -179,8 +179,8 @@ START_TEST(full_table_stays)
                                 hi--;
                 }
         }
-        put(&b, 4095, 12);
-        put(&b, 257, 12);
+        put_code(&b, 4095, 12);
+        put_code(&b, 257, 12);
         ck_assert_int_eq(lzw_decode(&out, b.p, (b.n + 7) / 8, 10000), 0);
         ck_assert_uint_eq(out.len, 6002);
         /* Code 258 is the first pair (0, 1), so code 4095 is the pair 3837 positions later. */
@@ -191,7 +191,7 @@ START_TEST(full_table_stays)
 }
 END_TEST
 
-START_TEST(random_both_ways)
+START_TEST(random_input_round_trips)
 {
         struct rng rng = { (uint64_t)_i };
         size_t n = rng_below(&rng, 30000);
@@ -203,11 +203,11 @@ START_TEST(random_both_ways)
         for (size_t i = 0; i < n; i++)
                 plain[i] = (uint8_t)rng_below(&rng, letters);
         ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
-        expect_back((uint8_t *)out.p, out.len, plain, n);
+        expect_decodes_to((uint8_t *)out.p, out.len, plain, n);
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_returns_enomem)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT, back = BUF_INIT;
@@ -230,12 +230,12 @@ int main(void)
         Suite *s = suite_create("lzw");
         TCase *tc = tcase_create("all");
 
-        tcase_add_loop_test(tc, short_vectors, 0, (int)ARRAY_LEN(short_rows));
-        tcase_add_loop_test(tc, long_vectors, 0, (int)ARRAY_LEN(long_rows));
-        tcase_add_loop_test(tc, odd_streams, 0, (int)ARRAY_LEN(odd_rows));
-        tcase_add_test(tc, full_table_stays);
-        tcase_add_loop_test(tc, random_both_ways, 0, 30);
-        tcase_add_test(tc, no_memory);
+        tcase_add_loop_test(tc, short_inputs_match_go, 0, (int)ARRAY_LEN(short_rows));
+        tcase_add_loop_test(tc, long_inputs_match_go, 0, (int)ARRAY_LEN(long_rows));
+        tcase_add_loop_test(tc, decodes_unusual_code_sequences, 0, (int)ARRAY_LEN(unusual_rows));
+        tcase_add_test(tc, decodes_with_full_table);
+        tcase_add_loop_test(tc, random_input_round_trips, 0, 30);
+        tcase_add_test(tc, allocation_failure_returns_enomem);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

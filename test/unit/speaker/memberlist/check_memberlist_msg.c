@@ -150,7 +150,7 @@ static void expect_msg(const char *name, const struct memberlist_msg *got, const
                 same(got->payload, want->payload) && same(got->error, want->error), "%s: payload", name);
 }
 
-START_TEST(writes)
+START_TEST(encodes_like_go)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -159,7 +159,7 @@ START_TEST(writes)
 }
 END_TEST
 
-START_TEST(reads)
+START_TEST(decodes_go_vectors)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_msg m;
@@ -172,7 +172,7 @@ START_TEST(reads)
 END_TEST
 
 /* A message truncated at any point is malformed in a datagram and incomplete on a stream. */
-START_TEST(cut_anywhere)
+START_TEST(truncated_message_is_rejected)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_msg m = { .type = 99 };
@@ -201,7 +201,7 @@ static const struct {
         const char *name, *hex;
         int want;
         struct memberlist_msg m;
-} odd_cases[] = {
+} unusual_cases[] = {
         { "nil is all zero", "02c0", 0, { .type = MEMBERLIST_MSG_ACK } },
         { "so is an empty map", "0280", 0, { .type = MEMBERLIST_MSG_ACK } },
         { "bytes after it", "0b81a55365714e6f07 ffff", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
@@ -290,24 +290,24 @@ static const struct {
         { "type 255", "ff80", -ENOTSUP, { 0 } },
 };
 
-START_TEST(reads_what_go_reads)
+START_TEST(accepts_same_encodings_as_go)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_msg m = { .type = 99 };
         size_t n;
         int r;
 
-        bytes = hex_bytes(odd_cases[_i].hex, &n);
+        bytes = hex_bytes(unusual_cases[_i].hex, &n);
         r = memberlist_msg_decode(&m, bytes, n);
-        ck_assert_msg(r == odd_cases[_i].want, "%s: got %d", odd_cases[_i].name, r);
+        ck_assert_msg(r == unusual_cases[_i].want, "%s: got %d", unusual_cases[_i].name, r);
         if (r == 0)
-                expect_msg(odd_cases[_i].name, &m, &odd_cases[_i].m);
+                expect_msg(unusual_cases[_i].name, &m, &unusual_cases[_i].m);
         else
-                ck_assert_msg(m.type == 99, "%s: output touched", odd_cases[_i].name);
+                ck_assert_msg(m.type == 99, "%s: output touched", unusual_cases[_i].name);
 }
 END_TEST
 
-START_TEST(nested_without_end)
+START_TEST(limits_nesting_and_value_count)
 {
         uint8_t bytes[5000];
         struct memberlist_msg m;
@@ -354,7 +354,7 @@ static void expect_entry(const struct memberlist_entry *got, const struct member
         ck_assert(got->incarnation == want->incarnation && got->state == want->state);
 }
 
-START_TEST(push_pull_both_ways)
+START_TEST(push_pull_round_trips)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -387,7 +387,7 @@ static const struct {
         int want;
         size_t n, user;
         bool join;
-        bool ours; /* the encoder produces exactly these bytes */
+        bool canonical; /* the encoder produces exactly these bytes */
 } head_cases[] = {
         { "empty", "83a44a6f696ec2a54e6f64657300ac5573657253746174654c656e00", 0, 0, 0, false, true },
         { "127 and 128", "83a44a6f696ec2a54e6f6465737fac5573657253746174654c656ed10080", 0, 127, 128, false,
@@ -409,7 +409,7 @@ static const struct {
         { "cut", "83a44a6f696ec2a54e6f646573", -EAGAIN, 0, 0, false, false },
 };
 
-START_TEST(push_pull_heads)
+START_TEST(push_pull_header_enforces_limits)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -427,7 +427,7 @@ START_TEST(push_pull_heads)
         }
         ck_assert(head.n_entries == head_cases[_i].n && head.user_len == head_cases[_i].user);
         ck_assert(head.join == head_cases[_i].join && r.offset == r.n);
-        if (!head_cases[_i].ours)
+        if (!head_cases[_i].canonical)
                 return;
         ck_assert_int_eq(memberlist_push_pull_encode(&out, head.join, head.n_entries), 0);
         hex_expect(head_cases[_i].name, out.p + 1, out.len - 1, head_cases[_i].hex);
@@ -435,7 +435,7 @@ START_TEST(push_pull_heads)
 END_TEST
 
 /* An entry with an unknown state or an invalid version vector is decoded, with state -1 or an empty vsn. */
-START_TEST(odd_entries)
+START_TEST(invalid_state_or_version_is_marked)
 {
         static const struct {
                 const char *hex;
@@ -464,7 +464,7 @@ START_TEST(odd_entries)
 }
 END_TEST
 
-START_TEST(entries_cut_anywhere)
+START_TEST(truncated_entry_returns_eagain)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_entry e;
@@ -480,7 +480,7 @@ START_TEST(entries_cut_anywhere)
 }
 END_TEST
 
-START_TEST(user_heads)
+START_TEST(user_header_enforces_limits)
 {
         static const struct {
                 const char *hex;
@@ -509,7 +509,7 @@ START_TEST(user_heads)
 }
 END_TEST
 
-START_TEST(compress_frames)
+START_TEST(compress_message_round_trips)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
@@ -526,7 +526,7 @@ START_TEST(compress_frames)
 }
 END_TEST
 
-START_TEST(signed_widths)
+START_TEST(signed_integers_use_go_widths)
 {
         static const struct {
                 int64_t v;
@@ -557,7 +557,7 @@ START_TEST(signed_widths)
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_returns_enomem)
 {
         for (size_t i = 0; i < ARRAY_LEN(vectors); i++)
                 for (unsigned n = 0;; n++) {
@@ -592,19 +592,19 @@ int main(void)
         Suite *s = suite_create("gossip_msg");
         TCase *tc = tcase_create("all");
 
-        tcase_add_loop_test(tc, writes, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, reads, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, cut_anywhere, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, reads_what_go_reads, 0, (int)ARRAY_LEN(odd_cases));
-        tcase_add_test(tc, nested_without_end);
-        tcase_add_test(tc, push_pull_both_ways);
-        tcase_add_loop_test(tc, push_pull_heads, 0, (int)ARRAY_LEN(head_cases));
-        tcase_add_test(tc, odd_entries);
-        tcase_add_test(tc, entries_cut_anywhere);
-        tcase_add_test(tc, user_heads);
-        tcase_add_test(tc, compress_frames);
-        tcase_add_test(tc, signed_widths);
-        tcase_add_test(tc, no_memory);
+        tcase_add_loop_test(tc, encodes_like_go, 0, (int)ARRAY_LEN(vectors));
+        tcase_add_loop_test(tc, decodes_go_vectors, 0, (int)ARRAY_LEN(vectors));
+        tcase_add_loop_test(tc, truncated_message_is_rejected, 0, (int)ARRAY_LEN(vectors));
+        tcase_add_loop_test(tc, accepts_same_encodings_as_go, 0, (int)ARRAY_LEN(unusual_cases));
+        tcase_add_test(tc, limits_nesting_and_value_count);
+        tcase_add_test(tc, push_pull_round_trips);
+        tcase_add_loop_test(tc, push_pull_header_enforces_limits, 0, (int)ARRAY_LEN(head_cases));
+        tcase_add_test(tc, invalid_state_or_version_is_marked);
+        tcase_add_test(tc, truncated_entry_returns_eagain);
+        tcase_add_test(tc, user_header_enforces_limits);
+        tcase_add_test(tc, compress_message_round_trips);
+        tcase_add_test(tc, signed_integers_use_go_widths);
+        tcase_add_test(tc, allocation_failure_returns_enomem);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -104,7 +104,7 @@ static const struct {
         const char *label;
         bool v1;
         const char *hex;
-} envelopes[] = {
+} encrypted_rows[] = {
         { "v1 K32 no label", &k32, "", true,
                 "01000102030405060708090a0b29631f3dbd7ca008a2dc71bfda86bf67877a6de648d51be52178f6d1cc446c20f3c4527bef"
                 "db7874f408daf88ac3b14ee1f497525ec3fb642946364e1c1b1a173752659a3bf91ff50c1eae790468" },
@@ -125,7 +125,7 @@ static const struct {
                 "20f3c4527befdb7874f408daf88ac3b14ee1f497525ec3fb642946364e1c1b1d7cd312ff6ec275793a2551ecbf5752bfe8" },
 };
 
-static void expect_open(const char *name, const struct packet_conf *c, const char *hex, const char *want)
+static void expect_decodes(const char *name, const struct packet_conf *c, const char *hex, const char *want)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
@@ -139,38 +139,38 @@ static void expect_open(const char *name, const struct packet_conf *c, const cha
         hex_expect(name, plain.p, plain.n, want);
 }
 
-START_TEST(envelope_vectors)
+START_TEST(encryption_matches_go)
 {
-        struct packet_conf c = conf_of(envelopes[_i].keys, envelopes[_i].label, false);
+        struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *plain = NULL;
         size_t n;
 
-        expect_open(envelopes[_i].name, &c, envelopes[_i].hex, A1);
-        if (!envelopes[_i].v1)
+        expect_decodes(encrypted_rows[_i].name, &c, encrypted_rows[_i].hex, A1);
+        if (!encrypted_rows[_i].v1)
                 return;
         plain = hex_bytes(A1, &n);
         ck_assert_int_eq(packet_encode(&out, &c, plain, n, false, nonce), 0);
-        hex_expect(envelopes[_i].name, out.p, out.len, envelopes[_i].hex);
+        hex_expect(encrypted_rows[_i].name, out.p, out.len, encrypted_rows[_i].hex);
         ck_assert_uint_eq(out.len, n + packet_overhead(&c));
 }
 END_TEST
 
 /* Flipping any single bit, or truncating at any point, makes decoding fail. */
-START_TEST(envelope_is_tight)
+START_TEST(modified_ciphertext_is_rejected)
 {
-        struct packet_conf c = conf_of(envelopes[_i].keys, envelopes[_i].label, false);
+        struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_bytes plain = { NULL, 99 };
         enum packet_drop_reason why;
         size_t n, version;
 
-        bytes = hex_bytes(envelopes[_i].hex, &n);
+        bytes = hex_bytes(encrypted_rows[_i].hex, &n);
         version = packet_overhead(&c) - MEMBERLIST_CRYPTO_OVERHEAD; /* offset of the version byte */
         for (size_t i = 0; i < n; i++)
                 for (uint8_t bit = 1; bit; bit = (uint8_t)(bit << 1)) {
-                        if (i == version && !envelopes[_i].v1)
+                        if (i == version && !encrypted_rows[_i].v1)
                                 /* The version byte is not authenticated, so version 0 read as version 1
                                  * decrypts with its padding. */
                                 continue;
@@ -190,7 +190,7 @@ START_TEST(envelope_is_tight)
 }
 END_TEST
 
-START_TEST(layered_vectors)
+START_TEST(layer_combinations_match_go)
 {
         static const struct {
                 const char *name;
@@ -226,11 +226,11 @@ static const struct {
         const char *name;
         const struct keyring *keys;
         const char *label;
-        bool lax; /* verify_incoming is off */
+        bool allow_plaintext; /* verify_incoming is off */
         const char *hex;
         enum packet_drop_reason want;
         const char *plain;
-} open_rows[] = {
+} decode_rows[] = {
         { "plain", NULL, "", false, A1, PACKET_OK, A1 },
         { "our label", NULL, "lab1", false, L1, PACKET_OK, A1 },
         { "no label, one is ours", NULL, "lab1", false, A1, PACKET_BAD_LABEL, NULL },
@@ -262,9 +262,9 @@ static const struct {
                 GOSSIP3_SEALED },
 };
 
-START_TEST(opens)
+START_TEST(decode_reports_drop_reason)
 {
-        struct packet_conf c = conf_of(open_rows[_i].keys, open_rows[_i].label, false);
+        struct packet_conf c = conf_of(decode_rows[_i].keys, decode_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_bytes plain = { NULL, 99 };
@@ -272,20 +272,20 @@ START_TEST(opens)
         size_t n;
         int r;
 
-        c.verify_incoming = !open_rows[_i].lax;
-        bytes = hex_bytes(open_rows[_i].hex, &n);
+        c.verify_incoming = !decode_rows[_i].allow_plaintext;
+        bytes = hex_bytes(decode_rows[_i].hex, &n);
         r = packet_decode(&plain, &c, bytes, n, &scratch, &why);
-        ck_assert_msg(why == open_rows[_i].want, "%s: %s", open_rows[_i].name, packet_drop_reason_name(why));
+        ck_assert_msg(why == decode_rows[_i].want, "%s: %s", decode_rows[_i].name, packet_drop_reason_name(why));
         ck_assert_int_eq(r, why == PACKET_OK ? 0 : -EBADMSG);
-        if (open_rows[_i].plain)
-                hex_expect(open_rows[_i].name, plain.p, plain.n, open_rows[_i].plain);
+        if (decode_rows[_i].plain)
+                hex_expect(decode_rows[_i].name, plain.p, plain.n, decode_rows[_i].plain);
         else if (r < 0)
                 ck_assert_uint_eq(plain.n, 99);
 }
 END_TEST
 
 /* Version 0 pads to whole blocks. Invalid padding is rejected even if the tag is correct. */
-START_TEST(old_envelope_padding)
+START_TEST(version_0_padding_is_validated)
 {
         static const struct {
                 const char *plain; /* including the padding */
@@ -315,7 +315,7 @@ START_TEST(old_envelope_padding)
 }
 END_TEST
 
-START_TEST(nothing_is_not_sent)
+START_TEST(empty_message_is_rejected)
 {
         struct packet_conf c = conf_of(&k16, "", true);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -326,7 +326,7 @@ START_TEST(nothing_is_not_sent)
 }
 END_TEST
 
-START_TEST(outgoing_may_be_plain)
+START_TEST(verify_outgoing_off_sends_plaintext)
 {
         struct packet_conf c = conf_of(&k16, "", false);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -341,7 +341,7 @@ END_TEST
 
 /* ---- Messages inside a datagram ---- */
 
-static void note(void *ctx, const uint8_t *bytes, size_t n)
+static void record_message(void *ctx, const uint8_t *bytes, size_t n)
 {
         struct buf *seen = ctx;
 
@@ -381,7 +381,7 @@ static const struct {
         { "compress cut", "0982a4416c676f00a3427566a600", "", 1 },
 };
 
-START_TEST(takes_apart)
+START_TEST(unpacks_compound_and_compressed_messages)
 {
         CLEANUP(buf_fini) struct buf seen = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
@@ -389,13 +389,13 @@ START_TEST(takes_apart)
         size_t n;
 
         bytes = hex_bytes(each_rows[_i].hex, &n);
-        ck_assert_int_eq(packet_for_each_message(bytes, n, note, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message(bytes, n, record_message, &seen, &bad), 0);
         ck_assert_str_eq(buf_str(&seen), each_rows[_i].seen);
         ck_assert_msg(bad == each_rows[_i].bad, "%s: %u bad", each_rows[_i].name, bad);
 }
 END_TEST
 
-static void count(void *ctx, const uint8_t *bytes, size_t n)
+static void count_bytes(void *ctx, const uint8_t *bytes, size_t n)
 {
         (void)bytes;
         *(size_t *)ctx += n;
@@ -411,7 +411,7 @@ static void add_compressed(struct buf *out, const void *plain, size_t n)
 
 /* A datagram may decompress to PACKET_PLAIN_MAX bytes over all its parts together. One byte more is
  * rejected. */
-START_TEST(bombs)
+START_TEST(datagram_decompression_is_limited)
 {
         CLEANUP(freep) uint8_t *zeros = calloc(1, PACKET_PLAIN_MAX + 1);
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
@@ -422,12 +422,12 @@ START_TEST(bombs)
         zeros[0] = MEMBERLIST_MSG_USER;
         add_compressed(&one, zeros, PACKET_PLAIN_MAX);
         ck_assert_uint_lt(one.len, MEMBERLIST_PACKET_MAX);
-        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count_bytes, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 0);
 
         buf_reset(&one);
         add_compressed(&one, zeros, PACKET_PLAIN_MAX + 1);
-        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count_bytes, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 
         buf_reset(&one);
@@ -438,7 +438,7 @@ START_TEST(bombs)
         for (int i = 0; i < 3; i++)
                 buf_add(&two, one.p, one.len);
         seen = bad = 0;
-        ck_assert_int_eq(packet_for_each_message((uint8_t *)two.p, two.len, count, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message((uint8_t *)two.p, two.len, count_bytes, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 }
 END_TEST
@@ -449,7 +449,7 @@ static const struct {
         const char *name;
         const struct keyring *keys;
         const char *label;
-        bool compress, dialer; /* outbound: the sender opened the connection */
+        bool compress, outbound; /* outbound: the sender opened the connection */
         const char *plain, *hex;
 } streams[] = {
         { "push/pull", NULL, "", false, true, PP, PP },
@@ -472,7 +472,7 @@ static const struct {
                 "0881aa557365724d73674c656e0568656c6c6f" },
 };
 
-START_TEST(stream_vectors)
+START_TEST(stream_encoding_matches_go)
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -480,21 +480,21 @@ START_TEST(stream_vectors)
         size_t n;
 
         plain = hex_bytes(streams[_i].plain, &n);
-        ck_assert_int_eq(packet_encode_stream(&out, &c, streams[_i].dialer, plain, n, nonce), 0);
+        ck_assert_int_eq(packet_encode_stream(&out, &c, streams[_i].outbound, plain, n, nonce), 0);
         hex_expect(streams[_i].name, out.p, out.len, streams[_i].hex);
 }
 END_TEST
 
 /* Feeds the stream byte by byte. The result is -EAGAIN until the message is complete, and then the whole
  * message, with or without trailing bytes. */
-START_TEST(stream_arrives)
+START_TEST(stream_decodes_only_when_complete)
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
-        struct packet_stream s = { .outbound = !streams[_i].dialer };
+        struct packet_stream s = { .outbound = !streams[_i].outbound };
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL, *more = NULL;
         struct memberlist_bytes plain = { NULL, 99 };
-        const char *words;
+        const char *error;
         size_t n;
 
         bytes = hex_bytes(streams[_i].hex, &n);
@@ -503,19 +503,19 @@ START_TEST(stream_arrives)
 
                 ck_assert_ptr_nonnull(part);
                 memcpy(part, bytes, len);
-                ck_assert_msg(packet_decode_stream(&plain, &c, &s, part, len, &scratch, &words) == -EAGAIN,
+                ck_assert_msg(packet_decode_stream(&plain, &c, &s, part, len, &scratch, &error) == -EAGAIN,
                         "%s: %zu of %zu", streams[_i].name, len, n);
-                ck_assert(plain.n == 99 && !words);
+                ck_assert(plain.n == 99 && !error);
         }
-        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, bytes, n, &scratch, &words), 0);
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, bytes, n, &scratch, &error), 0);
         hex_expect(streams[_i].name, plain.p, plain.n, streams[_i].plain);
 
         more = malloc(n + 3);
         ck_assert_ptr_nonnull(more);
         memcpy(more, bytes, n);
         memcpy(more + n, "abc", 3);
-        s = (struct packet_stream){ .outbound = !streams[_i].dialer };
-        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, more, n + 3, &scratch, &words), 0);
+        s = (struct packet_stream){ .outbound = !streams[_i].outbound };
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, more, n + 3, &scratch, &error), 0);
         hex_expect(streams[_i].name, plain.p, plain.n, streams[_i].plain);
 }
 END_TEST
@@ -524,10 +524,10 @@ static const struct {
         const char *name;
         const struct keyring *keys;
         const char *label;
-        bool dialer, lax; /* settings of the receiving side */
+        bool outbound, allow_plaintext; /* settings of the receiving side */
         const char *hex;
         int want;
-        const char *words;
+        const char *error;
 } stream_rows[] = {
         { "plain to an encrypted ring", &k32, "", false, false, PP, -EBADMSG,
                 "Encryption is configured but remote state is not encrypted" },
@@ -560,30 +560,30 @@ static const struct {
                 -EBADMSG, NULL },
 };
 
-START_TEST(stream_refusals)
+START_TEST(invalid_stream_is_rejected)
 {
         struct packet_conf c = conf_of(stream_rows[_i].keys, stream_rows[_i].label, false);
-        struct packet_stream s = { .outbound = stream_rows[_i].dialer };
+        struct packet_stream s = { .outbound = stream_rows[_i].outbound };
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_bytes plain;
-        const char *words = "";
+        const char *error = "";
         size_t n;
         int r;
 
-        c.verify_incoming = !stream_rows[_i].lax;
+        c.verify_incoming = !stream_rows[_i].allow_plaintext;
         bytes = hex_bytes(stream_rows[_i].hex, &n);
-        r = packet_decode_stream(&plain, &c, &s, bytes, n, &scratch, &words);
+        r = packet_decode_stream(&plain, &c, &s, bytes, n, &scratch, &error);
         ck_assert_msg(r == stream_rows[_i].want, "%s: got %d", stream_rows[_i].name, r);
-        if (stream_rows[_i].words)
-                ck_assert_pstr_eq(words, stream_rows[_i].words);
+        if (stream_rows[_i].error)
+                ck_assert_pstr_eq(error, stream_rows[_i].error);
         else
-                ck_assert_msg(!words, "%s: %s", stream_rows[_i].name, words);
+                ck_assert_msg(!error, "%s: %s", stream_rows[_i].name, error);
 }
 END_TEST
 
 /* A long push/pull that arrives in small pieces is not parsed from the start each time. */
-START_TEST(stream_in_pieces)
+START_TEST(stream_parsing_is_incremental)
 {
         struct packet_conf c = conf_of(NULL, "", false);
         struct packet_stream s = { 0 };
@@ -591,7 +591,7 @@ START_TEST(stream_in_pieces)
         struct memberlist_entry e = { .name = { (const uint8_t *)"n", 1 },
                 .vsn = { (const uint8_t *)"\1\5\2\0\0", 6 } };
         struct memberlist_bytes plain;
-        const char *words;
+        const char *error;
         size_t n = 20000, len = 0;
 
         ck_assert_int_eq(memberlist_push_pull_encode(&all, false, n), 0);
@@ -599,38 +599,38 @@ START_TEST(stream_in_pieces)
                 ck_assert_int_eq(memberlist_entry_encode(&all, &e), 0);
         while (len < all.len) {
                 ck_assert_int_eq(
-                        packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &words), -EAGAIN);
+                        packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &error), -EAGAIN);
                 ck_assert(len < 100 || s.offset + 100 > len);
                 len += 100;
         }
-        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &words), 0);
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &error), 0);
         ck_assert_uint_eq(plain.n, all.len);
 }
 END_TEST
 
-START_TEST(stream_bomb)
+START_TEST(stream_decompression_is_limited)
 {
         struct packet_conf c = conf_of(NULL, "", false);
         struct packet_stream s = { 0 };
         CLEANUP(freep) uint8_t *zeros = calloc(1, MEMBERLIST_PUSH_PULL_MAX + 1);
         CLEANUP(buf_fini) struct buf bomb = BUF_INIT, scratch = BUF_INIT;
         struct memberlist_bytes plain;
-        const char *words;
+        const char *error;
 
         ck_assert_ptr_nonnull(zeros);
         add_compressed(&bomb, zeros, MEMBERLIST_PUSH_PULL_MAX + 1);
         ck_assert_uint_lt(bomb.len, 200000);
         ck_assert_int_eq(
-                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &words), -EBADMSG);
+                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &error), -EBADMSG);
         buf_reset(&bomb);
         add_compressed(&bomb, zeros, MEMBERLIST_PUSH_PULL_MAX);
         ck_assert_int_eq(
-                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &words), 0);
+                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &error), 0);
         ck_assert_uint_eq(plain.n, MEMBERLIST_PUSH_PULL_MAX);
 }
 END_TEST
 
-START_TEST(any_size_both_ways)
+START_TEST(random_message_round_trips)
 {
         struct rng rng = { (uint64_t)_i };
         size_t n = 1 + rng_below(&rng, 5000);
@@ -640,7 +640,7 @@ START_TEST(any_size_both_ways)
         CLEANUP(freep) uint8_t *plain = malloc(n);
         struct memberlist_bytes back;
         enum packet_drop_reason why;
-        const char *words;
+        const char *error;
 
         ck_assert_ptr_nonnull(plain);
         for (size_t i = 0; i < n; i++)
@@ -653,12 +653,12 @@ START_TEST(any_size_both_ways)
                 return; /* The end of random plaintext cannot be determined on a stream. */
         ck_assert_int_eq(packet_encode_stream(&stream, &c, !s.outbound, plain, n, nonce), 0);
         ck_assert_int_eq(
-                packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words), 0);
+                packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &error), 0);
         ck_assert(back.n == n && memcmp(back.p, plain, n) == 0);
 }
 END_TEST
 
-static int everything(void)
+static int round_trip_all_layers(void)
 {
         struct packet_conf c = conf_of(&k16, "x", true);
         struct packet_stream s = { 0 };
@@ -666,7 +666,7 @@ static int everything(void)
         uint8_t plain[300] = { MEMBERLIST_MSG_USER };
         struct memberlist_bytes back;
         enum packet_drop_reason why;
-        const char *words;
+        const char *error;
         unsigned bad = 0;
         size_t seen = 0;
         int r = packet_encode(&out, &c, plain, sizeof(plain), true, nonce);
@@ -674,26 +674,26 @@ static int everything(void)
         if (r == 0)
                 r = packet_decode(&back, &c, (uint8_t *)out.p, out.len, &scratch, &why);
         if (r == 0)
-                r = packet_for_each_message(back.p, back.n, count, &seen, &bad);
+                r = packet_for_each_message(back.p, back.n, count_bytes, &seen, &bad);
         if (r == 0)
                 r = packet_encode_stream(&stream, &c, true, plain, sizeof(plain), nonce);
         if (r == 0)
-                r = packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words);
+                r = packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &error);
         return r;
 }
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_returns_enomem)
 {
         for (unsigned n = 0;; n++) {
                 int r;
 
                 alloc_fault_arm(n);
-                r = everything();
+                r = round_trip_all_layers();
                 if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }
-        ck_assert_int_eq(everything(), 0);
+        ck_assert_int_eq(round_trip_all_layers(), 0);
 }
 END_TEST
 
@@ -703,22 +703,22 @@ int main(void)
         TCase *tc = tcase_create("all");
 
         tcase_set_timeout(tc, 20);
-        tcase_add_loop_test(tc, envelope_vectors, 0, (int)ARRAY_LEN(envelopes));
-        tcase_add_loop_test(tc, envelope_is_tight, 0, (int)ARRAY_LEN(envelopes));
-        tcase_add_test(tc, layered_vectors);
-        tcase_add_loop_test(tc, opens, 0, (int)ARRAY_LEN(open_rows));
-        tcase_add_test(tc, old_envelope_padding);
-        tcase_add_test(tc, nothing_is_not_sent);
-        tcase_add_test(tc, outgoing_may_be_plain);
-        tcase_add_loop_test(tc, takes_apart, 0, (int)ARRAY_LEN(each_rows));
-        tcase_add_test(tc, bombs);
-        tcase_add_loop_test(tc, stream_vectors, 0, (int)ARRAY_LEN(streams));
-        tcase_add_loop_test(tc, stream_arrives, 0, (int)ARRAY_LEN(streams));
-        tcase_add_loop_test(tc, stream_refusals, 0, (int)ARRAY_LEN(stream_rows));
-        tcase_add_test(tc, stream_in_pieces);
-        tcase_add_test(tc, stream_bomb);
-        tcase_add_loop_test(tc, any_size_both_ways, 0, 60);
-        tcase_add_test(tc, no_memory);
+        tcase_add_loop_test(tc, encryption_matches_go, 0, (int)ARRAY_LEN(encrypted_rows));
+        tcase_add_loop_test(tc, modified_ciphertext_is_rejected, 0, (int)ARRAY_LEN(encrypted_rows));
+        tcase_add_test(tc, layer_combinations_match_go);
+        tcase_add_loop_test(tc, decode_reports_drop_reason, 0, (int)ARRAY_LEN(decode_rows));
+        tcase_add_test(tc, version_0_padding_is_validated);
+        tcase_add_test(tc, empty_message_is_rejected);
+        tcase_add_test(tc, verify_outgoing_off_sends_plaintext);
+        tcase_add_loop_test(tc, unpacks_compound_and_compressed_messages, 0, (int)ARRAY_LEN(each_rows));
+        tcase_add_test(tc, datagram_decompression_is_limited);
+        tcase_add_loop_test(tc, stream_encoding_matches_go, 0, (int)ARRAY_LEN(streams));
+        tcase_add_loop_test(tc, stream_decodes_only_when_complete, 0, (int)ARRAY_LEN(streams));
+        tcase_add_loop_test(tc, invalid_stream_is_rejected, 0, (int)ARRAY_LEN(stream_rows));
+        tcase_add_test(tc, stream_parsing_is_incremental);
+        tcase_add_test(tc, stream_decompression_is_limited);
+        tcase_add_loop_test(tc, random_message_round_trips, 0, 60);
+        tcase_add_test(tc, allocation_failure_returns_enomem);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -33,7 +33,7 @@ static const struct {
         char key; /* 0: no encryption */
         const char *label;
         bool compress;
-} ways[] = {
+} transport_configs[] = {
         { "plain", 0, NULL, false },
         { "compressed", 0, "", true },
         { "encrypted", 'k', NULL, true },
@@ -42,15 +42,15 @@ static const struct {
         { "label, encrypted", 'k', "lab1", true },
 };
 
-START_TEST(joins_and_leaves)
+START_TEST(members_join_leave_and_fail)
 {
         struct loopback_members r;
 
         loopback_members_init(&r);
-        if (ways[_i].key)
-                r.keys = one_key(ways[_i].key);
-        r.label = ways[_i].label;
-        r.tuning.compress = ways[_i].compress;
+        if (transport_configs[_i].key)
+                r.keys = one_key(transport_configs[_i].key);
+        r.label = transport_configs[_i].label;
+        r.tuning.compress = transport_configs[_i].compress;
         for (unsigned i = 0; i < 3; i++)
                 loopback_members_open(&r, i);
         ck_assert(!memberlist_initial_join_done(r.m[1].g));
@@ -58,8 +58,8 @@ START_TEST(joins_and_leaves)
         loopback_members_peers(&r, 1, 0, 3);
         loopback_members_peers(&r, 2, 0, 1);
         for (unsigned i = 0; i < 3; i++)
-                for (unsigned who = 0; who < 3; who++)
-                        loopback_members_until_status(&r, i, who, SWIM_ALIVE);
+                for (unsigned other = 0; other < 3; other++)
+                        loopback_members_until_status(&r, i, other, SWIM_ALIVE);
         ck_assert(memberlist_initial_join_done(r.m[1].g) && memberlist_initial_join_done(r.m[2].g) && !memberlist_initial_join_done(r.m[0].g));
         ck_assert_uint_eq(r.m[0].n_events[SWIM_JOIN], 2);
 
@@ -77,7 +77,7 @@ END_TEST
 
 /* A restarted member that does not know its VIPs yet is paused. It answers neither pings nor connections and
  * dials no peer, so the others do not see it. */
-START_TEST(quiet_until_it_begins)
+START_TEST(paused_member_is_invisible_until_started)
 {
         struct loopback_members r;
 
@@ -104,7 +104,7 @@ START_TEST(quiet_until_it_begins)
 }
 END_TEST
 
-START_TEST(meta_goes_round)
+START_TEST(metadata_reaches_peers)
 {
         struct loopback_members r;
         struct swim_member m;
@@ -131,12 +131,12 @@ static void on_left(void *ctx)
         ((struct loopback_members_node *)ctx)->n_left++;
 }
 
-static bool left(struct loopback_members *r, const void *arg)
+static bool has_left(struct loopback_members *r, const void *arg)
 {
         return r->m[*(const unsigned *)arg].n_left == 1;
 }
 
-START_TEST(leaving_ends)
+START_TEST(leave_calls_done_once)
 {
         struct loopback_members r;
         unsigned one = 1, two = 2;
@@ -151,8 +151,8 @@ START_TEST(leaving_ends)
         memberlist_leave(r.m[1].g, 10000, on_left, &r.m[1]);
         memberlist_leave(r.m[2].g, 10000, on_left, &r.m[2]);
         ck_assert_uint_eq(r.m[1].n_left + r.m[2].n_left, 0); /* the callback never runs inside the call */
-        loopback_members_until(&r, left, &one, "m1 to have left");
-        loopback_members_until(&r, left, &two, "m2 to have left");
+        loopback_members_until(&r, has_left, &one, "m1 to have left");
+        loopback_members_until(&r, has_left, &two, "m2 to have left");
         loopback_members_until_status(&r, 0, 1, SWIM_LEFT);
         loopback_members_fini(&r);
 }
@@ -160,7 +160,7 @@ END_TEST
 
 /* A peer that starts late is joined when it appears. A restarted peer rejoins at once, although its
  * incarnation starts at 1 again. */
-START_TEST(peers_come_and_come_back)
+START_TEST(late_and_restarted_peers_join)
 {
         struct loopback_members r;
 
@@ -189,12 +189,12 @@ static bool warned(struct loopback_members *r, const void *arg)
         return r->m[*(const unsigned *)arg].n_warnings > 0;
 }
 
-START_TEST(strangers_stay_out)
+START_TEST(wrong_key_or_label_cannot_join)
 {
         static const struct {
                 char a, b;
                 const char *label_a, *label_b;
-                bool says; /* a warning is expected */
+                bool warns; /* a warning is expected */
         } rows[] = {
                 { 'a', 'b', NULL, NULL, true },
                 { 'a', 0, NULL, NULL, true },
@@ -213,7 +213,7 @@ START_TEST(strangers_stay_out)
         r.keys = rows[_i].b ? one_key(rows[_i].b) : (struct keyring){ .n = 0 };
         loopback_members_open(&r, 1);
         loopback_members_peers(&r, 1, 0, 1);
-        if (rows[_i].says)
+        if (rows[_i].warns)
                 loopback_members_until(&r, warned, &one, "a warning");
         loopback_members_run(&r, 300);
         ck_assert_int_eq(loopback_members_status(&r, 0, 1), -1);
@@ -227,7 +227,7 @@ END_TEST
 
 /* Models a cluster in which half of the nodes have another secret, and each of them causes several
  * warnings. */
-START_TEST(outsiders_are_named_once_a_minute)
+START_TEST(warnings_are_rate_limited_per_kind)
 {
         struct loopback_members r;
         struct memberlist *g;
@@ -248,7 +248,7 @@ START_TEST(outsiders_are_named_once_a_minute)
 }
 END_TEST
 
-START_TEST(key_changes_under_way)
+START_TEST(key_rotation_drops_no_packets)
 {
         struct keyring old = one_key('o'), new = one_key('n'), both = old;
         struct loopback_members r;
@@ -286,7 +286,7 @@ END_TEST
 
 /* A new member has only the new secret, which the others have only staged. They must answer it with the new
  * key, whichever side dials. */
-START_TEST(starts_while_the_key_changes)
+START_TEST(member_joins_during_key_rotation)
 {
         struct keyring both = one_key('o'), new = one_key('n');
         struct loopback_members r;
@@ -329,23 +329,23 @@ END_TEST
 /* Since 0.16.2, MetalLB derives a different key from the same secret. Whichever variant a peer uses and
  * whichever side dials, both stay members. Once the peer has sent a message, it can decrypt everything that
  * it receives. */
-START_TEST(peers_of_both_eras)
+START_TEST(interoperates_with_both_key_variants)
 {
-        struct keyring ours = { .n = 0 }, theirs = { .n = 1 };
-        bool newer = _i & 1, we_dial = _i & 2;
+        struct keyring local = { .n = 0 }, legacy = { .n = 1 };
+        bool use_sha256 = _i & 1, we_dial = _i & 2;
         struct keyring_key key;
         struct loopback_members r;
         double lost;
 
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"secret", 6), 0);
-        ck_assert_int_eq(keyring_use(&ours, &key), 0);
-        theirs.keys[0].n = 32;
-        memcpy(theirs.keys[0].bytes, newer ? key.sha256 : key.bytes, 32);
+        ck_assert_int_eq(keyring_use(&local, &key), 0);
+        legacy.keys[0].n = 32;
+        memcpy(legacy.keys[0].bytes, use_sha256 ? key.sha256 : key.bytes, 32);
         loopback_members_init(&r);
-        r.keys = ours;
+        r.keys = local;
         loopback_members_open(&r, 0);
         loopback_members_open(&r, 1);
-        r.keys = theirs;
+        r.keys = legacy;
         loopback_members_open(&r, 2);
         loopback_members_open(&r, 3);
         loopback_members_peers(&r, 1, 0, 1);
@@ -354,15 +354,15 @@ START_TEST(peers_of_both_eras)
         loopback_members_until_status(&r, 2, 3, SWIM_ALIVE);
         loopback_members_peers(&r, we_dial ? 1 : 3, 0, 4); /* only one member dials, from either group */
         for (unsigned i = 0; i < 4; i++)
-                for (unsigned who = 0; who < 4; who++)
-                        loopback_members_until_status(&r, i, who, SWIM_ALIVE);
+                for (unsigned other = 0; other < 4; other++)
+                        loopback_members_until_status(&r, i, other, SWIM_ALIVE);
         ck_assert(memberlist_initial_join_done(r.m[we_dial ? 1 : 3].g));
         loopback_members_run(&r, 300);
         lost = loopback_members_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
         loopback_members_run(&r, 1000); /* ten probe intervals and fifty gossip rounds */
         for (unsigned i = 0; i < 4; i++) {
-                for (unsigned who = 0; who < 4; who++)
-                        ck_assert_int_eq(loopback_members_status(&r, i, who), SWIM_ALIVE);
+                for (unsigned other = 0; other < 4; other++)
+                        ck_assert_int_eq(loopback_members_status(&r, i, other), SWIM_ALIVE);
                 ck_assert_uint_eq(r.m[i].n_events[SWIM_LEAVE], 0);
         }
         ck_assert(loopback_members_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
@@ -383,7 +383,7 @@ static int dial_member(struct loopback_members *r, unsigned i)
         return fd;
 }
 
-static bool has_end(struct loopback_members *r, const void *arg)
+static bool is_closed_by_peer(struct loopback_members *r, const void *arg)
 {
         char c[1000];
         ssize_t n;
@@ -397,7 +397,7 @@ static bool has_end(struct loopback_members *r, const void *arg)
 
 /* One peer opens 1,000 connections and sends nothing. Only a few stay open, and other members can still
  * join. */
-START_TEST(a_thousand_connections)
+START_TEST(connections_per_ip_are_limited)
 {
         struct loopback_members r;
         int *fds = calloc(1000, sizeof(*fds)), n_open = 0;
@@ -428,7 +428,7 @@ START_TEST(a_thousand_connections)
 }
 END_TEST
 
-START_TEST(silence_ends_a_connection)
+START_TEST(idle_connection_times_out)
 {
         struct loopback_members r;
         int fd;
@@ -438,7 +438,7 @@ START_TEST(silence_ends_a_connection)
         loopback_members_open(&r, 0);
         fd = dial_member(&r, 0);
         ck_assert_int_eq(send(fd, "\x06\x83", 2, 0), 2);
-        loopback_members_until(&r, has_end, &fd, "the deadline");
+        loopback_members_until(&r, is_closed_by_peer, &fd, "the deadline");
         ck_assert_uint_eq(r.m[0].g->n_inbound, 0);
         ck_assert_uint_eq(r.m[0].g->buffered, 0);
         (void)close(fd);
@@ -448,7 +448,7 @@ END_TEST
 
 /* The streams together send more than the buffer limit. Streams that exceed it are closed, and all memory is
  * released. */
-START_TEST(streams_hold_a_bounded_sum)
+START_TEST(total_buffered_bytes_are_limited)
 {
         struct loopback_members r;
         int fds[4];
@@ -487,7 +487,7 @@ END_TEST
 
 /* Garbage, truncated and oversized messages and decompression bombs are counted, and the cluster keeps
  * working. */
-START_TEST(rubbish)
+START_TEST(malformed_input_is_counted_and_ignored)
 {
         static const char *const streams[] = { "\xf4", "\xff", "\x07", "\x0a\xff\xff\xff\xff", "\x06\xc1",
                 "\x09\x80", "GET /" };
@@ -519,7 +519,7 @@ START_TEST(rubbish)
 
                 (void)send(fd, streams[i], strlen(streams[i]) + 1, MSG_NOSIGNAL);
                 (void)shutdown(fd, SHUT_WR);
-                loopback_members_until(&r, has_end, &fd, "the end of a connection");
+                loopback_members_until(&r, is_closed_by_peer, &fd, "the end of a connection");
                 (void)close(fd);
         }
         ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"crc\"}") >= 1);
@@ -532,18 +532,18 @@ START_TEST(rubbish)
 }
 END_TEST
 
-static bool is_crowded(struct loopback_members *r, const void *arg)
+static bool has_member_count(struct loopback_members *r, const void *arg)
 {
         return swim_member_count(memberlist_swim(r->m[0].g)) >= *(const size_t *)arg;
 }
 
 /* A peer reports 30,000 fake members. The table fills up to its limit, the caller is told that events were
  * lost, and the real member stays. */
-START_TEST(crowds_of_fakes)
+START_TEST(member_table_is_limited)
 {
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
         struct packet_conf plain = { .compress = true };
-        CLEANUP(buf_fini) struct buf wire = BUF_INIT;
+        CLEANUP(buf_fini) struct buf encoded = BUF_INIT;
         const uint8_t nonce[PACKET_NONCE_LEN] = { 0 };
         size_t full = 20000, sent = 0;
         struct loopback_members r;
@@ -567,15 +567,15 @@ START_TEST(crowds_of_fakes)
 
                 ck_assert_int_eq(memberlist_entry_encode(&list, &e), 0);
         }
-        ck_assert_int_eq(packet_encode_stream(&wire, &plain, true, (uint8_t *)list.p, list.len, nonce), 0);
+        ck_assert_int_eq(packet_encode_stream(&encoded, &plain, true, (uint8_t *)list.p, list.len, nonce), 0);
         fd = dial_member(&r, 0);
-        while (sent < wire.len) {
-                ssize_t n = send(fd, wire.p + sent, wire.len - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
+        while (sent < encoded.len) {
+                ssize_t n = send(fd, encoded.p + sent, encoded.len - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
 
                 sent += n > 0 ? (size_t)n : 0;
                 loopback_members_run(&r, 1);
         }
-        loopback_members_until(&r, is_crowded, &full, "a crowd");
+        loopback_members_until(&r, has_member_count, &full, "a crowd");
         loopback_members_run(&r, 1000);
         ck_assert_uint_eq(swim_member_count(memberlist_swim(r.m[0].g)), full);
         ck_assert_uint_ge(r.m[0].n_resyncs, 1);
@@ -587,7 +587,7 @@ END_TEST
 
 /* ---- Lifecycle ---- */
 
-START_TEST(refuses_bad_orders)
+START_TEST(rejects_invalid_arguments)
 {
         struct loopback_members r;
         struct memberlist *g = NULL;
@@ -616,7 +616,7 @@ END_TEST
 
 /* Closes the member after each possible number of loop iterations. The next test closes it inside each
  * event. */
-START_TEST(closes_at_any_step)
+START_TEST(close_is_safe_at_any_loop_iteration)
 {
         struct loopback_members r;
 
@@ -638,7 +638,7 @@ START_TEST(closes_at_any_step)
 }
 END_TEST
 
-START_TEST(closes_inside_an_event)
+START_TEST(close_is_safe_inside_event_callback)
 {
         struct loopback_members r;
 
@@ -656,7 +656,7 @@ START_TEST(closes_inside_an_event)
 }
 END_TEST
 
-START_TEST(no_memory_at_the_start)
+START_TEST(survives_allocation_failure_at_startup)
 {
         for (unsigned n = 0;; n++) {
                 struct loopback_members r;
@@ -680,7 +680,7 @@ END_TEST
 
 /* One allocation fails while two members join, and they must still join. The retry takes a second, so only
  * some iterations wait for it; the others check that everything can be closed. */
-START_TEST(no_memory_under_way)
+START_TEST(survives_allocation_failure_during_join)
 {
         struct loopback_members r;
 
@@ -691,7 +691,7 @@ START_TEST(no_memory_under_way)
         loopback_members_peers(&r, 1, 0, 1);
         alloc_fault_arm((unsigned)_i);
         /* No libcheck calls here, because libcheck exits if an allocation fails. */
-        for (int turn = 0; turn < 30; turn++)
+        for (int iteration = 0; iteration < 30; iteration++)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         (void)alloc_fault_disarm();
         if (_i % 8 == 0) {
@@ -702,32 +702,32 @@ START_TEST(no_memory_under_way)
 }
 END_TEST
 
-static void quiet(void)
+static void silence_log(void)
 {
         log_set_fd(open("/dev/null", O_WRONLY | O_CLOEXEC));
 }
 
-static void keep_words(void *ctx, const char *words)
+static void save_warning(void *ctx, const char *message)
 {
-        (void)snprintf(ctx, 256, "%s", words);
+        (void)snprintf(ctx, 256, "%s", message);
 }
 
 /* The address may belong to an interface that comes up later, or to another node by misconfiguration. */
-START_TEST(binds_to_an_address_to_come)
+START_TEST(binds_to_unassigned_address)
 {
         struct loopback_members r;
-        char said[256] = "";
+        char warning[256] = "";
         struct memberlist_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
         struct memberlist *g = NULL;
         struct err e = { "" };
 
         c.port = (uint16_t)(20000 + getpid() % 20000);
-        c.ctx = said;
-        c.warning = keep_words;
+        c.ctx = warning;
+        c.warning = save_warning;
         loopback_members_init(&r);
         ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), 0);
         (void)uv_run(&r.loop, UV_RUN_ONCE);
-        ck_assert_str_eq(said,
+        ck_assert_str_eq(warning,
                 "this node does not have the ring's address, 192.0.2.1: no other speaker hears it until it does");
         memberlist_close(g, NULL, NULL);
         (void)uv_run(&r.loop, UV_RUN_DEFAULT);
@@ -736,7 +736,7 @@ START_TEST(binds_to_an_address_to_come)
 END_TEST
 
 /* 0.0.0.0 cannot be advertised, so peers reach the member at its separate advertise address. */
-START_TEST(listens_on_all_addresses)
+START_TEST(wildcard_bind_uses_advertise_address)
 {
         struct loopback_members r;
         struct memberlist_conf c = { .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopback_members_addr(0).ip };
@@ -761,30 +761,30 @@ int main(void)
         Suite *s = suite_create("gossip");
         TCase *tc = tcase_create("all");
 
-        quiet();
+        silence_log();
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, joins_and_leaves, 0, (int)ARRAY_LEN(ways));
-        tcase_add_test(tc, quiet_until_it_begins);
-        tcase_add_test(tc, meta_goes_round);
-        tcase_add_test(tc, leaving_ends);
-        tcase_add_test(tc, peers_come_and_come_back);
-        tcase_add_loop_test(tc, strangers_stay_out, 0, 5);
-        tcase_add_test(tc, outsiders_are_named_once_a_minute);
-        tcase_add_test(tc, key_changes_under_way);
-        tcase_add_loop_test(tc, starts_while_the_key_changes, 0, 2);
-        tcase_add_loop_test(tc, peers_of_both_eras, 0, 4);
-        tcase_add_test(tc, a_thousand_connections);
-        tcase_add_test(tc, silence_ends_a_connection);
-        tcase_add_test(tc, streams_hold_a_bounded_sum);
-        tcase_add_test(tc, rubbish);
-        tcase_add_test(tc, crowds_of_fakes);
-        tcase_add_test(tc, refuses_bad_orders);
-        tcase_add_test(tc, binds_to_an_address_to_come);
-        tcase_add_test(tc, listens_on_all_addresses);
-        tcase_add_loop_test(tc, closes_at_any_step, 0, 24);
-        tcase_add_loop_test(tc, closes_inside_an_event, 1, 4);
-        tcase_add_test(tc, no_memory_at_the_start);
-        tcase_add_loop_test(tc, no_memory_under_way, 0, 40);
+        tcase_add_loop_test(tc, members_join_leave_and_fail, 0, (int)ARRAY_LEN(transport_configs));
+        tcase_add_test(tc, paused_member_is_invisible_until_started);
+        tcase_add_test(tc, metadata_reaches_peers);
+        tcase_add_test(tc, leave_calls_done_once);
+        tcase_add_test(tc, late_and_restarted_peers_join);
+        tcase_add_loop_test(tc, wrong_key_or_label_cannot_join, 0, 5);
+        tcase_add_test(tc, warnings_are_rate_limited_per_kind);
+        tcase_add_test(tc, key_rotation_drops_no_packets);
+        tcase_add_loop_test(tc, member_joins_during_key_rotation, 0, 2);
+        tcase_add_loop_test(tc, interoperates_with_both_key_variants, 0, 4);
+        tcase_add_test(tc, connections_per_ip_are_limited);
+        tcase_add_test(tc, idle_connection_times_out);
+        tcase_add_test(tc, total_buffered_bytes_are_limited);
+        tcase_add_test(tc, malformed_input_is_counted_and_ignored);
+        tcase_add_test(tc, member_table_is_limited);
+        tcase_add_test(tc, rejects_invalid_arguments);
+        tcase_add_test(tc, binds_to_unassigned_address);
+        tcase_add_test(tc, wildcard_bind_uses_advertise_address);
+        tcase_add_loop_test(tc, close_is_safe_at_any_loop_iteration, 0, 24);
+        tcase_add_loop_test(tc, close_is_safe_inside_event_callback, 1, 4);
+        tcase_add_test(tc, survives_allocation_failure_at_startup);
+        tcase_add_loop_test(tc, survives_allocation_failure_during_join, 0, 40);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -16,14 +16,14 @@
  * about it. */
 static const struct rule {
         const char *name;
-        int had; /* enum swim_status; -1: unknown */
+        int initial; /* enum swim_status; -1: unknown */
         enum memberlist_msg_type type;
         uint32_t incarnation;
         bool from_itself; /* the dead message comes from n1 itself, meaning that it left */
         int status; /* expected status; -1: unknown */
-        uint32_t now;
+        uint32_t want_incarnation;
         int event;
-        bool told; /* the message is expected to be gossiped on */
+        bool forwarded; /* the message is expected to be gossiped on */
 } rules[] = {
         { "alive, unknown", -1, MEMBERLIST_MSG_ALIVE, 1, false, SWIM_ALIVE, 1, SWIM_JOIN, true },
         { "alive, unknown, incarnation 0", -1, MEMBERLIST_MSG_ALIVE, 0, false, -1, 0, NO_EVENT, false },
@@ -58,18 +58,18 @@ static const struct rule {
         { "left, dead stays dead", SWIM_DEAD, MEMBERLIST_MSG_DEAD, 6, true, SWIM_DEAD, 5, NO_EVENT, false },
 };
 
-static struct swim_fixture *ring_of_five(int had)
+static struct swim_fixture *cluster_of_five(int initial)
 {
         struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         for (unsigned k = 2; k < 5; k++)
                 swim_fixture_alive(b, k, 1);
-        if (had >= 0)
+        if (initial >= 0)
                 swim_fixture_alive(b, 1, 5);
-        if (had == SWIM_SUSPECT)
+        if (initial == SWIM_SUSPECT)
                 swim_fixture_suspect(b, 1, 5, 3);
-        else if (had == SWIM_DEAD || had == SWIM_LEFT)
-                swim_fixture_dead(b, 1, 5, had == SWIM_LEFT ? 1 : 3);
+        else if (initial == SWIM_DEAD || initial == SWIM_LEFT)
+                swim_fixture_dead(b, 1, 5, initial == SWIM_LEFT ? 1 : 3);
         swim_fixture_run(b, 20); /* Run until the pending broadcasts have been sent. */
         while (b->n_datagrams == 0 || swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n4", -1) < 4)
                 swim_fixture_run(b, 200);
@@ -78,10 +78,10 @@ static struct swim_fixture *ring_of_five(int had)
         return b;
 }
 
-START_TEST(rule)
+START_TEST(message_updates_member_state)
 {
         const struct rule *t = &rules[_i];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(t->had);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(t->initial);
         struct memberlist_msg m = swim_fixture_alive_msg(1, t->incarnation);
         struct swim_member now;
 
@@ -92,14 +92,14 @@ START_TEST(rule)
         ck_assert_msg((now.name != NULL) == (t->status >= 0), "%s", t->name);
         if (now.name) {
                 ck_assert_msg((int)now.status == t->status, "%s: is %d", t->name, (int)now.status);
-                ck_assert_msg(now.incarnation == t->now, "%s: has %u", t->name, now.incarnation);
+                ck_assert_msg(now.incarnation == t->want_incarnation, "%s: has %u", t->name, now.incarnation);
         }
         ck_assert_msg(b->n_events == (t->event == NO_EVENT ? 0 : 1), "%s: %zu events", t->name, b->n_events);
         if (b->n_events > 0)
                 ck_assert_msg((int)b->events[0].type == t->event, "%s", t->name);
         swim_fixture_run(b, 450);
-        ck_assert_msg((swim_fixture_n_sent(b, t->type, "n1", -1) > 0) == t->told, "%s: told", t->name);
-        if (t->told)
+        ck_assert_msg((swim_fixture_n_sent(b, t->type, "n1", -1) > 0) == t->forwarded, "%s: told", t->name);
+        if (t->forwarded)
                 ck_assert_uint_eq(swim_fixture_find_sent(b, 0, t->type, "n1", -1)->m.incarnation, t->incarnation);
 }
 END_TEST
@@ -110,7 +110,7 @@ static const struct self_rule {
         enum memberlist_msg_type type;
         uint32_t incarnation;
         bool other_meta;
-        uint32_t now;
+        uint32_t want_incarnation;
 } self_rules[] = {
         { "suspect", MEMBERLIST_MSG_SUSPECT, 1, false, 2 },
         { "suspect, far ahead", MEMBERLIST_MSG_SUSPECT, 50, false, 51 },
@@ -123,10 +123,10 @@ static const struct self_rule {
         { "alive, older, other meta", MEMBERLIST_MSG_ALIVE, 0, true, 1 },
 };
 
-START_TEST(about_us)
+START_TEST(claims_about_self_are_refuted)
 {
         const struct self_rule *t = &self_rules[_i];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(-1);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(-1);
         struct memberlist_msg m = swim_fixture_alive_msg(0, t->incarnation);
         struct swim_stats counts;
 
@@ -136,23 +136,23 @@ START_TEST(about_us)
                 m.meta = swim_fixture_bytes("x");
         swim_fixture_deliver(b, 2, &m);
         swim_get_stats(b->s, &counts);
-        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, t->now);
+        ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, t->want_incarnation);
         ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_ALIVE);
         ck_assert_uint_eq(swim_fixture_member(b, 0).n_meta, 0);
-        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_REFUTED, "n0"), t->now > 1);
-        ck_assert_uint_eq(counts.refutations, t->now > 1);
-        ck_assert_uint_eq(counts.health, t->now > 1);
+        ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_REFUTED, "n0"), t->want_incarnation > 1);
+        ck_assert_uint_eq(counts.refutations, t->want_incarnation > 1);
+        ck_assert_uint_eq(counts.health, t->want_incarnation > 1);
         /* The accuser gets an alive message at once, even if its accusation was outdated. */
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), t->type != MEMBERLIST_MSG_ALIVE);
         swim_fixture_clear(b);
         swim_fixture_run(b, 450);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->now > 1);
-        if (t->now > 1)
-                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation, t->now);
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->want_incarnation > 1);
+        if (t->want_incarnation > 1)
+                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation, t->want_incarnation);
 }
 END_TEST
 
-START_TEST(suspicion_ends_in_death)
+START_TEST(unrefuted_suspect_is_declared_dead)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         const struct swim_fixture_event *dead;
@@ -199,12 +199,12 @@ START_TEST(refutation_ends_suspicion)
 }
 END_TEST
 
-static const struct sanity {
+static const struct validity_case {
         const char *name;
         uint8_t vsn[6];
         size_t n_addr, n_meta, n_name;
         bool known;
-} sanities[] = {
+} validity_cases[] = {
         { "as it should be", { 1, 5, 2, 0, 0, 0 }, 4, 0, 3, true },
         { "sixteen bytes", { 1, 5, 2, 0, 0, 0 }, 16, 0, 3, true },
         { "greatest meta", { 1, 5, 2, 0, 0, 0 }, 4, 512, 3, true },
@@ -220,9 +220,9 @@ static const struct sanity {
         { "name too long", { 1, 5, 2, 0, 0, 0 }, 4, 0, 256, false },
 };
 
-START_TEST(sane_members_only)
+START_TEST(invalid_alive_is_ignored)
 {
-        const struct sanity *t = &sanities[_i];
+        const struct validity_case *t = &validity_cases[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         uint8_t bytes[600];
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -237,7 +237,7 @@ START_TEST(sane_members_only)
 }
 END_TEST
 
-START_TEST(names_are_bytes)
+START_TEST(nul_in_name_is_rejected_and_port_defaults)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -255,12 +255,12 @@ END_TEST
 
 /* ---- Names and addresses ---- */
 
-static const struct takeover {
+static const struct address_case {
         const char *name;
-        int had;
+        int initial;
         bool mapped; /* The same address in its 16-byte IPv4-mapped form, which Go treats as different. */
         bool taken;
-} takeovers[] = {
+} address_cases[] = {
         { "of one that lives", SWIM_ALIVE, false, false },
         { "of a suspect", SWIM_SUSPECT, false, false },
         { "of a dead one", SWIM_DEAD, false, false },
@@ -268,10 +268,10 @@ static const struct takeover {
         { "the same, mapped", SWIM_ALIVE, true, false },
 };
 
-START_TEST(another_address)
+START_TEST(address_change_conflicts_unless_left)
 {
-        const struct takeover *t = &takeovers[_i];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(t->had);
+        const struct address_case *t = &address_cases[_i];
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(t->initial);
         /* After a leave, the incarnation may be lower. */
         struct memberlist_msg m = swim_fixture_alive_msg(1, t->taken ? 3 : 9);
         struct swim_addr other = swim_fixture_addr(77), was = swim_fixture_addr(1);
@@ -297,9 +297,9 @@ START_TEST(another_address)
 }
 END_TEST
 
-START_TEST(our_name_is_claimed)
+START_TEST(claim_of_local_name_is_a_conflict)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(-1);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(-1);
         struct memberlist_msg m = swim_fixture_alive_msg(0, 9);
         struct swim_addr other = swim_fixture_addr(77);
 
@@ -310,7 +310,7 @@ START_TEST(our_name_is_claimed)
 }
 END_TEST
 
-START_TEST(dead_ones_are_forgotten)
+START_TEST(dead_members_are_reaped)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -334,7 +334,7 @@ END_TEST
 
 /* ---- Metadata ---- */
 
-START_TEST(meta_of_others)
+START_TEST(peer_metadata_needs_newer_incarnation)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -358,14 +358,14 @@ START_TEST(meta_of_others)
 }
 END_TEST
 
-START_TEST(meta_of_ours)
+START_TEST(local_metadata_change_raises_incarnation)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-        uint8_t long_one[513] = { 1 };
+        uint8_t long_meta[513] = { 1 };
         const struct swim_fixture_msg *m;
 
         swim_fixture_add_members(b, 3);
-        ck_assert_int_eq(swim_set_meta(b->s, long_one, 513, b->now_ms), -E2BIG);
+        ck_assert_int_eq(swim_set_meta(b->s, long_meta, 513, b->now_ms), -E2BIG);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 2);
@@ -375,15 +375,15 @@ START_TEST(meta_of_ours)
         ck_assert_uint_eq(m->m.incarnation, 2);
         ck_assert_uint_eq(m->m.meta.n, 4);
         ck_assert_int_eq(swim_set_meta(b->s, NULL, 0, b->now_ms), 0);
-        ck_assert_int_eq(swim_set_meta(b->s, long_one, 512, b->now_ms), 0);
+        ck_assert_int_eq(swim_set_meta(b->s, long_meta, 512, b->now_ms), 0);
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 4);
 }
 END_TEST
 
-START_TEST(a_small_ring_is_told_at_once)
+START_TEST(small_cluster_gets_metadata_directly)
 {
         static const struct {
-                unsigned members, told;
+                unsigned members, forwarded;
         } cases[] = { { 3, 2 }, { 99, 98 }, { 100, 0 } };
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -393,14 +393,14 @@ START_TEST(a_small_ring_is_told_at_once)
                 swim_fixture_clear(b);
                 for (int again = 0; again < 2; again++)
                         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
-                ck_assert_uint_eq(b->n_datagrams, cases[i].told);
-                for (unsigned k = 1; k <= cases[i].told; k++)
+                ck_assert_uint_eq(b->n_datagrams, cases[i].forwarded);
+                for (unsigned k = 1; k <= cases[i].forwarded; k++)
                         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", (int)k), 1);
         }
 }
 END_TEST
 
-START_TEST(some_are_told_at_once)
+START_TEST(alive_is_sent_to_named_members)
 {
         static const char *const names[] = { "n1", "n9", "n0", "n3", "n2" };
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -424,7 +424,7 @@ END_TEST
 
 /* ---- Leave ---- */
 
-START_TEST(leave)
+START_TEST(leave_is_broadcast_and_final)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         const struct swim_fixture_msg *m;
@@ -453,7 +453,7 @@ START_TEST(leave)
 }
 END_TEST
 
-START_TEST(leave_alone)
+START_TEST(leave_without_peers_completes_at_once)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -489,7 +489,7 @@ static struct memberlist_entry entry(unsigned k, uint32_t incarnation, int state
 
 static const struct merge_rule {
         const char *name;
-        int had, state;
+        int initial, state;
         uint32_t incarnation;
         int status;
 } merge_rules[] = {
@@ -505,10 +505,10 @@ static const struct merge_rule {
         { "some other state", SWIM_ALIVE, 7, 9, SWIM_ALIVE },
 };
 
-START_TEST(merge_entry)
+START_TEST(merged_entry_updates_member_state)
 {
         const struct merge_rule *t = &merge_rules[_i];
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = ring_of_five(t->had);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(t->initial);
         struct memberlist_entry e = entry(1, t->incarnation, t->state);
         struct swim_member now;
 
@@ -523,7 +523,7 @@ START_TEST(merge_entry)
 END_TEST
 
 /* A restarted member learns from a push/pull what the cluster knows about it, and refutes that. */
-START_TEST(merge_of_us)
+START_TEST(merge_refutes_stale_local_state)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT), entry(1, 1, MEMBERLIST_STATE_ALIVE) };
@@ -549,7 +549,7 @@ static const struct versions {
         { "none at all is passed over", { 0, 0, 0, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, 0 },
 };
 
-START_TEST(versions_meet)
+START_TEST(merge_requires_compatible_versions)
 {
         const struct versions *t = &versions[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -564,9 +564,9 @@ START_TEST(versions_meet)
 }
 END_TEST
 
-START_TEST(local_state)
+START_TEST(local_state_lists_all_members)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *a = ring_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct memberlist_push_pull head;
         struct memberlist_reader r;
@@ -599,48 +599,48 @@ END_TEST
 /* Alive and dead messages arrive in any order and with duplicates. A member's highest incarnation wins, and
  * dead wins over alive at the same incarnation. Suspicion depends on time, and dead versus left depends on
  * order, so neither is tested here. */
-START_TEST(any_order_converges)
+START_TEST(any_message_order_converges)
 {
         struct rng rng = { .state = (uint64_t)_i + 1 };
         struct {
                 unsigned k;
                 uint32_t incarnation;
                 bool dead;
-        } story[40], swap;
+        } messages[40], swap;
         CLEANUP(swim_fixture_freep) struct swim_fixture *first = swim_fixture_new(NULL, 0);
         uint32_t alive[5] = { 0 }, dead[5] = { 0 };
 
-        for (size_t i = 0; i < ARRAY_LEN(story); i++) {
-                story[i].k = 1 + (unsigned)rng_below(&rng, 4);
-                story[i].incarnation = 1 + (uint32_t)rng_below(&rng, 8);
-                story[i].dead = rng_below(&rng, 3) == 0;
+        for (size_t i = 0; i < ARRAY_LEN(messages); i++) {
+                messages[i].k = 1 + (unsigned)rng_below(&rng, 4);
+                messages[i].incarnation = 1 + (uint32_t)rng_below(&rng, 8);
+                messages[i].dead = rng_below(&rng, 3) == 0;
         }
         for (unsigned k = 1; k < 5;
                 k++) /* Add the members first, because a dead message about an unknown member is ignored. */
                 swim_fixture_alive(first, k, 1);
         for (int pass = 0; pass < 2; pass++)
-                for (size_t i = 0; i < ARRAY_LEN(story); i++) {
-                        size_t j = rng_below(&rng, ARRAY_LEN(story));
+                for (size_t i = 0; i < ARRAY_LEN(messages); i++) {
+                        size_t j = rng_below(&rng, ARRAY_LEN(messages));
 
-                        if (story[i].dead)
-                                swim_fixture_dead(first, story[i].k, story[i].incarnation, 9);
+                        if (messages[i].dead)
+                                swim_fixture_dead(first, messages[i].k, messages[i].incarnation, 9);
                         else
-                                swim_fixture_alive(first, story[i].k, story[i].incarnation);
-                        swap = story[i];
-                        story[i] = story[j];
-                        story[j] = swap;
+                                swim_fixture_alive(first, messages[i].k, messages[i].incarnation);
+                        swap = messages[i];
+                        messages[i] = messages[j];
+                        messages[j] = swap;
                 }
         /* Deliver everything twice more, because a dead message is ignored while the member is already dead
          * at an older incarnation. */
-        for (size_t k = 0; k < 2 * ARRAY_LEN(story); k++) {
-                size_t i = k % ARRAY_LEN(story);
-                uint32_t *max = story[i].dead ? dead : alive;
+        for (size_t k = 0; k < 2 * ARRAY_LEN(messages); k++) {
+                size_t i = k % ARRAY_LEN(messages);
+                uint32_t *max = messages[i].dead ? dead : alive;
 
-                if (story[i].dead)
-                        swim_fixture_dead(first, story[i].k, story[i].incarnation, 9);
+                if (messages[i].dead)
+                        swim_fixture_dead(first, messages[i].k, messages[i].incarnation, 9);
                 else
-                        swim_fixture_alive(first, story[i].k, story[i].incarnation);
-                max[story[i].k] = MAX(max[story[i].k], story[i].incarnation);
+                        swim_fixture_alive(first, messages[i].k, messages[i].incarnation);
+                max[messages[i].k] = MAX(max[messages[i].k], messages[i].incarnation);
         }
         for (unsigned k = 1; k < 5; k++) {
                 struct swim_member m = swim_fixture_member(first, k);
@@ -655,7 +655,7 @@ END_TEST
 
 /* ---- Limits ---- */
 
-START_TEST(table_is_full)
+START_TEST(full_table_evicts_only_dead_members)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 50);
         struct swim_stats c;
@@ -680,7 +680,7 @@ END_TEST
 
 /* An attacker announces 10,000 names. The broadcast queue stays bounded, and a refutation is still sent at
  * once. */
-START_TEST(fakes_do_not_drown_us)
+START_TEST(refutation_is_sent_despite_flood)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_stats c;
@@ -699,7 +699,7 @@ START_TEST(fakes_do_not_drown_us)
 }
 END_TEST
 
-START_TEST(foreign_bytes)
+START_TEST(malformed_packets_are_counted)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         static const struct {
@@ -721,7 +721,7 @@ END_TEST
 
 /* ---- Construction and allocation failures ---- */
 
-START_TEST(constructor)
+START_TEST(new_validates_config)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_conf ok = swim_fixture_conf(b, "n9", 0), c;
@@ -758,7 +758,7 @@ START_TEST(constructor)
 }
 END_TEST
 
-static void live_a_little(struct swim_fixture *b, int *r)
+static void exercise_all_paths(struct swim_fixture *b, int *r)
 {
         static const char *const names[] = { "n1", "n2", "n3" };
         struct memberlist_msg m = swim_fixture_alive_msg(2, 3);
@@ -787,7 +787,7 @@ static void live_a_little(struct swim_fixture *b, int *r)
 
 /* Whichever allocation fails, the state stays consistent, and the members are learned when the messages are
  * repeated. */
-START_TEST(no_memory)
+START_TEST(recovers_from_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -796,7 +796,7 @@ START_TEST(no_memory)
                 int r;
 
                 alloc_fault_arm(n);
-                live_a_little(b, &r);
+                exercise_all_paths(b, &r);
                 failed = alloc_fault_disarm();
                 if (!failed) {
                         ck_assert_int_eq(r, 0);
@@ -820,33 +820,33 @@ int main(void)
         Suite *s = suite_create("swim");
         TCase *r = tcase_create("rules"), *m = tcase_create("merge"), *l = tcase_create("limits");
 
-        tcase_add_loop_test(r, rule, 0, (int)ARRAY_LEN(rules));
-        tcase_add_loop_test(r, about_us, 0, (int)ARRAY_LEN(self_rules));
-        tcase_add_test(r, suspicion_ends_in_death);
+        tcase_add_loop_test(r, message_updates_member_state, 0, (int)ARRAY_LEN(rules));
+        tcase_add_loop_test(r, claims_about_self_are_refuted, 0, (int)ARRAY_LEN(self_rules));
+        tcase_add_test(r, unrefuted_suspect_is_declared_dead);
         tcase_add_test(r, refutation_ends_suspicion);
-        tcase_add_loop_test(r, sane_members_only, 0, (int)ARRAY_LEN(sanities));
-        tcase_add_test(r, names_are_bytes);
-        tcase_add_loop_test(r, another_address, 0, (int)ARRAY_LEN(takeovers));
-        tcase_add_test(r, our_name_is_claimed);
-        tcase_add_test(r, dead_ones_are_forgotten);
-        tcase_add_test(r, meta_of_others);
-        tcase_add_test(r, meta_of_ours);
-        tcase_add_test(r, a_small_ring_is_told_at_once);
-        tcase_add_test(r, some_are_told_at_once);
-        tcase_add_test(r, leave);
-        tcase_add_test(r, leave_alone);
-        tcase_add_loop_test(r, any_order_converges, 0, 50);
+        tcase_add_loop_test(r, invalid_alive_is_ignored, 0, (int)ARRAY_LEN(validity_cases));
+        tcase_add_test(r, nul_in_name_is_rejected_and_port_defaults);
+        tcase_add_loop_test(r, address_change_conflicts_unless_left, 0, (int)ARRAY_LEN(address_cases));
+        tcase_add_test(r, claim_of_local_name_is_a_conflict);
+        tcase_add_test(r, dead_members_are_reaped);
+        tcase_add_test(r, peer_metadata_needs_newer_incarnation);
+        tcase_add_test(r, local_metadata_change_raises_incarnation);
+        tcase_add_test(r, small_cluster_gets_metadata_directly);
+        tcase_add_test(r, alive_is_sent_to_named_members);
+        tcase_add_test(r, leave_is_broadcast_and_final);
+        tcase_add_test(r, leave_without_peers_completes_at_once);
+        tcase_add_loop_test(r, any_message_order_converges, 0, 50);
         suite_add_tcase(s, r);
-        tcase_add_loop_test(m, merge_entry, 0, (int)ARRAY_LEN(merge_rules));
-        tcase_add_test(m, merge_of_us);
-        tcase_add_loop_test(m, versions_meet, 0, (int)ARRAY_LEN(versions));
-        tcase_add_test(m, local_state);
+        tcase_add_loop_test(m, merged_entry_updates_member_state, 0, (int)ARRAY_LEN(merge_rules));
+        tcase_add_test(m, merge_refutes_stale_local_state);
+        tcase_add_loop_test(m, merge_requires_compatible_versions, 0, (int)ARRAY_LEN(versions));
+        tcase_add_test(m, local_state_lists_all_members);
         suite_add_tcase(s, m);
-        tcase_add_test(l, table_is_full);
-        tcase_add_test(l, fakes_do_not_drown_us);
-        tcase_add_test(l, foreign_bytes);
-        tcase_add_test(l, constructor);
-        tcase_add_test(l, no_memory);
+        tcase_add_test(l, full_table_evicts_only_dead_members);
+        tcase_add_test(l, refutation_is_sent_despite_flood);
+        tcase_add_test(l, malformed_packets_are_counted);
+        tcase_add_test(l, new_validates_config);
+        tcase_add_test(l, recovers_from_allocation_failure);
         tcase_set_timeout(l, 60);
         suite_add_tcase(s, l);
         return unit_main(s);

@@ -8,21 +8,21 @@
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
-#define EVERY   100
+#define INTERVAL   100
 #define TIMEOUT 60
 
-static const char *const one[] = { "n1" };
+static const char *const only_n1[] = { "n1" };
 
-static int watch(struct swim_fixture *b, const char *const *names, size_t n)
+static int set_targets(struct swim_fixture *b, const char *const *names, size_t n)
 {
         return swim_fast_ping_set(b->s,
                 &(struct swim_fast_ping_conf){
-                        .names = names, .n = n, .interval_ms = EVERY, .timeout_ms = TIMEOUT, .max_per_s = 200 },
+                        .names = names, .n = n, .interval_ms = INTERVAL, .timeout_ms = TIMEOUT, .max_per_s = 200 },
                 b->now_ms);
 }
 
 /* Returns a cluster of @n that only fast-pings n1. There are no periodic probes and no pending broadcasts. */
-static struct swim_fixture *watching(unsigned n)
+static struct swim_fixture *fast_pinging_cluster(unsigned n)
 {
         struct tuning t = tuning_lan;
         struct swim_fixture *b;
@@ -32,7 +32,7 @@ static struct swim_fixture *watching(unsigned n)
         b = swim_fixture_new(&t, 0);
         swim_fixture_add_members(b, n);
         swim_fixture_run(b, 20000);
-        ck_assert_int_eq(watch(b, one, 1), 0);
+        ck_assert_int_eq(set_targets(b, only_n1, 1), 0);
         swim_fixture_clear(b);
         return b;
 }
@@ -48,9 +48,9 @@ static const struct swim_fixture_msg *wait_ping(struct swim_fixture *b)
 }
 
 /* For @ms milliseconds, acks each ping to n1 after @rtt milliseconds. */
-static void answered(struct swim_fixture *b, uint64_t ms, uint64_t rtt)
+static void ack_pings_for(struct swim_fixture *b, uint64_t ms, uint64_t rtt)
 {
-        for (uint64_t t = 0; t < ms; t += EVERY) {
+        for (uint64_t t = 0; t < ms; t += INTERVAL) {
                 uint32_t seq = wait_ping(b)->m.seq;
 
                 swim_fixture_run(b, rtt);
@@ -58,12 +58,12 @@ static void answered(struct swim_fixture *b, uint64_t ms, uint64_t rtt)
         }
 }
 
-START_TEST(pings_at_its_pace)
+START_TEST(pings_at_configured_interval)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         struct swim_stats c;
 
-        answered(b, 2000, 1);
+        ack_pings_for(b, 2000, 1);
         swim_get_stats(b->s, &c);
         ck_assert_uint_ge(c.fast_pings, 19);
         ck_assert_uint_le(c.fast_pings, 21);
@@ -74,13 +74,13 @@ START_TEST(pings_at_its_pace)
 }
 END_TEST
 
-START_TEST(first_miss)
+START_TEST(first_miss_triggers_indirect_pings_and_probe)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(6);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
         const struct swim_fixture_event *e;
         uint64_t sent, seq;
 
-        answered(b, 500, 1);
+        ack_pings_for(b, 500, 1);
         seq = wait_ping(b)->m.seq;
         sent = b->now_ms;
         swim_fixture_run(b, TIMEOUT - 1);
@@ -100,19 +100,19 @@ START_TEST(first_miss)
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, NULL), 0);
         swim_fixture_ack(b, 1, (uint32_t)seq); /* a late ack still shows that the target is alive */
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, "n1"), 1);
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
 END_TEST
 
 /* Three pings are missed within the time that a LAN probe takes. Later pings use the normal interval. */
-START_TEST(first_misses_are_quick)
+START_TEST(first_misses_are_retried_quickly)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(6);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
         uint64_t sent;
         size_t n;
 
-        answered(b, 500, 1);
+        ack_pings_for(b, 500, 1);
         (void)wait_ping(b);
         sent = b->now_ms;
         swim_fixture_run(b, 1000);
@@ -120,14 +120,14 @@ START_TEST(first_misses_are_quick)
         ck_assert_uint_eq(
                 swim_fixture_find_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->at_ms, sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
         swim_fixture_clear(b);
-        swim_fixture_run(b, 10 * EVERY);
+        swim_fixture_run(b, 10 * INTERVAL);
         n = swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1");
         ck_assert_uint_ge(n, 9);
         ck_assert_uint_le(n, 11);
 }
 END_TEST
 
-START_TEST(silence_to_the_end)
+START_TEST(silent_target_is_declared_dead)
 {
         struct tuning t = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
@@ -135,7 +135,7 @@ START_TEST(silence_to_the_end)
         struct swim_stats c;
 
         swim_fixture_add_members(b, 3);
-        ck_assert_int_eq(watch(b, one, 1), 0);
+        ck_assert_int_eq(set_targets(b, only_n1, 1), 0);
         began = b->now_ms;
         while (swim_fixture_member(b, 1).status != SWIM_DEAD) {
                 swim_fixture_run(b, 10);
@@ -144,7 +144,7 @@ START_TEST(silence_to_the_end)
                 b->n_msgs = b->n_datagrams = 0;
         }
         /* The first miss triggers a probe and then the suspicion, without waiting for the periodic probe. */
-        ck_assert_uint_le(b->now_ms - began, EVERY + TIMEOUT + 1000 + 4000 + 50);
+        ck_assert_uint_le(b->now_ms - began, INTERVAL + TIMEOUT + 1000 + 4000 + 50);
         ck_assert_uint_ge(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 45);
         swim_get_stats(b->s, &c);
         swim_fixture_clear(b);
@@ -158,43 +158,43 @@ START_TEST(silence_to_the_end)
 END_TEST
 
 /* Only the direct path to the target is broken. That causes misses once at the start, and none afterwards. */
-START_TEST(reached_through_others)
+START_TEST(indirect_acks_prevent_repeated_misses)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(6);
-        size_t misses, backs;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
+        size_t misses, recoveries;
 
         for (int round = 0; round < 40; round++) {
                 swim_fixture_clear(b);
                 for (int i = 0; i < 20; i++) {
-                        const struct swim_fixture_msg *ask;
+                        const struct swim_fixture_msg *indirect;
 
                         swim_fixture_run(b, 5);
-                        ask = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1);
-                        if (ask) {
-                                swim_fixture_ack(b, ask->to.ip.b[3], ask->m.seq);
+                        indirect = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1);
+                        if (indirect) {
+                                swim_fixture_ack(b, indirect->to.ip.b[3], indirect->m.seq);
                                 b->n_msgs = b->n_datagrams = 0;
                         }
                 }
                 if (round == 2) {
                         misses = swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1");
-                        backs = swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, "n1");
+                        recoveries = swim_fixture_n_events(b, SWIM_FAST_PING_RECOVERED, "n1");
                         ck_assert_uint_le(misses, 1);
-                        ck_assert_uint_le(backs, 1);
+                        ck_assert_uint_le(recoveries, 1);
                 } else if (round > 2) {
                         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
                 }
                 ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_SUSPECTED, "n1"), 0);
         }
-        answered(b, 500, 1); /* The direct path works again, so indirect pings stop. */
+        ack_pings_for(b, 500, 1); /* The direct path works again, so indirect pings stop. */
         (void)wait_ping(b);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 0);
 }
 END_TEST
 
 /* The round-trip time exceeds the timeout. After a few misses, the timeout grows to fit it. */
-START_TEST(far_members)
+START_TEST(timeout_adapts_to_round_trip_time)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(2);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(2);
         uint32_t seqs[2] = { 0 };
 
         for (int round = 0; round < 60; round++) { /* the round-trip time is 90 ms */
@@ -207,9 +207,9 @@ START_TEST(far_members)
 }
 END_TEST
 
-START_TEST(one_lost_datagram_of_a_slow_watch)
+START_TEST(miss_overrides_stretched_interval)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         static char names[100][8];
         const char *all[100];
         uint64_t at;
@@ -219,8 +219,8 @@ START_TEST(one_lost_datagram_of_a_slow_watch)
                 all[k - 1] = names[k - 1];
         }
         /* 200 pings per second over 100 targets is one every 500 ms. */
-        ck_assert_int_eq(watch(b, all, 100), 0);
-        answered(b, 300, 1);
+        ck_assert_int_eq(set_targets(b, all, 100), 0);
+        ack_pings_for(b, 300, 1);
         swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         at = b->now_ms;
         swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
@@ -230,13 +230,13 @@ START_TEST(one_lost_datagram_of_a_slow_watch)
         swim_fixture_clear(b);
         at = b->now_ms;
         swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
-        ck_assert_uint_le(b->now_ms - at, EVERY);
+        ck_assert_uint_le(b->now_ms - at, INTERVAL);
 }
 END_TEST
 
-START_TEST(suspects_are_told)
+START_TEST(suspect_target_gets_suspect_message)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(3);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(3);
 
         swim_fixture_suspect(b, 1, 1, 2);
         swim_fixture_run(b, 5000);
@@ -247,10 +247,10 @@ END_TEST
 
 /* ---- Recovery of dead targets ---- */
 
-START_TEST(the_dead_answers)
+START_TEST(ack_from_dead_target_starts_push_pull)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
-        const struct swim_fixture_msg *ping, *accused;
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
+        const struct swim_fixture_msg *ping, *suspect;
 
         swim_fixture_dead(b, 1, 1, 2);
         swim_fixture_run(b, 5000);
@@ -262,24 +262,24 @@ START_TEST(the_dead_answers)
         swim_fixture_run(b, 1);
         /* The next ping also follows at once, together with a suspect message. */
         ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
-        accused = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
+        suspect = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
         ck_assert_ptr_nonnull(ping);
-        ck_assert_ptr_nonnull(accused);
-        ck_assert_uint_eq(ping->datagram, accused->datagram);
-        ck_assert_uint_eq(accused->m.incarnation, 1);
+        ck_assert_ptr_nonnull(suspect);
+        ck_assert_uint_eq(ping->datagram, suspect->datagram);
+        ck_assert_uint_eq(suspect->m.incarnation, 1);
         swim_fixture_ack(b, 1, ping->m.seq);
         swim_fixture_alive(b, 1, 2);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
         ck_assert_uint_eq(b->n_push_pulls, 1);
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
         ck_assert_uint_eq(b->n_push_pulls, 0);
 }
 END_TEST
 
 /* The target acks, but its refutations keep getting lost. The push/pulls must be spaced out. */
-START_TEST(healing_is_bounded)
+START_TEST(push_pulls_with_dead_target_are_rate_limited)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         size_t push_pulls = 0, pings = 0;
 
         swim_fixture_dead(b, 1, 1, 2);
@@ -296,13 +296,13 @@ START_TEST(healing_is_bounded)
 }
 END_TEST
 
-START_TEST(forgotten_but_watched)
+START_TEST(reaped_target_is_still_pinged)
 {
         struct tuning t = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
 
         swim_fixture_add_members(b, 2);
-        ck_assert_int_eq(watch(b, one, 1), 0);
+        ck_assert_int_eq(set_targets(b, only_n1, 1), 0);
         swim_fixture_dead(b, 1, 4, 9);
         swim_fixture_run(b, 60000);
         ck_assert_ptr_null(swim_fixture_member(b, 1).name); /* the member has been reaped */
@@ -313,15 +313,15 @@ START_TEST(forgotten_but_watched)
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 4);
         swim_fixture_alive(b, 1, 5);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
 }
 END_TEST
 
 /* Dead targets are pinged less often. A target that rejoins is pinged at the fast interval from that moment
  * on. */
-START_TEST(who_is_back_is_watched_closely)
+START_TEST(rejoined_target_returns_to_fast_interval)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         uint64_t begun;
 
         swim_fixture_dead(b, 1, 1, 9);
@@ -331,16 +331,16 @@ START_TEST(who_is_back_is_watched_closely)
         swim_fixture_alive(b, 1, 2);
         begun = b->now_ms;
         (void)wait_ping(b);
-        ck_assert_uint_le(b->now_ms - begun, EVERY);
+        ck_assert_uint_le(b->now_ms - begun, INTERVAL);
         swim_fixture_ack(b, 1, swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)->m.seq);
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
 END_TEST
 
 /* A member that takes over the fast pings from another member must also be able to ping a target that it has
  * already reaped. */
-START_TEST(forgotten_then_watched)
+START_TEST(reaped_member_can_become_target)
 {
         struct tuning t = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
@@ -350,7 +350,7 @@ START_TEST(forgotten_then_watched)
         swim_fixture_dead(b, 1, 4, left ? 1 : 9);
         swim_fixture_run(b, 60000);
         ck_assert_ptr_null(swim_fixture_member(b, 1).name);
-        ck_assert_int_eq(watch(b, one, 1), 0);
+        ck_assert_int_eq(set_targets(b, only_n1, 1), 0);
         swim_fixture_clear(b);
         if (left) {
                 swim_fixture_run(b, 3000);
@@ -361,15 +361,15 @@ START_TEST(forgotten_then_watched)
         ck_assert_uint_eq(b->n_push_pulls, 1);
         swim_fixture_alive(b, 1, 5);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
 }
 END_TEST
 
-START_TEST(who_left_is_left_alone)
+START_TEST(left_target_is_not_pinged)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
 
-        answered(b, 200, 1);
+        ack_pings_for(b, 200, 1);
         swim_fixture_dead(b, 1, 1, 1);
         swim_fixture_run(b, 3000);
         swim_fixture_clear(b);
@@ -377,18 +377,18 @@ START_TEST(who_left_is_left_alone)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 0);
         ck_assert_uint_eq(b->n_events, 0);
         swim_fixture_alive(b, 1, 2);
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
 }
 END_TEST
 
 /* ---- The target list ---- */
 
-START_TEST(not_known_yet)
+START_TEST(unknown_target_is_pinged_once_known)
 {
         static const char *const names[] = { "n7", "n0", "n7" };
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(2);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(2);
 
-        ck_assert_int_eq(watch(b, names, 3), 0);
+        ck_assert_int_eq(set_targets(b, names, 3), 0);
         swim_fixture_clear(b);
         swim_fixture_run(b, 1000);
         ck_assert_uint_eq(b->n_datagrams, 0); /* Neither an unknown member nor the local member is pinged. */
@@ -398,25 +398,25 @@ START_TEST(not_known_yet)
 }
 END_TEST
 
-START_TEST(list_is_replaced)
+START_TEST(new_target_list_replaces_old)
 {
         static const char *const two[] = { "n2", "n1" };
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         struct swim_stats c;
 
-        answered(b, 200, 1);
+        ack_pings_for(b, 200, 1);
         (void)wait_ping(b); /* this ping is in flight while the list changes */
-        ck_assert_int_eq(watch(b, two, 2), 0);
+        ck_assert_int_eq(set_targets(b, two, 2), 0);
         swim_fixture_run(b, TIMEOUT);
         /* n1 stayed in the list and kept its in-flight ping. */
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 1);
-        ck_assert_int_eq(watch(b, two, 1), 0);
+        ck_assert_int_eq(set_targets(b, two, 1), 0);
         swim_fixture_run(b, 2000); /* let the earlier in-flight pings expire */
         swim_fixture_clear(b);
         swim_fixture_run(b, 2000);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 19);
-        ck_assert_int_eq(watch(b, NULL, 0), 0);
+        ck_assert_int_eq(set_targets(b, NULL, 0), 0);
         swim_fixture_clear(b);
         swim_fixture_run(b, 1000);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
@@ -426,34 +426,34 @@ START_TEST(list_is_replaced)
 }
 END_TEST
 
-START_TEST(list_without_memory)
+START_TEST(allocation_failure_keeps_target_list)
 {
         static const char *const two[] = { "n1", "n2" };
 
         for (unsigned n = 0;; n++) {
-                CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+                CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
                 int r;
 
                 alloc_fault_arm(n);
-                r = watch(b, two, 2);
+                r = set_targets(b, two, 2);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
-                answered(b, 300, 1); /* the previous list is still in effect */
+                ack_pings_for(b, 300, 1); /* the previous list is still in effect */
                 ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
         }
 }
 END_TEST
 
 /* The process stalls for several seconds. The ping in flight must not count as a miss. */
-START_TEST(stall)
+START_TEST(local_stall_causes_no_miss)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = watching(4);
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         uint32_t seq;
 
-        answered(b, 300, 1);
+        ack_pings_for(b, 300, 1);
         seq = wait_ping(b)->m.seq;
         b->now_ms += 5000;
         swim_tick(b->s, b->now_ms);
@@ -465,7 +465,7 @@ START_TEST(stall)
 END_TEST
 
 /* Without the limit, 99 targets at 100 ms each would take 990 pings per second. */
-START_TEST(pace_is_bounded)
+START_TEST(total_ping_rate_is_limited)
 {
         static char names[99][8];
         const char *all[99];
@@ -480,7 +480,7 @@ START_TEST(pace_is_bounded)
                 (void)snprintf(names[k - 1], sizeof(names[0]), "n%u", k);
                 all[k - 1] = names[k - 1];
         }
-        ck_assert_int_eq(watch(b, all, 99), 0);
+        ck_assert_int_eq(set_targets(b, all, 99), 0);
         for (int i = 0; i < 1000; i++) {
                 swim_fixture_run(b, 10);
                 swim_fixture_ack_all(b);
@@ -500,27 +500,27 @@ int main(void)
         Suite *s = suite_create("swim_watch");
         TCase *w = tcase_create("watch"), *h = tcase_create("heal"), *l = tcase_create("list");
 
-        tcase_add_test(w, pings_at_its_pace);
-        tcase_add_test(w, first_miss);
-        tcase_add_test(w, first_misses_are_quick);
-        tcase_add_test(w, silence_to_the_end);
-        tcase_add_test(w, reached_through_others);
-        tcase_add_test(w, far_members);
-        tcase_add_test(w, one_lost_datagram_of_a_slow_watch);
-        tcase_add_test(w, suspects_are_told);
-        tcase_add_test(w, stall);
-        tcase_add_test(w, pace_is_bounded);
+        tcase_add_test(w, pings_at_configured_interval);
+        tcase_add_test(w, first_miss_triggers_indirect_pings_and_probe);
+        tcase_add_test(w, first_misses_are_retried_quickly);
+        tcase_add_test(w, silent_target_is_declared_dead);
+        tcase_add_test(w, indirect_acks_prevent_repeated_misses);
+        tcase_add_test(w, timeout_adapts_to_round_trip_time);
+        tcase_add_test(w, miss_overrides_stretched_interval);
+        tcase_add_test(w, suspect_target_gets_suspect_message);
+        tcase_add_test(w, local_stall_causes_no_miss);
+        tcase_add_test(w, total_ping_rate_is_limited);
         suite_add_tcase(s, w);
-        tcase_add_test(h, the_dead_answers);
-        tcase_add_test(h, healing_is_bounded);
-        tcase_add_test(h, forgotten_but_watched);
-        tcase_add_loop_test(h, who_is_back_is_watched_closely, 0, 18);
-        tcase_add_loop_test(h, forgotten_then_watched, 0, 2);
-        tcase_add_test(h, who_left_is_left_alone);
+        tcase_add_test(h, ack_from_dead_target_starts_push_pull);
+        tcase_add_test(h, push_pulls_with_dead_target_are_rate_limited);
+        tcase_add_test(h, reaped_target_is_still_pinged);
+        tcase_add_loop_test(h, rejoined_target_returns_to_fast_interval, 0, 18);
+        tcase_add_loop_test(h, reaped_member_can_become_target, 0, 2);
+        tcase_add_test(h, left_target_is_not_pinged);
         suite_add_tcase(s, h);
-        tcase_add_test(l, not_known_yet);
-        tcase_add_test(l, list_is_replaced);
-        tcase_add_test(l, list_without_memory);
+        tcase_add_test(l, unknown_target_is_pinged_once_known);
+        tcase_add_test(l, new_target_list_replaces_old);
+        tcase_add_test(l, allocation_failure_keeps_target_list);
         suite_add_tcase(s, l);
         return unit_main(s);
 }

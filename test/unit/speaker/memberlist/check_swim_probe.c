@@ -16,7 +16,7 @@ static struct swim_fixture_msg next_ping(struct swim_fixture *b)
         return *m;
 }
 
-static void settle(struct swim_fixture *b) /* Runs until the broadcast queue is empty. */
+static void drain_broadcasts(struct swim_fixture *b) /* Runs until the broadcast queue is empty. */
 {
         struct swim_stats c;
 
@@ -36,14 +36,14 @@ static size_t health(const struct swim_fixture *b)
         return c.health;
 }
 
-START_TEST(answers_pings)
+START_TEST(acks_pings_addressed_to_self)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_addr source = swim_fixture_addr(7);
         struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") };
 
         swim_fixture_add_members(b, 3);
-        settle(b);
+        drain_broadcasts(b);
         swim_fixture_deliver(b, 1, &ping);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 5);
         ck_assert_uint_eq(b->n_msgs, 1);
@@ -68,7 +68,7 @@ END_TEST
 
 /* A member that is marked dead or left and pings us gets a suspect message, at most once per second, so that
  * it can refute. */
-START_TEST(tells_the_gone)
+START_TEST(dead_or_left_sender_gets_suspect_message)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg ping = {
@@ -76,7 +76,7 @@ START_TEST(tells_the_gone)
         };
 
         swim_fixture_add_members(b, 4);
-        settle(b);
+        drain_broadcasts(b);
         swim_fixture_deliver(b, 1, &ping);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, NULL, -1), 0);
         swim_fixture_dead(b, 1, 3, _i ? 1 : 2); /* n1 is dead in one iteration and has left in the other */
@@ -92,13 +92,13 @@ START_TEST(tells_the_gone)
 }
 END_TEST
 
-START_TEST(one_probe_a_turn)
+START_TEST(probes_each_live_member_once_per_pass)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         swim_fixture_add_members(b, 5);
         swim_fixture_dead(b, 4, 1, 2);
-        settle(b);
+        drain_broadcasts(b);
         for (int round = 0; round < 10; round++) { /* Each member is probed once per pass through the list. */
                 unsigned seen = 0;
 
@@ -120,26 +120,26 @@ START_TEST(one_probe_a_turn)
 }
 END_TEST
 
-START_TEST(a_late_ack_is_good_enough)
+START_TEST(indirect_ack_completes_probe)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_fixture_msg m;
         unsigned k;
 
         swim_fixture_add_members(b, 5);
-        settle(b);
+        drain_broadcasts(b);
         m = next_ping(b);
         k = m.to.ip.b[3];
         swim_fixture_run(b, 500);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 3);
         for (size_t i = 0; i < 3; i++) {
-                const struct swim_fixture_msg *ask = swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
+                const struct swim_fixture_msg *request = swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
 
-                ck_assert_uint_eq(ask->m.seq, m.m.seq);
-                ck_assert(ask->m.nack);
-                ck_assert_uint_eq(ask->m.port, 7946);
-                ck_assert_int_eq(memcmp(ask->m.addr.p, m.to.ip.b, 4), 0);
-                ck_assert_uint_ne(ask->to.ip.b[3], k);
+                ck_assert_uint_eq(request->m.seq, m.m.seq);
+                ck_assert(request->m.nack);
+                ck_assert_uint_eq(request->m.port, 7946);
+                ck_assert_int_eq(memcmp(request->m.addr.p, m.to.ip.b, 4), 0);
+                ck_assert_uint_ne(request->to.ip.b[3], k);
         }
         ck_assert_uint_eq(b->n_streams, 1);
         ck_assert_uint_eq(b->streams[0].seq, m.m.seq);
@@ -153,13 +153,13 @@ START_TEST(a_late_ack_is_good_enough)
 END_TEST
 
 /* Each case gives the responses in the second half of a probe, and the expected outcome. */
-static const struct failing {
+static const struct probe_case {
         const char *name;
         unsigned others, nacks;
         bool stream, no_tcp;
         size_t health;
         bool suspected;
-} failings[] = {
+} probe_cases[] = {
         { "silence all around: it may be us", 4, 0, false, false, 3, true },
         { "one of three heard us", 4, 1, false, false, 2, true },
         { "all three say that they failed", 4, 3, false, false, 0, true },
@@ -170,9 +170,9 @@ static const struct failing {
         { "TCP pings are off", 0, 0, false, true, 1, true },
 };
 
-START_TEST(verdict)
+START_TEST(probe_outcome_sets_health_and_suspicion)
 {
-        const struct failing *t = &failings[_i];
+        const struct probe_case *t = &probe_cases[_i];
         struct tuning tuning = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
         struct swim_fixture_msg m;
@@ -183,7 +183,7 @@ START_TEST(verdict)
         tuning.no_tcp_pings = t->no_tcp;
         b = swim_fixture_new(&tuning, 0);
         swim_fixture_add_members(b, t->others + 2);
-        settle(b);
+        drain_broadcasts(b);
         m = next_ping(b);
         name[1] = (char)m.m.node.p[1];
         began = b->now_ms;
@@ -205,18 +205,18 @@ END_TEST
 
 /* A worse health score lengthens the probe. The next probe, which became due meanwhile, starts immediately
  * afterwards and only once. */
-START_TEST(health_stretches_probes)
+START_TEST(poor_health_lengthens_probes)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_fixture_msg m;
         uint64_t began;
 
         swim_fixture_add_members(b, 2);
-        settle(b);
+        drain_broadcasts(b);
         for (unsigned i = 0; i < 9; i++)
                 swim_fixture_suspect(b, 0, i + 1, 1); /* each refutation worsens the health score */
         ck_assert_uint_eq(health(b), 7); /* the maximum score */
-        settle(b);
+        drain_broadcasts(b);
         while (health(b) > 2) {
                 swim_fixture_run(b, 100);
                 swim_fixture_ack_all(b);
@@ -235,14 +235,14 @@ START_TEST(health_stretches_probes)
 }
 END_TEST
 
-START_TEST(a_suspect_is_told)
+START_TEST(probe_of_suspect_includes_suspect_message)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         const struct swim_fixture_msg *ping, *suspect;
 
         swim_fixture_add_members(b, 2);
         swim_fixture_suspect(b, 1, 1, 9);
-        settle(b);
+        drain_broadcasts(b);
         swim_fixture_suspect(b, 1, 1, 9);
         (void)next_ping(b);
         ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
@@ -258,22 +258,22 @@ END_TEST
 
 /* A member that we suspect is pinged again at growing intervals, because the earlier messages may have been
  * lost, for example in a short partition. */
-START_TEST(our_suspects_are_asked_again)
+START_TEST(own_suspects_are_pinged_with_backoff)
 {
         static const uint64_t after[] = { 1000, 3000, 7000, 11000 };
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         uint64_t began;
 
         swim_fixture_add_members(b, 10);
-        settle(b);
+        drain_broadcasts(b);
         began = b->now_ms;
         swim_fixture_suspect(b, 1, 1, 0);
         b->tuning.probe_interval = 100000; /* no periodic probes during the test */
         for (size_t i = 0; i < ARRAY_LEN(after); i++) {
-                const struct swim_fixture_msg *ask;
+                const struct swim_fixture_msg *request;
 
                 swim_fixture_clear(b);
-                while (!(ask = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)) ||
+                while (!(request = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)) ||
                         !swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)) {
                         swim_fixture_ack_all(b);
                         swim_fixture_run(b, 10);
@@ -295,7 +295,7 @@ END_TEST
 
 /* ---- Pings relayed for other members ---- */
 
-static struct memberlist_msg ask_for(unsigned k, bool nack)
+static struct memberlist_msg indirect_ping_for(unsigned k, bool nack)
 {
         static struct swim_addr at;
 
@@ -308,16 +308,16 @@ static struct memberlist_msg ask_for(unsigned k, bool nack)
                 .nack = nack };
 }
 
-START_TEST(relays)
+START_TEST(indirect_ping_is_relayed)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-        struct memberlist_msg ask = ask_for(2, true);
+        struct memberlist_msg request = indirect_ping_for(2, true);
         const struct swim_fixture_msg *ping;
         struct swim_addr source = swim_fixture_addr(9);
 
         swim_fixture_add_members(b, 3);
-        settle(b);
-        swim_fixture_deliver(b, 1, &ask);
+        drain_broadcasts(b);
+        swim_fixture_deliver(b, 1, &request);
         ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
         ck_assert_ptr_nonnull(ping);
         ck_assert_uint_ne(ping->m.seq, 4711);
@@ -328,9 +328,9 @@ START_TEST(relays)
 
         /* Without an ack, a nack goes to the requester's stated source address after the probe timeout. */
         swim_fixture_clear(b);
-        ask.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
-        ask.source_port = 7946;
-        swim_fixture_deliver(b, 1, &ask);
+        request.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
+        request.source_port = 7946;
+        swim_fixture_deliver(b, 1, &request);
         ping = swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
         swim_fixture_run(b, 499);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
@@ -340,36 +340,36 @@ START_TEST(relays)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 9), 0);
 
         swim_fixture_clear(b); /* No nack is sent unless requested. Port 0 means the local port. */
-        ask.nack = false;
-        ask.port = 0;
-        swim_fixture_deliver(b, 1, &ask);
+        request.nack = false;
+        request.port = 0;
+        swim_fixture_deliver(b, 1, &request);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->to.port, 7946);
         swim_fixture_run(b, 600);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
 }
 END_TEST
 
-START_TEST(relays_are_bounded)
+START_TEST(relayed_pings_are_limited)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-        struct memberlist_msg ask = ask_for(2, false);
+        struct memberlist_msg request = indirect_ping_for(2, false);
 
         swim_fixture_add_members(b, 2);
-        settle(b);
+        drain_broadcasts(b);
         for (unsigned i = 0; i < 3000; i++)
-                swim_fixture_deliver(b, 1, &ask);
+                swim_fixture_deliver(b, 1, &request);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1024);
         swim_fixture_run(b, 501);
         swim_fixture_clear(b);
-        swim_fixture_deliver(b, 1, &ask);
+        swim_fixture_deliver(b, 1, &request);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
-        ask.addr.n = 3;
-        swim_fixture_deliver(b, 1, &ask);
+        request.addr.n = 3;
+        swim_fixture_deliver(b, 1, &request);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
 }
 END_TEST
 
-START_TEST(unknown_numbers)
+START_TEST(unknown_sequence_numbers_are_ignored)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -385,7 +385,7 @@ END_TEST
 
 /* ---- Gossip ---- */
 
-static size_t longest(const struct swim_fixture *b)
+static size_t longest_datagram(const struct swim_fixture *b)
 {
         size_t max = 0;
 
@@ -394,7 +394,7 @@ static size_t longest(const struct swim_fixture *b)
         return max;
 }
 
-START_TEST(round_of_gossip)
+START_TEST(gossip_fills_packets_up_to_retransmit_limit)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         bool to[64] = { false };
@@ -406,8 +406,8 @@ START_TEST(round_of_gossip)
         swim_fixture_run(b, 200);
         ck_assert_uint_ge(b->n_datagrams, 3);
         ck_assert_uint_le(b->n_datagrams, 4); /* one probe may fall into the interval */
-        ck_assert_uint_le(longest(b), 1400);
-        ck_assert_uint_ge(longest(b), 1300); /* the packets are nearly full */
+        ck_assert_uint_le(longest_datagram(b), 1400);
+        ck_assert_uint_ge(longest_datagram(b), 1300); /* the packets are nearly full */
         for (size_t i = 0; i < b->n_msgs; i++)
                 if (b->msgs[i].m.type != MEMBERLIST_MSG_PING && b->msgs[i].crc)
                         to[b->msgs[i].to.ip.b[3]] = true;
@@ -421,7 +421,7 @@ START_TEST(round_of_gossip)
 }
 END_TEST
 
-START_TEST(overhead_is_left_free)
+START_TEST(packets_leave_room_for_overhead)
 {
         struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_conf c = swim_fixture_conf(b, "n0", 0);
@@ -432,18 +432,18 @@ START_TEST(overhead_is_left_free)
         for (unsigned k = 1; k < 60; k++)
                 swim_fixture_alive(b, k, 1);
         swim_fixture_run(b, 3000);
-        ck_assert_uint_le(longest(b), 1200);
-        ck_assert_uint_ge(longest(b), 1100);
+        ck_assert_uint_le(longest_datagram(b), 1200);
+        ck_assert_uint_ge(longest_datagram(b), 1100);
         swim_fixture_free(b);
 }
 END_TEST
 
-START_TEST(acks_carry_news)
+START_TEST(acks_piggyback_broadcasts)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         swim_fixture_add_members(b, 3);
-        settle(b);
+        drain_broadcasts(b);
         swim_fixture_suspect(b, 0, 1, 1);
         swim_fixture_clear(b);
         swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") });
@@ -453,12 +453,12 @@ START_TEST(acks_carry_news)
 }
 END_TEST
 
-START_TEST(the_dead_hear_for_a_while)
+START_TEST(dead_members_get_gossip_for_limited_time)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         swim_fixture_add_members(b, 2);
-        settle(b);
+        drain_broadcasts(b);
         swim_fixture_dead(b, 1, 1, 9);
         swim_fixture_run(b, 300);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", 1), 1);
@@ -471,12 +471,12 @@ START_TEST(the_dead_hear_for_a_while)
 }
 END_TEST
 
-START_TEST(who_left_hears_nothing)
+START_TEST(left_members_get_no_gossip)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
         swim_fixture_add_members(b, 2);
-        settle(b);
+        drain_broadcasts(b);
         swim_fixture_dead(b, 1, 1, 1);
         swim_fixture_run(b, 3000);
         ck_assert_uint_eq(b->n_datagrams, 0);
@@ -485,15 +485,15 @@ END_TEST
 
 /* ---- Push/pull ---- */
 
-static const struct beat {
+static const struct push_pull_case {
         unsigned members;
-        uint64_t every_ms;
-} beats[] = { { 2, 30000 }, { 32, 30000 }, { 33, 60000 }, { 64, 60000 }, { 65, 90000 }, { 128, 90000 },
+        uint64_t interval_ms;
+} push_pull_cases[] = { { 2, 30000 }, { 32, 30000 }, { 33, 60000 }, { 64, 60000 }, { 65, 90000 }, { 128, 90000 },
         { 1000, 180000 } };
 
-START_TEST(push_pull_beat)
+START_TEST(push_pull_interval_scales_with_cluster_size)
 {
-        const struct beat *t = &beats[_i];
+        const struct push_pull_case *t = &push_pull_cases[_i];
         struct tuning tuning = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL;
         uint64_t first = 0;
@@ -508,12 +508,12 @@ START_TEST(push_pull_beat)
         first = b->now_ms;
         while (b->n_push_pulls < 2)
                 swim_fixture_run(b, 10);
-        ck_assert_uint_le(b->now_ms - first, t->every_ms + 10);
-        ck_assert_uint_ge(b->now_ms - first, t->every_ms - 10);
+        ck_assert_uint_le(b->now_ms - first, t->interval_ms + 10);
+        ck_assert_uint_ge(b->now_ms - first, t->interval_ms - 10);
 }
 END_TEST
 
-START_TEST(push_pull_alone)
+START_TEST(no_push_pull_when_alone_or_disabled)
 {
         struct tuning tuning = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL, *none = NULL;
@@ -533,13 +533,13 @@ END_TEST
 
 /* The process was stalled while the acks waited in the socket. No member may be suspected before they are
  * read. */
-START_TEST(stall)
+START_TEST(local_stall_causes_no_suspicion)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_fixture_msg m;
 
         swim_fixture_add_members(b, 3);
-        settle(b);
+        drain_broadcasts(b);
         m = next_ping(b);
         b->now_ms += 30000;
         swim_tick(b->s, b->now_ms); /* the loop runs the timers first */
@@ -568,27 +568,27 @@ int main(void)
         Suite *s = suite_create("swim_probe");
         TCase *p = tcase_create("probe"), *r = tcase_create("relay"), *g = tcase_create("gossip");
 
-        tcase_add_test(p, answers_pings);
-        tcase_add_loop_test(p, tells_the_gone, 0, 2);
-        tcase_add_test(p, one_probe_a_turn);
-        tcase_add_test(p, a_late_ack_is_good_enough);
-        tcase_add_loop_test(p, verdict, 0, (int)ARRAY_LEN(failings));
-        tcase_add_test(p, health_stretches_probes);
-        tcase_add_test(p, a_suspect_is_told);
-        tcase_add_test(p, our_suspects_are_asked_again);
-        tcase_add_test(p, stall);
+        tcase_add_test(p, acks_pings_addressed_to_self);
+        tcase_add_loop_test(p, dead_or_left_sender_gets_suspect_message, 0, 2);
+        tcase_add_test(p, probes_each_live_member_once_per_pass);
+        tcase_add_test(p, indirect_ack_completes_probe);
+        tcase_add_loop_test(p, probe_outcome_sets_health_and_suspicion, 0, (int)ARRAY_LEN(probe_cases));
+        tcase_add_test(p, poor_health_lengthens_probes);
+        tcase_add_test(p, probe_of_suspect_includes_suspect_message);
+        tcase_add_test(p, own_suspects_are_pinged_with_backoff);
+        tcase_add_test(p, local_stall_causes_no_suspicion);
         suite_add_tcase(s, p);
-        tcase_add_test(r, relays);
-        tcase_add_test(r, relays_are_bounded);
-        tcase_add_test(r, unknown_numbers);
+        tcase_add_test(r, indirect_ping_is_relayed);
+        tcase_add_test(r, relayed_pings_are_limited);
+        tcase_add_test(r, unknown_sequence_numbers_are_ignored);
         suite_add_tcase(s, r);
-        tcase_add_test(g, round_of_gossip);
-        tcase_add_test(g, overhead_is_left_free);
-        tcase_add_test(g, acks_carry_news);
-        tcase_add_test(g, the_dead_hear_for_a_while);
-        tcase_add_test(g, who_left_hears_nothing);
-        tcase_add_loop_test(g, push_pull_beat, 0, (int)ARRAY_LEN(beats));
-        tcase_add_test(g, push_pull_alone);
+        tcase_add_test(g, gossip_fills_packets_up_to_retransmit_limit);
+        tcase_add_test(g, packets_leave_room_for_overhead);
+        tcase_add_test(g, acks_piggyback_broadcasts);
+        tcase_add_test(g, dead_members_get_gossip_for_limited_time);
+        tcase_add_test(g, left_members_get_no_gossip);
+        tcase_add_loop_test(g, push_pull_interval_scales_with_cluster_size, 0, (int)ARRAY_LEN(push_pull_cases));
+        tcase_add_test(g, no_push_pull_when_alone_or_disabled);
         suite_add_tcase(s, g);
         return unit_main(s);
 }

@@ -26,7 +26,7 @@ static const struct {
         { 0, 1000, 0 },
 };
 
-START_TEST(limit_grows)
+START_TEST(retransmit_limit_grows_with_cluster_size)
 {
         ck_assert_uint_eq(
                 swim_queue_retransmit_limit(limit_cases[_i].mult, limit_cases[_i].members), limit_cases[_i].want);
@@ -37,13 +37,13 @@ END_TEST
 static struct swim_queue q;
 static struct swim_queue_item *slots[SLOTS];
 
-static void fresh(void)
+static void reset_queue(void)
 {
         memset(&q, 0, sizeof(q));
         memset(slots, 0, sizeof(slots));
 }
 
-static void put(unsigned slot, size_t len, bool urgent)
+static void enqueue(unsigned slot, size_t len, bool urgent)
 {
         uint8_t bytes[512];
 
@@ -52,7 +52,7 @@ static void put(unsigned slot, size_t len, bool urgent)
 }
 
 /* Fills one packet of @budget bytes and checks its items. @want has one letter per slot, in order. */
-static void expect(size_t budget, unsigned limit, const char *want)
+static void expect_packet(size_t budget, unsigned limit, const char *want)
 {
         struct swim_queue_item *got[255];
         char text[256] = "";
@@ -67,93 +67,93 @@ static void expect(size_t budget, unsigned limit, const char *want)
         ck_assert_str_eq(text, want);
 }
 
-START_TEST(least_sent_first_longest_that_fits)
+START_TEST(takes_least_sent_then_longest_first)
 {
-        fresh();
-        put(0, 10, false);
-        put(1, 50, false);
-        put(2, 50, false);
-        put(3, 20, false);
-        expect(54, 4, "c"); /* the newest of the longest items; nothing else fits */
-        expect(80, 4, "bd"); /* then the other long item, and the next that fits */
-        expect(1000, 4, "acbd"); /* a was never sent; the next tier follows, newest first among equals */
-        expect(3, 4, ""); /* too small for any item */
-        put(4, 300, false); /* An item too long for any packet stays queued without blocking others. */
-        expect(200, 4, "acbd");
-        expect(0, 4, "");
+        reset_queue();
+        enqueue(0, 10, false);
+        enqueue(1, 50, false);
+        enqueue(2, 50, false);
+        enqueue(3, 20, false);
+        expect_packet(54, 4, "c"); /* the newest of the longest items; nothing else fits */
+        expect_packet(80, 4, "bd"); /* then the other long item, and the next that fits */
+        expect_packet(1000, 4, "acbd"); /* a was never sent; the next tier follows, newest first among equals */
+        expect_packet(3, 4, ""); /* too small for any item */
+        enqueue(4, 300, false); /* An item too long for any packet stays queued without blocking others. */
+        expect_packet(200, 4, "acbd");
+        expect_packet(0, 4, "");
         swim_queue_fini(&q);
         for (unsigned i = 0; i < SLOTS; i++)
                 ck_assert_ptr_null(slots[i]);
 }
 END_TEST
 
-START_TEST(forgotten_after_the_limit)
+START_TEST(item_is_dropped_at_retransmit_limit)
 {
-        fresh();
-        put(0, 10, false);
+        reset_queue();
+        enqueue(0, 10, false);
         for (unsigned i = 0; i < 3; i++)
-                expect(100, 3, "a");
-        expect(100, 3, "");
+                expect_packet(100, 3, "a");
+        expect_packet(100, 3, "");
         ck_assert_ptr_null(slots[0]);
-        put(0, 10, false);
-        expect(100, 0, "a"); /* a limit of 0 still sends the item once */
-        expect(100, 0, "");
+        enqueue(0, 10, false);
+        expect_packet(100, 0, "a"); /* a limit of 0 still sends the item once */
+        expect_packet(100, 0, "");
         swim_queue_fini(&q);
 }
 END_TEST
 
-START_TEST(newer_replaces)
+START_TEST(newer_item_replaces_older)
 {
-        fresh();
-        put(0, 10, false);
-        expect(100, 9, "a");
-        expect(100, 9, "a");
-        put(1, 5, false);
-        put(0, 5, false); /* the replacement starts with a transmit count of 0 */
+        reset_queue();
+        enqueue(0, 10, false);
+        expect_packet(100, 9, "a");
+        expect_packet(100, 9, "a");
+        enqueue(1, 5, false);
+        enqueue(0, 5, false); /* the replacement starts with a transmit count of 0 */
         ck_assert_uint_eq(q.order.n, 2);
-        expect(7, 9, "a");
-        expect(7, 9, "b");
+        expect_packet(7, 9, "a");
+        expect_packet(7, 9, "b");
         swim_queue_drop(&q, &slots[0]);
         swim_queue_drop(&q, &slots[0]);
-        expect(100, 9, "b");
+        expect_packet(100, 9, "b");
         swim_queue_fini(&q);
 }
 END_TEST
 
-START_TEST(urgent_goes_first_and_stays)
+START_TEST(urgent_item_is_first_and_never_evicted)
 {
-        fresh();
+        reset_queue();
         q.max = 4;
-        put(0, 10, true);
+        enqueue(0, 10, true);
         for (unsigned i = 0; i < 6; i++)
-                expect(12, 9, "a");
+                expect_packet(12, 9, "a");
         for (unsigned i = 1; i < 8; i++)
-                put(i, 40, false);
+                enqueue(i, 40, false);
         ck_assert_uint_eq(q.order.n, 4);
         ck_assert_uint_eq(q.dropped, 4);
         ck_assert_ptr_nonnull(slots[0]);
         /* The urgent item is first, although it was sent often and longer items are waiting. */
-        expect(54, 9, "ah");
-        put(9, 10, false); /* this evicts h, the item that was already sent */
+        expect_packet(54, 9, "ah");
+        enqueue(9, 10, false); /* this evicts h, the item that was already sent */
         ck_assert_ptr_null(slots[7]);
         swim_queue_fini(&q);
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_keeps_old_item)
 {
-        fresh();
-        put(0, 10, false);
+        reset_queue();
+        enqueue(0, 10, false);
         alloc_fault_arm(0);
         ck_assert_int_eq(swim_queue_add(&q, &slots[0], false, (const uint8_t *)"x", 1), -ENOMEM);
         ck_assert(alloc_fault_disarm());
-        expect(100, 9, "a"); /* the old item is still queued */
+        expect_packet(100, 9, "a"); /* the old item is still queued */
         swim_queue_fini(&q);
 }
 END_TEST
 
 /* Compares the queue with a reference model that uses a linear search over an array. */
-START_TEST(equals_the_plain_way)
+START_TEST(matches_reference_model)
 {
         struct {
                 bool in;
@@ -166,7 +166,7 @@ START_TEST(equals_the_plain_way)
                 uint64_t x;
         } r = { 12345 };
 
-        fresh();
+        reset_queue();
         for (unsigned step = 0; step < 20000; step++) {
                 unsigned slot = (unsigned)((r.x = r.x * 6364136223846793005u + 1442695040888963407u) >> 60);
                 size_t len = 1 + (r.x >> 40) % 60;
@@ -174,7 +174,7 @@ START_TEST(equals_the_plain_way)
                 char want[SLOTS + 1] = "";
                 bool used[SLOTS] = { 0 };
 
-                put(slot, len, false);
+                enqueue(slot, len, false);
                 model[slot].in = true;
                 model[slot].n = len;
                 model[slot].sent = 0;
@@ -198,7 +198,7 @@ START_TEST(equals_the_plain_way)
                         want[n++] = (char)('a' + best);
                         left -= model[best].n + 2;
                 }
-                expect(budget, 4, want);
+                expect_packet(budget, 4, want);
                 for (unsigned i = 0; i < SLOTS; i++)
                         if (used[i] && ++model[i].sent >= 4)
                                 model[i].in = false;
@@ -224,7 +224,7 @@ static const struct {
         { 1000, 12000, 72000, 2 },
 };
 
-START_TEST(suspicion_of_a_ring)
+START_TEST(suspicion_bounds_scale_with_cluster_size)
 {
         struct swim_suspicion s;
 
@@ -254,7 +254,7 @@ static const struct {
         { 2000, 30000, 3, 9, 2000 },
 };
 
-START_TEST(suspicion_shrinks)
+START_TEST(confirmations_shorten_suspicion)
 {
         ck_assert_uint_eq(swim_suspicion_timeout_ms(ms_cases[_i].min_ms, ms_cases[_i].max_ms, ms_cases[_i].wanted,
                                   ms_cases[_i].confirmed),
@@ -262,7 +262,7 @@ START_TEST(suspicion_shrinks)
 }
 END_TEST
 
-START_TEST(suspicion_counts_each_once)
+START_TEST(each_confirmer_counts_once)
 {
         struct swim_suspicion s;
 
@@ -284,17 +284,17 @@ int main(void)
         Suite *s = suite_create("swim_queue");
         TCase *tc = tcase_create("queue"), *su = tcase_create("suspicion");
 
-        tcase_add_loop_test(tc, limit_grows, 0, (int)ARRAY_LEN(limit_cases));
-        tcase_add_test(tc, least_sent_first_longest_that_fits);
-        tcase_add_test(tc, forgotten_after_the_limit);
-        tcase_add_test(tc, newer_replaces);
-        tcase_add_test(tc, urgent_goes_first_and_stays);
-        tcase_add_test(tc, no_memory);
-        tcase_add_test(tc, equals_the_plain_way);
+        tcase_add_loop_test(tc, retransmit_limit_grows_with_cluster_size, 0, (int)ARRAY_LEN(limit_cases));
+        tcase_add_test(tc, takes_least_sent_then_longest_first);
+        tcase_add_test(tc, item_is_dropped_at_retransmit_limit);
+        tcase_add_test(tc, newer_item_replaces_older);
+        tcase_add_test(tc, urgent_item_is_first_and_never_evicted);
+        tcase_add_test(tc, allocation_failure_keeps_old_item);
+        tcase_add_test(tc, matches_reference_model);
         suite_add_tcase(s, tc);
-        tcase_add_loop_test(su, suspicion_of_a_ring, 0, (int)ARRAY_LEN(init_cases));
-        tcase_add_loop_test(su, suspicion_shrinks, 0, (int)ARRAY_LEN(ms_cases));
-        tcase_add_test(su, suspicion_counts_each_once);
+        tcase_add_loop_test(su, suspicion_bounds_scale_with_cluster_size, 0, (int)ARRAY_LEN(init_cases));
+        tcase_add_loop_test(su, confirmations_shorten_suspicion, 0, (int)ARRAY_LEN(ms_cases));
+        tcase_add_test(su, each_confirmer_counts_once);
         suite_add_tcase(s, su);
         return unit_main(s);
 }

@@ -16,7 +16,7 @@ static const char full[] =
         "\"GossipVerifyOutgoing\":false,\"EnableCompression\":false,\"HandoffQueueDepth\":2048,"
         "\"UDPBufferSize\":1200,\"QueueCheckInterval\":\"30s\"}";
 
-START_TEST(all_keys)
+START_TEST(parses_all_keys)
 {
         struct tuning t;
         struct err e = { "" };
@@ -97,7 +97,7 @@ static const struct {
         { "1e3s", -1 },
 };
 
-START_TEST(go_durations)
+START_TEST(parses_go_durations)
 {
         char json[100];
         struct tuning t = { .probe_interval = 7 };
@@ -113,7 +113,7 @@ START_TEST(go_durations)
 END_TEST
 
 static const struct {
-        const char *json, *words; /* message is NULL if the input is valid */
+        const char *json, *message; /* message is NULL if the input is valid */
 } values[] = {
         { "{\"PushPullInterval\":\"0\"}", NULL },
         { "{\"probeinterval\":\"2s\"}", NULL },
@@ -140,23 +140,23 @@ static const struct {
         { "{\n  \"ProbeInterval\": \"2s\"\n}\n}\n", "line 4: no JSON" },
 };
 
-START_TEST(says_what_is_wrong)
+START_TEST(error_message_names_the_problem)
 {
         struct tuning t = { .udp_buffer = 7 };
         struct err e = { "" };
         int r = tuning_parse(&t, values[_i].json, strlen(values[_i].json), &e);
 
-        if (!values[_i].words) {
+        if (!values[_i].message) {
                 ck_assert_msg(r == 0, "%s: %s", values[_i].json, e.text);
                 return;
         }
         ck_assert_int_eq(r, -EINVAL);
-        ck_assert_str_eq(e.text, values[_i].words);
+        ck_assert_str_eq(e.text, values[_i].message);
         ck_assert_uint_eq(t.udp_buffer, 7);
 }
 END_TEST
 
-START_TEST(profiles)
+START_TEST(profiles_match_memberlist)
 {
         ck_assert(tuning_lan.probe_interval == 1000 && tuning_lan.probe_timeout == 500);
         ck_assert(tuning_lan.suspicion_mult == 4 && tuning_lan.gossip_nodes == 3);
@@ -172,11 +172,11 @@ int main(void)
         Suite *s = suite_create("tuning");
         TCase *tc = tcase_create("all");
 
-        tcase_add_test(tc, all_keys);
+        tcase_add_test(tc, parses_all_keys);
         tcase_add_test(tc, missing_keys_keep_the_profile);
-        tcase_add_loop_test(tc, go_durations, 0, (int)ARRAY_LEN(durations));
-        tcase_add_loop_test(tc, says_what_is_wrong, 0, (int)ARRAY_LEN(values));
-        tcase_add_test(tc, profiles);
+        tcase_add_loop_test(tc, parses_go_durations, 0, (int)ARRAY_LEN(durations));
+        tcase_add_loop_test(tc, error_message_names_the_problem, 0, (int)ARRAY_LEN(values));
+        tcase_add_test(tc, profiles_match_memberlist);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
