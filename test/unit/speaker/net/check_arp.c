@@ -6,7 +6,7 @@
 #include "speaker/net/arp.h"
 #include "test/lib/unit.h"
 
-static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };
+static const uint8_t local_mac[6] = { 2, 0, 0, 0, 0, 1 };
 
 /* "Who has 192.168.1.200? Tell 192.168.1.7" from 02:00:00:00:00:07, as tcpdump -xx shows it, with the padding
  * added by the sender's NIC. */
@@ -28,8 +28,8 @@ static const struct {
         size_t at, n;
         uint8_t bytes[8];
         enum frame_result want;
-        bool asks, claims;
-} hear_cases[] = {
+        bool is_request, claims;
+} classify_cases[] = {
         { "as it is", 0, 0, { 0 }, FRAME_OK, true, true },
         { "unicast to us (a reachability check)", 0, 6, { 2, 0, 0, 0, 0, 1 }, FRAME_OK, true, true },
         { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, FRAME_OTHER_HOST, false, false },
@@ -65,31 +65,31 @@ static const struct {
         { "padding is ignored", 42, 8, { 1, 2, 3, 4, 5, 6, 7, 8 }, FRAME_OK, true, true },
 };
 
-START_TEST(hears)
+START_TEST(classifies_frames)
 {
         uint8_t frame[60];
         struct frame_info h = { .target = { .family = 99 } };
         enum frame_result got;
 
         memcpy(frame, request, sizeof(frame));
-        memcpy(frame + hear_cases[_i].at, hear_cases[_i].bytes, hear_cases[_i].n);
-        got = arp_classify(&h, frame, sizeof(frame), mine);
-        ck_assert_msg(got == hear_cases[_i].want, "%s: got %d", hear_cases[_i].name, (int)got);
+        memcpy(frame + classify_cases[_i].at, classify_cases[_i].bytes, classify_cases[_i].n);
+        got = arp_classify(&h, frame, sizeof(frame), local_mac);
+        ck_assert_msg(got == classify_cases[_i].want, "%s: got %d", classify_cases[_i].name, (int)got);
         if (got != FRAME_OK) {
-                ck_assert_msg(h.target.family == 99, "%s: output touched", hear_cases[_i].name);
+                ck_assert_msg(h.target.family == 99, "%s: output touched", classify_cases[_i].name);
                 return;
         }
-        ck_assert_msg((h.target.family == IP_V4) == hear_cases[_i].asks, "%s: asks", hear_cases[_i].name);
-        ck_assert_msg((h.claimed.family == IP_V4) == hear_cases[_i].claims, "%s: claims", hear_cases[_i].name);
+        ck_assert_msg((h.target.family == IP_V4) == classify_cases[_i].is_request, "%s: asks", classify_cases[_i].name);
+        ck_assert_msg((h.claimed.family == IP_V4) == classify_cases[_i].claims, "%s: claims", classify_cases[_i].name);
         ck_assert(ip_equal(&h.claimed, &h.sender));
         ck_assert_mem_eq(h.sender_mac, frame + 22, 6);
         ck_assert_mem_eq(h.eth_src, frame + 6, 6);
-        if (hear_cases[_i].asks)
+        if (classify_cases[_i].is_request)
                 ck_assert_mem_eq(h.target.b, frame + 38, 4);
 }
 END_TEST
 
-START_TEST(probe_then_reply_is_nothing)
+START_TEST(reply_from_zero_address_is_irrelevant)
 {
         uint8_t frame[60];
         struct frame_info h;
@@ -97,11 +97,11 @@ START_TEST(probe_then_reply_is_nothing)
         memcpy(frame, request, sizeof(frame));
         memset(frame + 28, 0, 4);
         frame[21] = ARP_REPLY;
-        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), mine), FRAME_IRRELEVANT);
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_IRRELEVANT);
 }
 END_TEST
 
-START_TEST(truncated_everywhere)
+START_TEST(truncated_frame_is_rejected)
 {
         for (size_t len = 0; len <= sizeof(request); len++) {
                 /* An exact-size allocation lets ASan detect reads past the end. */
@@ -116,7 +116,7 @@ START_TEST(truncated_everywhere)
 }
 END_TEST
 
-START_TEST(answers)
+START_TEST(builds_reply)
 {
         static const uint8_t want[ARP_FRAME_LEN] = {
                 2,
@@ -167,15 +167,15 @@ START_TEST(answers)
         struct frame_info h;
 
         memset(out, 0xaa, sizeof(out));
-        ck_assert_int_eq(arp_classify(&h, request, sizeof(request), mine), FRAME_OK);
-        arp_build_reply(out, &h, mine);
+        ck_assert_int_eq(arp_classify(&h, request, sizeof(request), local_mac), FRAME_OK);
+        arp_build_reply(out, &h, local_mac);
         ck_assert_mem_eq(out, want, sizeof(out));
 }
 END_TEST
 
 /* The reply goes to the sender hardware address in the request, which for a proxy differs from the Ethernet
  * source. A probe's sender IP is zero. */
-START_TEST(answers_a_proxied_probe)
+START_TEST(reply_to_proxied_probe_uses_sender_mac)
 {
         uint8_t frame[60], out[ARP_FRAME_LEN];
         struct frame_info h;
@@ -183,15 +183,15 @@ START_TEST(answers_a_proxied_probe)
         memcpy(frame, request, sizeof(frame));
         frame[11] = 9;
         memset(frame + 28, 0, 4);
-        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), mine), FRAME_OK);
-        arp_build_reply(out, &h, mine);
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_OK);
+        arp_build_reply(out, &h, local_mac);
         ck_assert_mem_eq(out, "\x02\0\0\0\0\x07", 6);
         ck_assert_mem_eq(out + 32, "\x02\0\0\0\0\x07\0\0\0\0", 10);
 }
 END_TEST
 
 /* The expected frame was captured from MetalLB. */
-START_TEST(announces)
+START_TEST(announcement_matches_metallb)
 {
         uint8_t want[ARP_FRAME_LEN] = {
                 0xff,
@@ -241,15 +241,15 @@ START_TEST(announces)
         uint8_t out[ARP_FRAME_LEN];
 
         memset(out, 0xaa, sizeof(out));
-        arp_build_announcement(out, &vip, mine, ARP_REQUEST);
+        arp_build_announcement(out, &vip, local_mac, ARP_REQUEST);
         ck_assert_mem_eq(out, want, sizeof(out));
         want[21] = 2;
-        arp_build_announcement(out, &vip, mine, ARP_REPLY);
+        arp_build_announcement(out, &vip, local_mac, ARP_REPLY);
         ck_assert_mem_eq(out, want, sizeof(out));
 }
 END_TEST
 
-START_TEST(builds_what_it_parses)
+START_TEST(frame_round_trips)
 {
         uint8_t out[ARP_FRAME_LEN];
         struct arp_msg m;
@@ -265,13 +265,13 @@ int main(void)
         Suite *s = suite_create("arp");
         TCase *tc = tcase_create("codec");
 
-        tcase_add_loop_test(tc, hears, 0, (int)ARRAY_LEN(hear_cases));
-        tcase_add_test(tc, probe_then_reply_is_nothing);
-        tcase_add_test(tc, truncated_everywhere);
-        tcase_add_test(tc, answers);
-        tcase_add_test(tc, answers_a_proxied_probe);
-        tcase_add_test(tc, announces);
-        tcase_add_test(tc, builds_what_it_parses);
+        tcase_add_loop_test(tc, classifies_frames, 0, (int)ARRAY_LEN(classify_cases));
+        tcase_add_test(tc, reply_from_zero_address_is_irrelevant);
+        tcase_add_test(tc, truncated_frame_is_rejected);
+        tcase_add_test(tc, builds_reply);
+        tcase_add_test(tc, reply_to_proxied_probe_uses_sender_mac);
+        tcase_add_test(tc, announcement_matches_metallb);
+        tcase_add_test(tc, frame_round_trips);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

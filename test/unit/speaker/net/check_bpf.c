@@ -16,7 +16,7 @@
 
 #define MANY 3000
 
-static const uint8_t other[6] = { 2, 0, 0, 0, 0, 7 };
+static const uint8_t remote_mac[6] = { 2, 0, 0, 0, 0, 7 };
 
 static uint32_t load(
         const uint8_t *frame, size_t len, uint32_t at, unsigned size, unsigned pkttype, bool *bad)
@@ -57,7 +57,7 @@ static uint32_t interpret(const struct bpf_socket_filter *f, const uint8_t *fram
         return 0;
 }
 
-static void kernel_takes(const struct bpf_socket_filter *f)
+static void expect_kernel_accepts(const struct bpf_socket_filter *f)
 {
         struct sock_filter v[BPF_FILTER_INSNS_MAX];
         struct sock_fprog prog = { .len = (unsigned short)f->n, .filter = v };
@@ -76,8 +76,8 @@ static bool passes_arp(
         struct arp_msg m = { .op = op };
 
         memset(m.eth_dst, 0xff, 6);
-        memcpy(m.eth_src, other, 6);
-        memcpy(m.sha, other, 6);
+        memcpy(m.eth_src, remote_mac, 6);
+        memcpy(m.sha, remote_mac, 6);
         memcpy(m.spa, spa->b, 4);
         memcpy(m.tpa, tpa->b, 4);
         arp_build(frame, &m);
@@ -96,18 +96,18 @@ static bool passes_ndp(const struct bpf_socket_filter *f, uint8_t type, const st
 }
 
 /* Builds a filter in which all of @ips are VIPs and this node answers for the first @n_active. */
-static void build(struct bpf_socket_filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_asked)
+static void build(struct bpf_socket_filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_active)
 {
-        struct bpf_ranges ours = { .n = 0 }, asked = { .n = 0 };
+        struct bpf_ranges vips = { .n = 0 }, active = { .n = 0 };
 
         for (size_t i = 0; i < n; i++) {
                 if (ips[i].family != family)
                         continue;
-                bpf_ranges_add(&ours, &ips[i]);
-                if (i < n_asked)
-                        bpf_ranges_add(&asked, &ips[i]);
+                bpf_ranges_add(&vips, &ips[i]);
+                if (i < n_active)
+                        bpf_ranges_add(&active, &ips[i]);
         }
-        bpf_build_filter(f, family, &ours, &asked);
+        bpf_build_filter(f, family, &vips, &active);
 }
 
 static int by_ip(const void *a, const void *b)
@@ -116,7 +116,7 @@ static int by_ip(const void *a, const void *b)
 }
 
 /* Generates @n sorted random addresses, possibly with duplicates, in which the low @spread bits vary. */
-static void make(struct ip *ips, size_t n, enum ip_family family, unsigned spread, struct rng *rng)
+static void random_ips(struct ip *ips, size_t n, enum ip_family family, unsigned spread, struct rng *rng)
 {
         for (size_t i = 0; i < n; i++) {
                 uint32_t v = (uint32_t)rng_next(rng) >> (32 - spread);
@@ -134,7 +134,7 @@ static void make(struct ip *ips, size_t n, enum ip_family family, unsigned sprea
         qsort(ips, n, sizeof(*ips), by_ip);
 }
 
-static bool holds(const struct ip *ips, size_t n, const struct ip *ip)
+static bool contains(const struct ip *ips, size_t n, const struct ip *ip)
 {
         return bsearch(ip, ips, n, sizeof(*ips), by_ip) != NULL;
 }
@@ -159,7 +159,7 @@ static const struct {
         { MANY, 16, false },
 };
 
-START_TEST(arp_never_drops_ours)
+START_TEST(arp_filter_accepts_every_vip)
 {
         struct ip *ips = calloc(MANY, sizeof(*ips)), none = { IP_V4, { 0 } }, far = { IP_V4, { 9, 9, 9, 9 } };
         struct rng rng = { (uint64_t)_i + 1 };
@@ -167,9 +167,9 @@ START_TEST(arp_never_drops_ours)
         size_t n = sets[_i].n, leaks = 0;
 
         ck_assert_ptr_nonnull(ips);
-        make(ips, n, IP_V4, sets[_i].spread, &rng);
+        random_ips(ips, n, IP_V4, sets[_i].spread, &rng);
         build(&f, IP_V4, ips, n, n);
-        kernel_takes(&f);
+        expect_kernel_accepts(&f);
         ck_assert_uint_le(f.n, BPF_FILTER_INSNS_MAX);
         for (size_t i = 0; i < n; i++) {
                 ck_assert(passes_arp(&f, ARP_REQUEST, &far, &ips[i], PACKET_BROADCAST));
@@ -182,19 +182,19 @@ START_TEST(arp_never_drops_ours)
         for (unsigned i = 0; i < 20000; i++) {
                 struct ip ip;
 
-                make(&ip, 1, IP_V4, sets[_i].spread, &rng);
-                if (!holds(ips, n, &ip))
+                random_ips(&ip, 1, IP_V4, sets[_i].spread, &rng);
+                if (!contains(ips, n, &ip))
                         leaks += passes_arp(&f, ARP_REQUEST, &far, &ip, PACKET_BROADCAST);
         }
         if (sets[_i].exact)
                 ck_assert_uint_eq(leaks, 0);
-        if (sets[_i].exact && !holds(ips, n, &far))
+        if (sets[_i].exact && !contains(ips, n, &far))
                 ck_assert(!passes_arp(&f, ARP_REPLY, &far, &far, PACKET_BROADCAST));
         free(ips);
 }
 END_TEST
 
-START_TEST(ndp_never_drops_ours)
+START_TEST(ndp_filter_accepts_every_vip)
 {
         struct ip *ips = calloc(MANY, sizeof(*ips));
         struct rng rng = { (uint64_t)_i + 99 };
@@ -202,9 +202,9 @@ START_TEST(ndp_never_drops_ours)
         size_t n = sets[_i].n, leaks = 0;
 
         ck_assert_ptr_nonnull(ips);
-        make(ips, n, IP_V6, sets[_i].spread, &rng);
+        random_ips(ips, n, IP_V6, sets[_i].spread, &rng);
         build(&f, IP_V6, ips, n, n);
-        kernel_takes(&f);
+        expect_kernel_accepts(&f);
         for (size_t i = 0; i < n; i++) {
                 struct ip twin = ips[i];
 
@@ -221,8 +221,8 @@ START_TEST(ndp_never_drops_ours)
         for (unsigned i = 0; i < 20000; i++) {
                 struct ip ip;
 
-                make(&ip, 1, IP_V6, sets[_i].spread, &rng);
-                if (!holds(ips, n, &ip))
+                random_ips(&ip, 1, IP_V6, sets[_i].spread, &rng);
+                if (!contains(ips, n, &ip))
                         leaks += passes_ndp(&f, NDP_SOLICIT, &ip, PACKET_MULTICAST);
         }
         if (sets[_i].exact)
@@ -233,7 +233,7 @@ END_TEST
 
 /* 500 addresses are in ten pools that lie far apart. No range spans two pools, so addresses between the pools
  * are dropped. */
-START_TEST(keeps_wide_gaps)
+START_TEST(range_merging_keeps_widest_gaps)
 {
         struct ip ips[500], far = { IP_V4, { 9, 9, 9, 9 } };
         struct bpf_socket_filter f;
@@ -249,7 +249,7 @@ START_TEST(keeps_wide_gaps)
 }
 END_TEST
 
-START_TEST(edges)
+START_TEST(boundary_addresses_match_exactly)
 {
         struct ip ips[] = { { IP_V4, { 0, 0, 0, 0 } }, { IP_V4, { 127, 255, 255, 255 } },
                 { IP_V4, { 128, 0, 0, 0 } }, { IP_V4, { 255, 255, 255, 255 } } };
@@ -267,14 +267,14 @@ START_TEST(edges)
 END_TEST
 
 /* A request for a VIP wakes only its owner. A claim or probe wakes every node that may have to react. */
-START_TEST(questions_go_to_the_owner)
+START_TEST(arp_requests_pass_only_for_active_vips)
 {
         struct ip ips[] = { { IP_V4, { 10, 0, 0, 1 } }, { IP_V4, { 10, 0, 0, 9 } } };
         struct ip far = { IP_V4, { 9, 9, 9, 9 } }, none = { IP_V4, { 0 } };
         struct bpf_socket_filter f;
 
         build(&f, IP_V4, ips, 2, 1);
-        kernel_takes(&f);
+        expect_kernel_accepts(&f);
         ck_assert(passes_arp(&f, ARP_REQUEST, &far, &ips[0], PACKET_BROADCAST));
         ck_assert(!passes_arp(&f, ARP_REQUEST, &far, &ips[1], PACKET_BROADCAST));
         ck_assert(!passes_arp(&f, ARP_REQUEST, &none, &far, PACKET_BROADCAST));
@@ -286,14 +286,14 @@ START_TEST(questions_go_to_the_owner)
 }
 END_TEST
 
-START_TEST(solicitations_go_to_the_owner)
+START_TEST(solicitations_pass_only_for_active_vips)
 {
         struct ip ips[] = { { IP_V6, { 0x20, [15] = 1 } }, { IP_V6, { 0x20, [15] = 9 } },
                 { IP_V6, { 0x20, [15] = 5 } } };
         struct bpf_socket_filter f;
 
         build(&f, IP_V6, ips, 2, (size_t)_i);
-        kernel_takes(&f);
+        expect_kernel_accepts(&f);
         for (int i = 0; i < 3; i++) {
                 struct ndp_msg probe = { .type = NDP_SOLICIT };
                 uint8_t frame[NDP_FRAME_LEN];
@@ -306,7 +306,7 @@ START_TEST(solicitations_go_to_the_owner)
 }
 END_TEST
 
-START_TEST(other_family_does_not_count)
+START_TEST(other_family_is_ignored)
 {
         struct ip ips[] = { { IP_V4, { 192, 0, 2, 1 } }, { IP_V6, { 0x20, [15] = 1 } } };
         struct bpf_socket_filter f;
@@ -318,19 +318,19 @@ START_TEST(other_family_does_not_count)
 }
 END_TEST
 
-START_TEST(all_is_all)
+START_TEST(fallback_accepts_all_arp_and_ndp)
 {
         struct ip a = { IP_V4, { 192, 0, 2, 1 } }, b = { IP_V6, { 0x20, [15] = 1 } };
         uint8_t frame[NDP_FRAME_LEN] = { 0 };
         struct bpf_socket_filter f;
 
         bpf_build_fallback(&f, IP_V4);
-        kernel_takes(&f);
+        expect_kernel_accepts(&f);
         ck_assert(passes_arp(&f, ARP_REQUEST, &a, &a, PACKET_BROADCAST));
         ck_assert(!passes_arp(&f, ARP_REQUEST, &a, &a, PACKET_OTHERHOST));
         ck_assert_uint_eq(interpret(&f, frame, sizeof(frame), PACKET_HOST), 0);
         bpf_build_fallback(&f, IP_V6);
-        kernel_takes(&f);
+        expect_kernel_accepts(&f);
         ck_assert(passes_ndp(&f, NDP_SOLICIT, &b, PACKET_HOST));
         ck_assert(passes_ndp(&f, NDP_ADVERT, &b, PACKET_MULTICAST));
         ck_assert(!passes_ndp(&f, 133, &b, PACKET_MULTICAST));
@@ -340,14 +340,14 @@ START_TEST(all_is_all)
 END_TEST
 
 /* The kernel drops a frame if the filter loads from beyond its end. */
-START_TEST(short_frames)
+START_TEST(short_frames_are_dropped)
 {
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };
         uint8_t frame[ARP_FRAME_LEN];
         struct bpf_socket_filter f;
 
         build(&f, IP_V4, &ip, 1, 1);
-        arp_build_announcement(frame, &ip, other, ARP_REQUEST);
+        arp_build_announcement(frame, &ip, remote_mac, ARP_REQUEST);
         for (size_t len = 0; len < 32; len++)
                 ck_assert_uint_eq(interpret(&f, frame, len, PACKET_BROADCAST), 0);
         ck_assert_uint_gt(interpret(&f, frame, sizeof(frame), PACKET_BROADCAST), 0);
@@ -360,15 +360,15 @@ int main(void)
         TCase *tc = tcase_create("program");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, arp_never_drops_ours, 0, (int)ARRAY_LEN(sets));
-        tcase_add_loop_test(tc, ndp_never_drops_ours, 0, (int)ARRAY_LEN(sets));
-        tcase_add_test(tc, keeps_wide_gaps);
-        tcase_add_test(tc, edges);
-        tcase_add_test(tc, questions_go_to_the_owner);
-        tcase_add_loop_test(tc, solicitations_go_to_the_owner, 0, 3);
-        tcase_add_test(tc, other_family_does_not_count);
-        tcase_add_test(tc, all_is_all);
-        tcase_add_test(tc, short_frames);
+        tcase_add_loop_test(tc, arp_filter_accepts_every_vip, 0, (int)ARRAY_LEN(sets));
+        tcase_add_loop_test(tc, ndp_filter_accepts_every_vip, 0, (int)ARRAY_LEN(sets));
+        tcase_add_test(tc, range_merging_keeps_widest_gaps);
+        tcase_add_test(tc, boundary_addresses_match_exactly);
+        tcase_add_test(tc, arp_requests_pass_only_for_active_vips);
+        tcase_add_loop_test(tc, solicitations_pass_only_for_active_vips, 0, 3);
+        tcase_add_test(tc, other_family_is_ignored);
+        tcase_add_test(tc, fallback_accepts_all_arp_and_ndp);
+        tcase_add_test(tc, short_frames_are_dropped);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

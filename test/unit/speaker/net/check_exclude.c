@@ -133,7 +133,7 @@ static struct exclude *exclude_of(const char *pattern, struct err *e)
         return exclude_parse(&x, text, strlen(text), e) == 0 ? x : NULL;
 }
 
-START_TEST(matches)
+START_TEST(patterns_match_like_go)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         struct err e = { "" };
@@ -169,7 +169,7 @@ static const char *const bad_patterns[] = {
         "(?P<n>a)(?P=n)",
 };
 
-START_TEST(refuses)
+START_TEST(invalid_pattern_is_rejected)
 {
         struct err e = { "" };
         struct exclude *x = exclude_of(bad_patterns[_i], &e);
@@ -181,7 +181,7 @@ START_TEST(refuses)
 END_TEST
 
 /* Uses the default list that MetalLB ships. */
-START_TEST(shipped_list)
+START_TEST(default_list_excludes_virtual_interfaces)
 {
         static const char yaml[] =
                 "announcedInterfacesToExclude:\n"
@@ -221,7 +221,7 @@ static const struct {
         { "announcedInterfacesToExclude: [a\n", ERR_MALFORMED },
 };
 
-START_TEST(reads_file)
+START_TEST(validates_file_structure)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         struct err e = { "" };
@@ -234,7 +234,7 @@ START_TEST(reads_file)
 }
 END_TEST
 
-START_TEST(limits)
+START_TEST(enforces_count_and_length_limits)
 {
         static char yaml[EXCLUDE_COUNT_MAX * 8 + EXCLUDE_PATTERN_MAX * 2];
         CLEANUP(exclude_freep) struct exclude *x = NULL;
@@ -259,7 +259,7 @@ START_TEST(limits)
 END_TEST
 
 /* A name that exceeds the matcher's memory counts as excluded. The next name is matched normally. */
-START_TEST(undecided)
+START_TEST(match_limit_counts_as_excluded)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         char full[EXCLUDE_PATTERN_MAX + 1];
@@ -278,7 +278,7 @@ START_TEST(undecided)
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_returns_enomem)
 {
         static const char yaml[] = "announcedInterfacesToExclude: [\"^lo$\", \"^eth\\\\d\"]\n";
 
@@ -301,7 +301,7 @@ START_TEST(no_memory)
 END_TEST
 
 /* MetalLB's YAML parser accepts a key in any case, and unquoted numbers and booleans as patterns. */
-START_TEST(written_loosely)
+START_TEST(accepts_same_yaml_as_metallb)
 {
         static const char yaml[] = "announcedinterfacestoExclude: ['^lo$', 57, true, '^[[:word:]]+x$']\n";
         static const char *const names[] = { "lo", "eth57", "istrue", "a_x" };
@@ -321,14 +321,14 @@ int main(void)
         Suite *s = suite_create("exclude");
         TCase *tc = tcase_create("patterns");
 
-        tcase_add_test(tc, written_loosely);
-        tcase_add_loop_test(tc, matches, 0, (int)ARRAY_LEN(match_cases));
-        tcase_add_loop_test(tc, refuses, 0, (int)ARRAY_LEN(bad_patterns));
-        tcase_add_loop_test(tc, reads_file, 0, (int)ARRAY_LEN(file_cases));
-        tcase_add_test(tc, shipped_list);
-        tcase_add_test(tc, limits);
-        tcase_add_test(tc, undecided);
-        tcase_add_test(tc, no_memory);
+        tcase_add_test(tc, accepts_same_yaml_as_metallb);
+        tcase_add_loop_test(tc, patterns_match_like_go, 0, (int)ARRAY_LEN(match_cases));
+        tcase_add_loop_test(tc, invalid_pattern_is_rejected, 0, (int)ARRAY_LEN(bad_patterns));
+        tcase_add_loop_test(tc, validates_file_structure, 0, (int)ARRAY_LEN(file_cases));
+        tcase_add_test(tc, default_list_excludes_virtual_interfaces);
+        tcase_add_test(tc, enforces_count_and_length_limits);
+        tcase_add_test(tc, match_limit_counts_as_excluded);
+        tcase_add_test(tc, allocation_failure_returns_enomem);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

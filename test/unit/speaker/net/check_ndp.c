@@ -6,7 +6,7 @@
 #include "speaker/net/ndp.h"
 #include "test/lib/unit.h"
 
-static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };
+static const uint8_t local_mac[6] = { 2, 0, 0, 0, 0, 1 };
 
 /* A neighbor solicitation for 2001:db8::1 from 2001:db8::7 (02:00:00:00:00:07) to the solicited-node group,
  * as a client's kernel sends it. Tests copy it into ROOM bytes to leave space for more options. */
@@ -51,7 +51,7 @@ static const struct {
         uint8_t bytes[16];
         bool wrong_sum;
         enum frame_result want;
-} hear_cases[] = {
+} classify_cases[] = {
         { "as it is", 0, 0, { 0 }, false, FRAME_OK },
         { "unicast (a reachability probe)", 0, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_OK },
         { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, false, FRAME_OTHER_HOST },
@@ -85,7 +85,7 @@ static const struct {
         { "probe with a source link-layer address", 22, 16, { 0 }, false, FRAME_MALFORMED },
 };
 
-START_TEST(hears)
+START_TEST(classifies_solicitations)
 {
         uint8_t frame[ROOM] = { 0 };
         struct frame_info h = { .target = { .family = 99 } };
@@ -93,13 +93,13 @@ START_TEST(hears)
 
         memcpy(frame, solicit, sizeof(solicit));
         fix_checksum(frame);
-        memcpy(frame + hear_cases[_i].at, hear_cases[_i].bytes, hear_cases[_i].n);
-        if (!hear_cases[_i].wrong_sum)
+        memcpy(frame + classify_cases[_i].at, classify_cases[_i].bytes, classify_cases[_i].n);
+        if (!classify_cases[_i].wrong_sum)
                 fix_checksum(frame);
-        got = ndp_classify(&h, frame, sizeof(solicit), mine);
-        ck_assert_msg(got == hear_cases[_i].want, "%s: got %d", hear_cases[_i].name, (int)got);
+        got = ndp_classify(&h, frame, sizeof(solicit), local_mac);
+        ck_assert_msg(got == classify_cases[_i].want, "%s: got %d", classify_cases[_i].name, (int)got);
         if (got != FRAME_OK) {
-                ck_assert_msg(h.target.family == 99, "%s: output touched", hear_cases[_i].name);
+                ck_assert_msg(h.target.family == 99, "%s: output touched", classify_cases[_i].name);
                 return;
         }
         ck_assert_mem_eq(h.target.b, frame + 62, 16);
@@ -111,7 +111,7 @@ END_TEST
 
 /* Builds a duplicate address detection probe: source ::, sent to the solicited-node group, without options
  * (RFC 4862 section 5.4.2). */
-static size_t probe(uint8_t *frame)
+static size_t build_probe(uint8_t *frame)
 {
         memcpy(frame, solicit, sizeof(solicit));
         memset(frame + 22, 0, 16);
@@ -120,29 +120,29 @@ static size_t probe(uint8_t *frame)
         return 78;
 }
 
-START_TEST(hears_probe)
+START_TEST(classifies_dad_probe)
 {
         uint8_t frame[ROOM];
         struct frame_info h;
-        size_t len = probe(frame);
+        size_t len = build_probe(frame);
 
-        ck_assert_int_eq(ndp_classify(&h, frame, len, mine), FRAME_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, local_mac), FRAME_OK);
         ck_assert_int_eq(h.target.family, IP_V6);
         ck_assert_int_eq(h.claimed.family, IP_NONE);
         ck_assert_int_eq(h.sender.family, IP_NONE);
         /* all-nodes is not a solicited-node group */
         memcpy(frame + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_classify(&h, frame, len, mine), FRAME_MALFORMED);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, local_mac), FRAME_MALFORMED);
         memcpy(frame + 38, frame + 62, 16); /* a unicast destination is invalid too */
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_classify(&h, frame, len, mine), FRAME_MALFORMED);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, local_mac), FRAME_MALFORMED);
 }
 END_TEST
 
 /* A unicast solicitation may omit the link-layer address option. The reply then goes to the Ethernet
  * source. */
-START_TEST(hears_without_option)
+START_TEST(sender_mac_defaults_to_ethernet_source)
 {
         uint8_t frame[ROOM];
         struct frame_info h;
@@ -151,7 +151,7 @@ START_TEST(hears_without_option)
         frame[11] = 8;
         frame[19] = 24;
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_classify(&h, frame, 78, mine), FRAME_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, 78, local_mac), FRAME_OK);
         ck_assert_mem_eq(h.sender_mac, "\x02\0\0\0\0\x08", 6);
 }
 END_TEST
@@ -168,7 +168,7 @@ static const struct {
         { "other option", NDP_OVERRIDE, 0xff, 1, FRAME_OK },
 };
 
-START_TEST(hears_advertisement)
+START_TEST(classifies_advertisements)
 {
         uint8_t frame[ROOM];
         struct frame_info h;
@@ -177,13 +177,13 @@ START_TEST(hears_advertisement)
         memcpy(frame, solicit, sizeof(solicit));
         frame[0] = advert_cases[_i].dst_first == 0xff ? 0x33 : 2;
         if (frame[0] == 2)
-                memcpy(frame, mine, 6);
+                memcpy(frame, local_mac, 6);
         frame[38] = advert_cases[_i].dst_first;
         frame[54] = NDP_ADVERT;
         frame[58] = advert_cases[_i].flags;
         frame[78] = advert_cases[_i].option;
         fix_checksum(frame);
-        got = ndp_classify(&h, frame, sizeof(solicit), mine);
+        got = ndp_classify(&h, frame, sizeof(solicit), local_mac);
         ck_assert_msg(got == advert_cases[_i].want, "%s: got %d", advert_cases[_i].name, (int)got);
         if (got != FRAME_OK)
                 return;
@@ -192,7 +192,7 @@ START_TEST(hears_advertisement)
 }
 END_TEST
 
-START_TEST(truncated_everywhere)
+START_TEST(truncated_frame_is_rejected)
 {
         uint8_t frame[sizeof(solicit)];
 
@@ -211,7 +211,7 @@ START_TEST(truncated_everywhere)
 END_TEST
 
 /* Tries 0 to 32 option bytes after the 24 fixed bytes. Only whole options are valid. */
-START_TEST(options_tile)
+START_TEST(options_must_fill_payload_exactly)
 {
         for (unsigned extra = 0; extra <= 32; extra++) {
                 uint8_t frame[ROOM] = { 0 };
@@ -239,11 +239,11 @@ START_TEST(padding_is_ignored)
         memset(frame, 0xee, sizeof(frame));
         memcpy(frame, solicit, sizeof(solicit));
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(frame), mine), FRAME_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(frame), local_mac), FRAME_OK);
 }
 END_TEST
 
-START_TEST(long_option_address)
+START_TEST(long_link_layer_address_is_rejected)
 {
         uint8_t frame[ROOM] = { 0 };
         struct ndp_msg m;
@@ -257,7 +257,7 @@ START_TEST(long_option_address)
 }
 END_TEST
 
-static void expect_sum(uint8_t *frame)
+static void expect_valid_checksum(uint8_t *frame)
 {
         uint8_t before[2];
 
@@ -266,7 +266,7 @@ static void expect_sum(uint8_t *frame)
         ck_assert_mem_eq(before, frame + 56, 2);
 }
 
-START_TEST(answers)
+START_TEST(builds_solicited_reply)
 {
         static const uint8_t body[] = { 136, 0 };
         uint8_t frame[ROOM], out[NDP_FRAME_LEN];
@@ -274,9 +274,9 @@ START_TEST(answers)
 
         memcpy(frame, solicit, sizeof(solicit));
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(solicit), mine), FRAME_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(solicit), local_mac), FRAME_OK);
         memset(out, 0xaa, sizeof(out));
-        ndp_build_reply(out, &h, mine);
+        ndp_build_reply(out, &h, local_mac);
         ck_assert_mem_eq(out, "\x02\0\0\0\0\x07\x02\0\0\0\0\x01\x86\xdd\x60\0\0\0\0\x20\x3a\xff", 22);
         ck_assert_mem_eq(out + 22, frame + 62, 16); /* the source is the target address */
         ck_assert_mem_eq(out + 38, frame + 22, 16); /* the destination is the soliciting host */
@@ -284,26 +284,26 @@ START_TEST(answers)
         ck_assert_mem_eq(out + 58, "\x60\0\0\0", 4); /* Router 0, Solicited 1, Override 1 */
         ck_assert_mem_eq(out + 62, frame + 62, 16);
         ck_assert_mem_eq(out + 78, "\x02\x01\x02\0\0\0\0\x01", 8);
-        expect_sum(out);
+        expect_valid_checksum(out);
 }
 END_TEST
 
-START_TEST(answers_probe)
+START_TEST(reply_to_probe_goes_to_all_nodes)
 {
         uint8_t frame[ROOM], out[NDP_FRAME_LEN];
         struct frame_info h;
 
-        ck_assert_int_eq(ndp_classify(&h, frame, probe(frame), mine), FRAME_OK);
-        ndp_build_reply(out, &h, mine);
+        ck_assert_int_eq(ndp_classify(&h, frame, build_probe(frame), local_mac), FRAME_OK);
+        ndp_build_reply(out, &h, local_mac);
         ck_assert_mem_eq(out, "\x33\x33\0\0\0\x01", 6);
         ck_assert_mem_eq(out + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         ck_assert_int_eq(out[58], NDP_OVERRIDE); /* RFC 4861 section 7.2.4: Solicited must be zero */
-        expect_sum(out);
+        expect_valid_checksum(out);
 }
 END_TEST
 
 /* The ICMPv6 body is identical to the one that MetalLB sends. */
-START_TEST(announces)
+START_TEST(announcement_matches_metallb)
 {
         static const uint8_t body[] = {
                 0x20,
@@ -339,25 +339,25 @@ START_TEST(announces)
         uint8_t out[NDP_FRAME_LEN];
 
         ck_assert_int_eq(ip_parse(&vip, "2001:db8::1"), 0);
-        ndp_build_announcement(out, &vip, mine);
+        ndp_build_announcement(out, &vip, local_mac);
         ck_assert_mem_eq(out, "\x33\x33\0\0\0\x01\x02\0\0\0\0\x01\x86\xdd", 14);
         ck_assert_mem_eq(out + 22, vip.b, 16);
         ck_assert_mem_eq(out + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         ck_assert_int_eq(out[54], NDP_ADVERT);
         ck_assert_int_eq(out[55], 0);
         ck_assert_mem_eq(out + 58, body, sizeof(body));
-        expect_sum(out);
+        expect_valid_checksum(out);
 }
 END_TEST
 
-START_TEST(what_we_send_parses)
+START_TEST(announcement_round_trips)
 {
         uint8_t out[NDP_FRAME_LEN], again[NDP_FRAME_LEN];
         struct ip vip;
         struct ndp_msg m;
 
         ck_assert_int_eq(ip_parse(&vip, "fd00::ff:ffff"), 0);
-        ndp_build_announcement(out, &vip, mine);
+        ndp_build_announcement(out, &vip, local_mac);
         ck_assert_int_eq(ndp_parse(&m, out, sizeof(out)), 0);
         ck_assert_uint_eq(ndp_build(again, &m), sizeof(again));
         ck_assert_mem_eq(out, again, sizeof(again));
@@ -373,7 +373,7 @@ static const struct {
         { "::", "ff02::1:ff00:0" },
 };
 
-START_TEST(groups)
+START_TEST(computes_solicited_node_group)
 {
         struct ip ip, want, got;
 
@@ -389,19 +389,19 @@ int main(void)
         Suite *s = suite_create("ndp");
         TCase *tc = tcase_create("codec");
 
-        tcase_add_loop_test(tc, hears, 0, (int)ARRAY_LEN(hear_cases));
-        tcase_add_loop_test(tc, hears_advertisement, 0, (int)ARRAY_LEN(advert_cases));
-        tcase_add_loop_test(tc, groups, 0, (int)ARRAY_LEN(group_cases));
-        tcase_add_test(tc, hears_probe);
-        tcase_add_test(tc, hears_without_option);
-        tcase_add_test(tc, truncated_everywhere);
-        tcase_add_test(tc, options_tile);
+        tcase_add_loop_test(tc, classifies_solicitations, 0, (int)ARRAY_LEN(classify_cases));
+        tcase_add_loop_test(tc, classifies_advertisements, 0, (int)ARRAY_LEN(advert_cases));
+        tcase_add_loop_test(tc, computes_solicited_node_group, 0, (int)ARRAY_LEN(group_cases));
+        tcase_add_test(tc, classifies_dad_probe);
+        tcase_add_test(tc, sender_mac_defaults_to_ethernet_source);
+        tcase_add_test(tc, truncated_frame_is_rejected);
+        tcase_add_test(tc, options_must_fill_payload_exactly);
         tcase_add_test(tc, padding_is_ignored);
-        tcase_add_test(tc, long_option_address);
-        tcase_add_test(tc, answers);
-        tcase_add_test(tc, answers_probe);
-        tcase_add_test(tc, announces);
-        tcase_add_test(tc, what_we_send_parses);
+        tcase_add_test(tc, long_link_layer_address_is_rejected);
+        tcase_add_test(tc, builds_solicited_reply);
+        tcase_add_test(tc, reply_to_probe_goes_to_all_nodes);
+        tcase_add_test(tc, announcement_matches_metallb);
+        tcase_add_test(tc, announcement_round_trips);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

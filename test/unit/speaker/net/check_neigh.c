@@ -50,7 +50,7 @@ static void attribute(struct nlmsghdr *h, uint16_t type, const void *bytes, size
         h->nlmsg_len = (uint32_t)(message.bytes + message.n - (uint8_t *)h);
 }
 
-static void neighbour(uint16_t state, const char *text, size_t n_mac)
+static void add_neighbor(uint16_t state, const char *text, size_t n_mac)
 {
         struct nlmsghdr *h = begin(RTM_NEWNEIGH, sizeof(struct ndmsg));
         struct ip ip;
@@ -84,12 +84,12 @@ static const struct {
         { NUD_NOARP, "10.0.0.1", 6, false },
 };
 
-START_TEST(an_entry)
+START_TEST(reports_only_resolved_entries)
 {
         struct ip ip;
 
         clear();
-        neighbour(entries[_i].state, entries[_i].ip, entries[_i].n_mac);
+        add_neighbor(entries[_i].state, entries[_i].ip, entries[_i].n_mac);
         ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), 0);
         ck_assert_uint_eq(found.n, entries[_i].known);
         if (!entries[_i].known)
@@ -100,13 +100,13 @@ START_TEST(an_entry)
 }
 END_TEST
 
-START_TEST(a_dump_and_its_end)
+START_TEST(dump_ends_at_done_or_error)
 {
         clear();
-        neighbour(NUD_REACHABLE, "10.0.0.1", 6);
-        neighbour(NUD_REACHABLE, "10.0.0.2", 6);
+        add_neighbor(NUD_REACHABLE, "10.0.0.1", 6);
+        add_neighbor(NUD_REACHABLE, "10.0.0.2", 6);
         (void)begin(NLMSG_DONE, 4);
-        neighbour(NUD_REACHABLE, "10.0.0.3", 6); /* entries after NLMSG_DONE are ignored */
+        add_neighbor(NUD_REACHABLE, "10.0.0.3", 6); /* entries after NLMSG_DONE are ignored */
         ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), 1);
         ck_assert_uint_eq(found.n, 2);
         clear();
@@ -119,18 +119,18 @@ START_TEST(a_dump_and_its_end)
 END_TEST
 
 /* Tries every input length with every declared message length, in an allocation of exactly that size. */
-START_TEST(cut_short)
+START_TEST(truncated_messages_stay_in_bounds)
 {
         clear();
-        neighbour(NUD_REACHABLE, "fd00::1", 6);
+        add_neighbor(NUD_REACHABLE, "fd00::1", 6);
         for (size_t n = 0; n <= message.n; n++)
-                for (uint32_t claim = 0; claim < 100; claim++) {
+                for (uint32_t declared_len = 0; declared_len < 100; declared_len++) {
                         uint8_t *copy = malloc(n + 1);
 
                         ck_assert_ptr_nonnull(copy);
                         memcpy(copy, message.bytes, n);
-                        if (n >= sizeof(struct nlmsghdr) && claim > 0)
-                                memcpy(copy, &claim, sizeof(claim));
+                        if (n >= sizeof(struct nlmsghdr) && declared_len > 0)
+                                memcpy(copy, &declared_len, sizeof(declared_len));
                         copy = realloc(copy, n ? n : 1);
                         ck_assert_int_eq(neigh_parse(copy, n, on_found, &found), 0);
                         free(copy);
@@ -139,7 +139,7 @@ START_TEST(cut_short)
 END_TEST
 
 /* The real neighbor table can be read, whatever it contains. */
-START_TEST(the_kernels_table)
+START_TEST(reads_kernel_table)
 {
         ck_assert_int_eq(neigh_read(on_found, &found), 0);
 }
@@ -150,10 +150,10 @@ int main(void)
         Suite *s = suite_create("ringneigh");
         TCase *t = tcase_create("ringneigh");
 
-        tcase_add_loop_test(t, an_entry, 0, (int)ARRAY_LEN(entries));
-        tcase_add_test(t, a_dump_and_its_end);
-        tcase_add_test(t, cut_short);
-        tcase_add_test(t, the_kernels_table);
+        tcase_add_loop_test(t, reports_only_resolved_entries, 0, (int)ARRAY_LEN(entries));
+        tcase_add_test(t, dump_ends_at_done_or_error);
+        tcase_add_test(t, truncated_messages_stay_in_bounds);
+        tcase_add_test(t, reads_kernel_table);
         suite_add_tcase(s, t);
         return unit_main(s);
 }

@@ -6,7 +6,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-static struct segment *segments(void)
+static struct segment *new_segment(void)
 {
         struct segment *s = NULL;
 
@@ -14,9 +14,9 @@ static struct segment *segments(void)
         return s;
 }
 
-START_TEST(learns_and_forgets)
+START_TEST(learns_and_resets_pairs)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
 
         ck_assert(!segment_is_shared(s, 1) && !segment_same(s, 1, 2));
         ck_assert(segment_record_received(s, 1, 2));
@@ -29,9 +29,9 @@ START_TEST(learns_and_forgets)
 }
 END_TEST
 
-START_TEST(is_transitive)
+START_TEST(sharing_is_transitive)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
 
         ck_assert(segment_record_received(s, 5, 6));
         ck_assert(segment_record_received(s, 8, 9));
@@ -50,31 +50,31 @@ END_TEST
 
 /* Both directions were learned while both interfaces announced. Now only one announces, so only its direction
  * can expire, and that must remove the other direction too. */
-START_TEST(forgets_both_ways)
+START_TEST(expiry_removes_both_directions)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
-        bool forgot = false;
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+        bool removed = false;
 
         ck_assert(segment_record_received(s, 1, 2));
         ck_assert(segment_record_received(s, 2, 1));
         for (unsigned i = 0; i < SEGMENT_MISSES + 1; i++)
-                forgot |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
-        ck_assert(forgot && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
+                removed |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
+        ck_assert(removed && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
 }
 END_TEST
 
-START_TEST(itself_is_no_other)
+START_TEST(own_frame_on_same_interface_is_ignored)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
 
         ck_assert(!segment_record_received(s, 4, 4));
         ck_assert(!segment_is_shared(s, 4));
 }
 END_TEST
 
-START_TEST(stacked)
+START_TEST(stacked_pairs_never_expire)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
 
         ck_assert(segment_record_stacked(s, 10, 2));
         ck_assert(segment_record_stacked(s, 11, 2));
@@ -92,9 +92,9 @@ END_TEST
 
 /* After a cable is moved, announcements no longer arrive on the other interface, so both interfaces must
  * answer again. */
-START_TEST(unheard_is_forgotten)
+START_TEST(pair_expires_after_missed_announcements)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
         uint64_t now = 5000;
 
         ck_assert(segment_record_received(s, 1, 2));
@@ -112,9 +112,9 @@ START_TEST(unheard_is_forgotten)
 END_TEST
 
 /* 1,000 announcements that are sent before the other socket is read must not expire the pair. */
-START_TEST(burst_is_no_silence)
+START_TEST(burst_within_grace_period_keeps_pair)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
 
         ck_assert(segment_record_received(s, 1, 2));
         for (unsigned i = 0; i < 1000; i++)
@@ -123,9 +123,9 @@ START_TEST(burst_is_no_silence)
 }
 END_TEST
 
-START_TEST(is_bounded)
+START_TEST(pair_count_is_limited)
 {
-        CLEANUP(segment_freep) struct segment *s = segments();
+        CLEANUP(segment_freep) struct segment *s = new_segment();
 
         for (unsigned i = 0; i < SEGMENT_PAIRS; i++)
                 ck_assert(segment_record_received(s, i * 2 + 1, i * 2 + 2));
@@ -136,7 +136,7 @@ START_TEST(is_bounded)
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(allocation_failure_returns_enomem)
 {
         struct segment *s = NULL;
         int r;
@@ -154,15 +154,15 @@ int main(void)
         Suite *s = suite_create("segment");
         TCase *tc = tcase_create("pairs");
 
-        tcase_add_test(tc, learns_and_forgets);
-        tcase_add_test(tc, is_transitive);
-        tcase_add_test(tc, itself_is_no_other);
-        tcase_add_test(tc, forgets_both_ways);
-        tcase_add_test(tc, stacked);
-        tcase_add_test(tc, unheard_is_forgotten);
-        tcase_add_test(tc, burst_is_no_silence);
-        tcase_add_test(tc, is_bounded);
-        tcase_add_test(tc, no_memory);
+        tcase_add_test(tc, learns_and_resets_pairs);
+        tcase_add_test(tc, sharing_is_transitive);
+        tcase_add_test(tc, own_frame_on_same_interface_is_ignored);
+        tcase_add_test(tc, expiry_removes_both_directions);
+        tcase_add_test(tc, stacked_pairs_never_expire);
+        tcase_add_test(tc, pair_expires_after_missed_announcements);
+        tcase_add_test(tc, burst_within_grace_period_keeps_pair);
+        tcase_add_test(tc, pair_count_is_limited);
+        tcase_add_test(tc, allocation_failure_returns_enomem);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
