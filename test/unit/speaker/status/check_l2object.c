@@ -58,7 +58,7 @@ END_TEST
         "{\"metadata\":{\"name\":\"l2-x\",\"labels\":{\"metallb.io/service-name\":\"web\",\"metallb.io/" \
         "service-namespace\":\"default\"}},\"status\":{\"node\":\"n1\""
 
-START_TEST(labels_say_what_the_status_lacks)
+START_TEST(identity_falls_back_to_labels)
 {
         CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
         const struct l2object *s = decode(&without, LABELLED "}}");
@@ -69,7 +69,7 @@ START_TEST(labels_say_what_the_status_lacks)
 }
 END_TEST
 
-START_TEST(digests_tell_apart)
+START_TEST(hashes_distinguish_values)
 {
         static const char *const a[] = { "eth0" }, *const b[] = { "eth1" }, *const ab[] = { "eth0", "eth1" },
                                  *const ba[] = { "eth1", "eth0" };
@@ -102,7 +102,7 @@ START_TEST(reads_owners)
 END_TEST
 
 /* Decoding the generated request bodies gives back the original values. */
-START_TEST(bodies_read_back)
+START_TEST(request_bodies_round_trip)
 {
         static const char *const names[] = { "eth0", "eth1" };
         static const char long_node[] =
@@ -206,10 +206,10 @@ int main(void)
         TCase *tc = tcase_create("l2object");
 
         tcase_add_loop_test(tc, reads_a_status, 0, (int)ARRAY_LEN(statuses));
-        tcase_add_test(tc, labels_say_what_the_status_lacks);
-        tcase_add_test(tc, digests_tell_apart);
+        tcase_add_test(tc, identity_falls_back_to_labels);
+        tcase_add_test(tc, hashes_distinguish_values);
         tcase_add_test(tc, reads_owners);
-        tcase_add_test(tc, bodies_read_back);
+        tcase_add_test(tc, request_bodies_round_trip);
         tcase_add_test(tc, no_interfaces_removes_the_list);
         tcase_add_test(tc, label_values_fit);
         tcase_add_test(tc, survives_no_memory);

@@ -15,56 +15,56 @@
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 
-struct rig {
+struct fixture {
         uv_loop_t loop;
-        struct node_reporter *self;
-        unsigned n_texts;
+        struct node_reporter *reporter;
+        unsigned n_reports;
         char text[4096];
         bool closed;
 };
 
 static void on_write(void *ctx, const char *text)
 {
-        struct rig *r = ctx;
+        struct fixture *r = ctx;
 
-        r->n_texts++;
+        r->n_reports++;
         (void)snprintf(r->text, sizeof(r->text), "%s", text);
 }
 
 static void on_closed(void *ctx)
 {
-        ((struct rig *)ctx)->closed = true;
+        ((struct fixture *)ctx)->closed = true;
 }
 
-static void rig_init(struct rig *r, bool ring)
+static void fixture_init(struct fixture *r, bool memberlist)
 {
         const struct node_reporter_conf conf = { .loop = &r->loop,
-                .memberlist = ring,
-                .all_nodes = !ring,
+                .memberlist = memberlist,
+                .all_nodes = !memberlist,
                 .debounce_ms = 20,
                 .write = on_write,
                 .ctx = r };
 
         memset(r, 0, sizeof(*r));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(node_reporter_new(&r->self, &conf), 0);
+        ck_assert_int_eq(node_reporter_new(&r->reporter, &conf), 0);
 }
 
-static void rig_fini(struct rig *r)
+static void fixture_fini(struct fixture *r)
 {
-        node_reporter_close(r->self, on_closed, r);
+        node_reporter_close(r->reporter, on_closed, r);
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
         ck_assert(r->closed);
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
 }
 
-static void give(struct rig *r, struct dataplane_event ev)
+static void send_event(struct fixture *r, struct dataplane_event ev)
 {
-        node_reporter_on_dataplane_event(r->self, &ev);
+        node_reporter_on_dataplane_event(r->reporter, &ev);
 }
 
 /* Runs the loop until all pending timers have fired. No other handle keeps the loop alive. */
-static void settle(struct rig *r)
+static void run_until_idle(struct fixture *r)
 {
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
 }
@@ -80,22 +80,22 @@ static const struct dataplane_member members[] = {
         { .name = "n4", .ip = { IP_V4, { 10, 0, 0, 4 } } },
 };
 
-START_TEST(one_text_a_change)
+START_TEST(writes_one_report_per_change)
 {
-        const struct failover_blocked_vip held = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 }, true,
+        const struct failover_blocked_vip blocked = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 }, true,
                 uv_hrtime() / 1000000 };
-        struct dataplane_node_status self = { .joined = true, .blocked = &held, .n_blocked = 1 };
+        struct dataplane_node_status self = { .joined = true, .blocked = &blocked, .n_blocked = 1 };
         const struct dataplane_event links = { .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 };
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, true);
-        settle(&r);
-        ck_assert_uint_eq(r.n_texts, 0);
-        give(&r, links);
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
-        settle(&r);
-        ck_assert_uint_eq(r.n_texts, 1);
+        fixture_init(&r, true);
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 0);
+        send_event(&r, links);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 1);
         ck_assert_ptr_nonnull(strstr(r.text,
                 "\"ring\":{\"joined\":true,\"alive\":1,\"suspect\":1,\"dead\":1,\"left\":1,\"members\":["
                 "{\"n\":\"n1\",\"s\":\"alive\",\"ip\":\"10.0.0.1\",\"ours\":true},"
@@ -105,72 +105,72 @@ START_TEST(one_text_a_change)
         ck_assert_ptr_nonnull(strstr(r.text,
                 "\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,"
                 "\"nets\":[\"192.0.2.0/24\"]}]}"));
-        give(&r, links); /* The same data again must not cause a new report. */
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
-        settle(&r);
-        ck_assert_uint_eq(r.n_texts, 1);
+        send_event(&r, links); /* The same data again must not cause a new report. */
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 1);
         self.n_blocked = 0;
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
-        settle(&r);
-        ck_assert_uint_eq(r.n_texts, 2);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 2);
         ck_assert_ptr_null(strstr(r.text, "held"));
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static uint64_t ms_until_text(struct rig *r)
+static uint64_t ms_until_report(struct fixture *r)
 {
         uint64_t begun = uv_now(&r->loop);
 
-        settle(r);
+        run_until_idle(r);
         return uv_now(&r->loop) - begun;
 }
 
 /* All nodes see a membership change at the same time, and each one writes to the API server. Their reports
  * must be spread out. */
-START_TEST(a_large_ring_takes_turns)
+START_TEST(large_cluster_spreads_reports_over_time)
 {
         static struct dataplane_member many[200];
-        const struct dataplane_event news = {
+        const struct dataplane_event members_event = {
                 .type = DATAPLANE_MEMBERS, .members = many, .n_members = ARRAY_LEN(many)
         };
         uint64_t first = UINT64_MAX, last = 0;
-        struct rig r;
+        struct fixture r;
 
         for (size_t i = 0; i < ARRAY_LEN(many); i++)
                 many[i] = members[0];
         for (int i = 0; i < 20; i++) {
                 uint64_t ms;
 
-                rig_init(&r, true);
-                give(&r, news);
-                ms = ms_until_text(&r);
-                ck_assert_uint_eq(r.n_texts, 1);
+                fixture_init(&r, true);
+                send_event(&r, members_event);
+                ms = ms_until_report(&r);
+                ck_assert_uint_eq(r.n_reports, 1);
                 first = MIN(first, ms);
                 last = MAX(last, ms);
-                rig_fini(&r);
+                fixture_fini(&r);
         }
         ck_assert_uint_gt(last - first, 5000);
         ck_assert_uint_lt(last, 21000);
         for (int i = 0; i < 5; i++) {
                 /* A change that is local to this node is reported without the random delay. */
-                rig_init(&r, true);
-                give(&r, news);
-                give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-                give(&r, news);
-                ck_assert_uint_lt(ms_until_text(&r), 100);
-                ck_assert_uint_eq(r.n_texts, 1);
-                rig_fini(&r);
+                fixture_init(&r, true);
+                send_event(&r, members_event);
+                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+                send_event(&r, members_event);
+                ck_assert_uint_lt(ms_until_report(&r), 100);
+                ck_assert_uint_eq(r.n_reports, 1);
+                fixture_fini(&r);
         }
 }
 END_TEST
 
 /* Pods and virtual machines add many interfaces, and the interface that faces the clients may have been
  * created last. It must still be in the report. */
-START_TEST(more_links_than_fit)
+START_TEST(used_interfaces_survive_truncation)
 {
         struct link_state_iface links[3 * NODEREPORT_LINKS_MAX];
-        struct rig r;
+        struct fixture r;
 
         for (size_t i = 0; i < ARRAY_LEN(links); i++) {
                 links[i] = (struct link_state_iface){ .up = true, .arp = LINK_STATE_UNKNOWN, .ndp = LINK_STATE_UNKNOWN };
@@ -180,18 +180,18 @@ START_TEST(more_links_than_fit)
         links[150].arp = LINK_STATE_USABLE;
         (void)snprintf(links[160].name, sizeof(links[160].name), "bond1");
         links[160].ndp = LINK_STATE_NO_CARRIER;
-        rig_init(&r, true);
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
-        settle(&r);
+        fixture_init(&r, true);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
+        run_until_idle(&r);
         ck_assert_ptr_nonnull(strstr(r.text, "bond0"));
         ck_assert_ptr_nonnull(strstr(r.text, "bond1"));
         ck_assert_ptr_nonnull(strstr(r.text, "\"tap61\""));
         ck_assert_ptr_null(strstr(r.text, "\"tap62\""));
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-static size_t others(void *ctx, struct ip *ips, size_t max)
+static size_t unannounced_ips(void *ctx, struct ip *ips, size_t max)
 {
         (void)ctx;
         ck_assert_uint_ge(max, 3);
@@ -200,13 +200,13 @@ static size_t others(void *ctx, struct ip *ips, size_t max)
         return 3;
 }
 
-static void until_text(struct rig *r, const char *want)
+static void wait_for_report(struct fixture *r, const char *want)
 {
         while (!strstr(r->text, want))
                 (void)uv_run(&r->loop, UV_RUN_ONCE);
 }
 
-static size_t warnings(int log_fd)
+static size_t count_warnings(int log_fd)
 {
         char text[4096];
         ssize_t len = pread(log_fd, text, sizeof(text) - 1, 0);
@@ -220,19 +220,19 @@ static size_t warnings(int log_fd)
 }
 
 /* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
-START_TEST(the_kernel_answers_too)
+START_TEST(detects_kernel_arp_replies)
 {
         static const struct link_state_iface a0 = { .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true };
         struct ip_prefix lan, containers;
         const struct link_state_iface both[] = { { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
                 { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 } };
-        struct rig r = { .n_texts = 0 };
+        struct fixture r = { .n_reports = 0 };
         struct node_reporter_conf conf = {
-                .loop = &r.loop, .debounce_ms = 20, .write = on_write, .unannounced_ips = others, .ctx = &r
+                .loop = &r.loop, .debounce_ms = 20, .write = on_write, .unannounced_ips = unannounced_ips, .ctx = &r
         };
         char path[] = "/tmp/check_selfreport.XXXXXX";
         int log_fd = mkstemp(path);
-        struct series *answers;
+        struct series *kernel_replies;
 
         ck_assert(log_fd >= 0 && unlink(path) == 0);
         log_set_fd(log_fd);
@@ -249,83 +249,83 @@ START_TEST(the_kernel_answers_too)
         lan_ip("addr add 192.0.2.101/32 dev kube-ipvs0");
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
         ck_assert_int_eq(metrics_new(&conf.reg), 0);
-        ck_assert_int_eq(node_reporter_new(&r.self, &conf), 0);
-        answers = metrics_series(
+        ck_assert_int_eq(node_reporter_new(&r.reporter, &conf), 0);
+        kernel_replies = metrics_series(
                 metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),
                 NULL);
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &a0, .n_links = 1 });
-        until_text(&r, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]");
-        ck_assert_double_eq(series_value(answers), 1);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &a0, .n_links = 1 });
+        wait_for_report(&r, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]");
+        ck_assert_double_eq(series_value(kernel_replies), 1);
         lan_ip("addr add 192.0.2.102/32 dev kube-ipvs0");
-        until_text(&r, "192.0.2.102");
-        ck_assert_double_eq(series_value(answers), 2);
-        ck_assert_uint_eq(warnings(log_fd), 1);
+        wait_for_report(&r, "192.0.2.102");
+        ck_assert_double_eq(series_value(kernel_replies), 2);
+        ck_assert_uint_eq(count_warnings(log_fd), 1);
         lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "1"); /* This is the effect of strictARP. */
         while (strstr(r.text, "kernel"))
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
-        ck_assert_double_eq(series_value(answers), 0);
+        ck_assert_double_eq(series_value(kernel_replies), 0);
         /* Now be strict only on the LAN interface, not on the container bridge. No problem may be
          * reported. */
         lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "0");
         lan_sysctl(false, "net/ipv4/conf/a0/arp_ignore", "1");
         lan_sysctl(false, "net/ipv4/conf/br0/arp_ignore", "0");
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = both, .n_links = 2 });
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = both, .n_links = 2 });
         for (uint64_t end = uv_now(&r.loop) + 70000; uv_now(&r.loop) < end;)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
-        ck_assert_double_eq(series_value(answers), 0);
-        rig_fini(&r);
+        ck_assert_double_eq(series_value(kernel_replies), 0);
+        fixture_fini(&r);
         (void)metrics_free(conf.reg);
         log_set_fd(1);
         (void)close(log_fd);
 }
 END_TEST
 
-START_TEST(without_a_ring)
+START_TEST(reports_without_memberlist)
 {
         struct dataplane_node_status self = { .joined = false };
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, false);
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_LEFT });
-        settle(&r);
-        ck_assert_uint_eq(r.n_texts, 1);
+        fixture_init(&r, false);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LEFT });
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 1);
         ck_assert_str_eq(r.text, "{\"v\":1,\"ver\":\"" VERSION "\",\"allnodes\":true}");
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
-START_TEST(closed_before_the_text)
+START_TEST(close_cancels_pending_report)
 {
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, true);
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-        node_reporter_close(r.self, on_closed, &r);
-        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-        rig_fini(&r);
-        ck_assert_uint_eq(r.n_texts, 0);
+        fixture_init(&r, true);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+        node_reporter_close(r.reporter, on_closed, &r);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+        fixture_fini(&r);
+        ck_assert_uint_eq(r.n_reports, 0);
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(survives_allocation_failures)
 {
         struct dataplane_node_status self = { .joined = true };
-        struct rig r;
+        struct fixture r;
 
-        rig_init(&r, true);
+        fixture_init(&r, true);
         for (unsigned n = 0;; n++) {
                 alloc_fault_arm(n);
-                give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-                give(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
-                give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
-                settle(&r);
+                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
+                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+                run_until_idle(&r);
                 if (!alloc_fault_disarm())
                         break;
         }
         ck_assert_ptr_nonnull(strstr(r.text, "n4"));
         ck_assert_ptr_nonnull(strstr(r.text, "eth0"));
-        rig_fini(&r);
+        fixture_fini(&r);
 }
 END_TEST
 
@@ -334,13 +334,13 @@ static Suite *suite(void)
         Suite *s = suite_create("selfreport");
         TCase *tc = tcase_create("selfreport");
 
-        tcase_add_test(tc, one_text_a_change);
-        tcase_add_test(tc, a_large_ring_takes_turns);
-        tcase_add_test(tc, more_links_than_fit);
-        tcase_add_test(tc, the_kernel_answers_too);
-        tcase_add_test(tc, without_a_ring);
-        tcase_add_test(tc, closed_before_the_text);
-        tcase_add_test(tc, no_memory);
+        tcase_add_test(tc, writes_one_report_per_change);
+        tcase_add_test(tc, large_cluster_spreads_reports_over_time);
+        tcase_add_test(tc, used_interfaces_survive_truncation);
+        tcase_add_test(tc, detects_kernel_arp_replies);
+        tcase_add_test(tc, reports_without_memberlist);
+        tcase_add_test(tc, close_cancels_pending_report);
+        tcase_add_test(tc, survives_allocation_failures);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -14,7 +14,7 @@
 static const struct {
         const char *name;
         const char *const lines[20];
-} stories[] = {
+} scripts[] = {
         { "the only node may not announce: its own reason counts",
                 { "node n1 l:" NODE_EXCLUDE_LABEL "=", "pool p 192.168.1.0/24", "ad a",
                         "svc web 192.168.1.200", "slice s web n1=ready",
@@ -66,9 +66,9 @@ static void on_change(void *ctx, const struct view_change *c)
         service_events_report_change(ctx, c, false);
 }
 
-START_TEST(what_is_logged)
+START_TEST(logs_expected_messages)
 {
-        static const struct members everybody;
+        static const struct members all_members;
         static struct view_script w;
         static char text[65536];
         struct metrics *reg;
@@ -84,21 +84,21 @@ START_TEST(what_is_logged)
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = true }),
+                                .node = "n1", .lb_class = "", .members = &all_members, .use_candidate_lists = true }),
                 0);
-        for (size_t i = 0; i < ARRAY_LEN(stories[0].lines) && stories[_i].lines[i]; i++) {
-                const char *line = stories[_i].lines[i];
+        for (size_t i = 0; i < ARRAY_LEN(scripts[0].lines) && scripts[_i].lines[i]; i++) {
+                const char *line = scripts[_i].lines[i];
                 ssize_t n;
 
                 if (line[0] != '>' && line[0] != '!') {
-                        view_script_exec(&w, line, stories[_i].name);
+                        view_script_exec(&w, line, scripts[_i].name);
                         continue;
                 }
                 ck_assert_int_eq(view_run(w.view, w.now_ms, SIZE_MAX, on_change, &r), 0);
                 n = read(pipe[0], text, sizeof(text) - 1);
                 text[n > 0 ? n : 0] = '\0';
                 ck_assert_msg((strstr(text, line + 2) != NULL) == (line[0] == '>'), "%s: not \"%s\" but %s",
-                        stories[_i].name, line, text);
+                        scripts[_i].name, line, text);
         }
         view_script_fini(&w);
         metrics_free(reg);
@@ -114,7 +114,7 @@ int main(void)
         Suite *s = suite_create("report");
         TCase *tc = tcase_create("report");
 
-        tcase_add_loop_test(tc, what_is_logged, 0, (int)ARRAY_LEN(stories));
+        tcase_add_loop_test(tc, logs_expected_messages, 0, (int)ARRAY_LEN(scripts));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

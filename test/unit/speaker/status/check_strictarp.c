@@ -7,7 +7,7 @@
 #include "test/lib/unit.h"
 
 static const struct {
-        unsigned all, own; /* arp_ignore of "all" and of the interface. */
+        unsigned all, per_iface; /* arp_ignore of "all" and of the interface. */
         bool is_off;
 } ignore_cases[] = {
         { 0, 0, true }, /* The kernel's default. */
@@ -22,10 +22,10 @@ static const struct {
         { 9, 0, true },
 };
 
-START_TEST(the_larger_value_counts)
+START_TEST(larger_arp_ignore_value_applies)
 {
-        ck_assert_msg(strictarp_is_off(ignore_cases[_i].all, ignore_cases[_i].own) == ignore_cases[_i].is_off,
-                "all %u, interface %u", ignore_cases[_i].all, ignore_cases[_i].own);
+        ck_assert_msg(strictarp_is_off(ignore_cases[_i].all, ignore_cases[_i].per_iface) == ignore_cases[_i].is_off,
+                "all %u, interface %u", ignore_cases[_i].all, ignore_cases[_i].per_iface);
 }
 END_TEST
 
@@ -42,15 +42,15 @@ static const struct {
         { "the longest name", { "abcdefghijklmno", "192.0.2.1" }, "192.0.2.1 abcdefghijklmno, " },
 };
 
-static void add(struct strictarp *s, const char *link, const char *text)
+static void add(struct strictarp *s, const char *iface, const char *text)
 {
         struct ip ip;
 
         ck_assert_int_eq(ip_parse(&ip, text), 0);
-        strictarp_add(s, link, &ip);
+        strictarp_add(s, iface, &ip);
 }
 
-START_TEST(what_stands_on_interfaces)
+START_TEST(records_addresses_except_on_loopback)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct strictarp s = { .n = 0 }, none = { .n = 0 };
@@ -71,8 +71,8 @@ int main(void)
         Suite *s = suite_create("strictarp");
         TCase *tc = tcase_create("strictarp");
 
-        tcase_add_loop_test(tc, the_larger_value_counts, 0, (int)ARRAY_LEN(ignore_cases));
-        tcase_add_loop_test(tc, what_stands_on_interfaces, 0, (int)ARRAY_LEN(addr_cases));
+        tcase_add_loop_test(tc, larger_arp_ignore_value_applies, 0, (int)ARRAY_LEN(ignore_cases));
+        tcase_add_loop_test(tc, records_addresses_except_on_loopback, 0, (int)ARRAY_LEN(addr_cases));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
