@@ -8,8 +8,8 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-#define HOLD LINK_HEALTH_DEBOUNCE_MS
-#define GONE LINK_HEALTH_RETAIN_MS
+#define DEBOUNCE LINK_HEALTH_DEBOUNCE_MS
+#define RETAIN LINK_HEALTH_RETAIN_MS
 
 static const struct {
         const char *name;
@@ -19,50 +19,50 @@ static const struct {
                 /* All interfaces, each as NAME=STATE. The suffix "/net" puts the interface on the VIP's
                  * subnet, "/vrf" puts it in a VRF, and "/was-OLD" gives its previous name. NULL means that
                  * only time passes. */
-                const char *told;
+                const char *links;
                 const char *want;
         } steps[9];
-} stories[] = {
+} cases[] = {
         { "a cable is pulled and plugged", NULL,
                 { { 0, "eth0=heard", "heard" }, { 10, "eth0=carrier", "unknown" },
-                        { HOLD + 9, NULL, "unknown" }, { HOLD + 10, NULL, "carrier" },
+                        { DEBOUNCE + 9, NULL, "unknown" }, { DEBOUNCE + 10, NULL, "carrier" },
                         { 9000, "eth0=heard", "heard" } } },
         { "a flap, again and again", NULL,
                 { { 0, "eth0=heard", "heard" }, { 10, "eth0=carrier", "unknown" },
                         { 2000, "eth0=heard", "heard" }, { 2010, "eth0=carrier", "unknown" },
-                        { HOLD + 10, NULL, "unknown" }, { HOLD + 2010, NULL, "carrier" } } },
+                        { DEBOUNCE + 10, NULL, "unknown" }, { DEBOUNCE + 2010, NULL, "carrier" } } },
         { "other news do not begin the wait anew", NULL,
                 { { 0, "eth0=carrier", "unknown" }, { 2000, "eth0=carrier eth1=carrier", "unknown" },
-                        { HOLD - 1, NULL, "unknown" }, { HOLD + 2000, NULL, "carrier" } } },
+                        { DEBOUNCE - 1, NULL, "unknown" }, { DEBOUNCE + 2000, NULL, "carrier" } } },
         { "the socket is on its way, then refused, then there", "eth0",
                 { { 0, "eth0=unknown", "unknown" }, { 90000, "eth0=unknown eth1=heard", "unknown" },
-                        { 90010, "eth0=socket", "unknown" }, { 90010 + HOLD, NULL, "socket" },
+                        { 90010, "eth0=socket", "unknown" }, { 90010 + DEBOUNCE, NULL, "socket" },
                         { 99000, "eth0=heard", "heard" } } },
         { "one that never was is missing at once, one that goes a little later", "eth7",
                 { { 0, "eth0=heard", "link" }, { 10, "eth7=heard", "heard" }, { 20, "eth0=heard", "unknown" },
-                        { 20 + HOLD, NULL, "link" } } },
+                        { 20 + DEBOUNCE, NULL, "link" } } },
         { "a network of containers is no substitute", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" },
                         { 10, "eth0=carrier/net br-1=heard", "unknown" },
                         /* The operating system has removed the interface's address. */
-                        { 2000, "eth0=carrier br-1=heard", "unknown" }, { HOLD + 10, NULL, "carrier" },
-                        { 9000, "br-1=heard", "unknown" }, { 9000 + HOLD, NULL, "link" },
+                        { 2000, "eth0=carrier br-1=heard", "unknown" }, { DEBOUNCE + 10, NULL, "carrier" },
+                        { 9000, "br-1=heard", "unknown" }, { 9000 + DEBOUNCE, NULL, "link" },
                         { 20000, "lan0=heard/net br-1=heard", "heard" } } },
         { "one that is gone for good, whatever else comes and goes", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" }, { 10, "br-1=heard", "unknown" },
-                        { 200000, "br-1=heard br-2=heard", "link" }, { 9 + GONE, NULL, "link" },
-                        { 10 + GONE, NULL, "heard" }, { 20 + GONE, "br-1=heard", "heard" } } },
+                        { 200000, "br-1=heard br-2=heard", "link" }, { 9 + RETAIN, NULL, "link" },
+                        { 10 + RETAIN, NULL, "heard" }, { 20 + RETAIN, "br-1=heard", "heard" } } },
         { "one that lost its carrier for good is there", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" }, { 10, "eth0=carrier br-1=heard", "unknown" },
-                        { 20 + GONE, NULL, "carrier" },
-                        { 30 + GONE, "eth0=carrier br-1=heard", "carrier" } } },
+                        { 20 + RETAIN, NULL, "carrier" },
+                        { 30 + RETAIN, "eth0=carrier br-1=heard", "carrier" } } },
         { "one that has a new name took its subnet along, and may lose it", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" },
                         { 10, "lan0=heard/net/was-eth0 br-1=heard", "heard" },
-                        { 20, "lan0=heard/was-eth0 br-1=heard", "heard" }, { 20 + HOLD, NULL, "heard" } } },
+                        { 20, "lan0=heard/was-eth0 br-1=heard", "heard" }, { 20 + DEBOUNCE, NULL, "heard" } } },
         { "one that is named has another name", "eth0",
                 { { 0, "eth0=heard/net", "heard" }, { 10, "lan0=heard/net/was-eth0", "unknown" },
-                        { 10 + HOLD, NULL, "link" } } },
+                        { 10 + DEBOUNCE, NULL, "link" } } },
         { "nobody is on its subnet: any will do", NULL, { { 0, "eth0=carrier eth1=heard", "heard" } } },
         { "a VRF is not used unless it is named", NULL, { { 0, "red0=heard/net/vrf", "link" } } },
         { "a VRF that is named", "red0", { { 0, "red0=heard/net/vrf", "heard" } } },
@@ -71,28 +71,28 @@ static const struct {
 static const struct ip vip = { IP_V4, { 192, 0, 2, 10 } };
 static const struct ip_prefix net = { { IP_V4, { 192, 0, 2, 0 } }, 24 };
 
-static enum link_state voice(const char *word)
+static enum link_state parse_state(const char *word)
 {
-        static const char *const words[] = { "link", "carrier", "socket", "unknown", "heard" };
+        static const char *const names[] = { "link", "carrier", "socket", "unknown", "heard" };
         int v = LINK_STATE_USABLE;
 
-        while (v > 0 && strncmp(word, words[v], strlen(words[v])) != 0)
+        while (v > 0 && strncmp(word, names[v], strlen(names[v])) != 0)
                 v--;
         return (enum link_state)v;
 }
 
-static size_t make(const char *told, struct link_state_iface links[static 2])
+static size_t parse_links(const char *spec, struct link_state_iface links[static 2])
 {
         size_t n = 0;
 
-        for (const char *p = told; *p; n++) {
+        for (const char *p = spec; *p; n++) {
                 int len = (int)strcspn(p, " "), name = (int)strcspn(p, "=");
                 const char *was;
                 char word[32];
 
                 (void)snprintf(word, sizeof(word), "%.*s", len, p);
                 was = strstr(word, "/was-");
-                links[n] = (struct link_state_iface){ .arp = voice(word + name + 1),
+                links[n] = (struct link_state_iface){ .arp = parse_state(word + name + 1),
                         .in_vrf = strstr(word, "/vrf") != NULL,
                         .subnets = &net,
                         .n_subnets = strstr(word, "/net") != NULL };
@@ -103,25 +103,25 @@ static size_t make(const char *told, struct link_state_iface links[static 2])
         return n;
 }
 
-START_TEST(who_is_heard)
+START_TEST(state_follows_interface_changes)
 {
-        const char *const *only = &stories[_i].only;
+        const char *const *only = &cases[_i].only;
         struct link_health t = { .n = 0 };
 
         ck_assert_int_eq(link_health_state(&t, &vip, only, *only != NULL), LINK_STATE_USABLE);
         ck_assert_uint_eq(link_health_deadline(&t), UINT64_MAX);
-        for (size_t i = 0; stories[_i].steps[i].want; i++) {
-                const char *told = stories[_i].steps[i].told;
-                uint64_t now = stories[_i].steps[i].at_ms;
+        for (size_t i = 0; cases[_i].steps[i].want; i++) {
+                const char *spec = cases[_i].steps[i].links;
+                uint64_t now = cases[_i].steps[i].at_ms;
                 struct link_state_iface links[2];
                 enum link_state got;
 
-                if (told)
-                        ck_assert_int_eq(link_health_set(&t, links, make(told, links), now), 0);
+                if (spec)
+                        ck_assert_int_eq(link_health_set(&t, links, parse_links(spec, links), now), 0);
                 else
                         (void)link_health_tick(&t, now);
                 got = link_health_state(&t, &vip, only, *only != NULL);
-                ck_assert_msg(got == voice(stories[_i].steps[i].want), "%s: step %zu: %d", stories[_i].name,
+                ck_assert_msg(got == parse_state(cases[_i].steps[i].want), "%s: step %zu: %d", cases[_i].name,
                         i, got);
                 ck_assert_uint_gt(link_health_deadline(&t), now);
         }
@@ -131,7 +131,7 @@ END_TEST
 
 /* Container interfaces come and go for years, so the list of removed interfaces must not grow without
  * limit. */
-START_TEST(what_is_gone_is_forgotten_some_day)
+START_TEST(removed_interfaces_are_bounded)
 {
         struct link_state_iface l = { .arp = LINK_STATE_USABLE };
         struct link_health t = { .n = 0 };
@@ -145,7 +145,7 @@ START_TEST(what_is_gone_is_forgotten_some_day)
 }
 END_TEST
 
-START_TEST(without_memory_nothing_is_told)
+START_TEST(allocation_failure_resets_state)
 {
         struct link_state_iface l = { .name = "eth0", .arp = LINK_STATE_NO_CARRIER };
         struct link_health t = { .n = 0 };
@@ -161,9 +161,9 @@ START_TEST(without_memory_nothing_is_told)
 END_TEST
 
 static const struct {
-        enum link_state voices[4]; /* The ARP and NDP states of the first interface, then of the second. */
-        bool refused;
-} refusals[] = {
+        enum link_state states[4]; /* The ARP and NDP states of the first interface, then of the second. */
+        bool no_sockets;
+} socket_cases[] = {
         { { LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, false },
         { { LINK_STATE_NO_SOCKET, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, true },
         { { LINK_STATE_NO_CARRIER, LINK_STATE_NO_CARRIER, LINK_STATE_UNKNOWN, LINK_STATE_NO_SOCKET }, true },
@@ -171,12 +171,12 @@ static const struct {
         { { LINK_STATE_NO_CARRIER, LINK_STATE_NO_CARRIER, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, false },
 };
 
-START_TEST(when_all_is_refused)
+START_TEST(detects_that_no_socket_can_be_opened)
 {
-        const enum link_state *v = refusals[_i].voices;
+        const enum link_state *v = socket_cases[_i].states;
         const struct link_state_iface links[2] = { { .arp = v[0], .ndp = v[1] }, { .arp = v[2], .ndp = v[3] } };
 
-        ck_assert_int_eq(link_health_no_sockets(links, 2), refusals[_i].refused);
+        ck_assert_int_eq(link_health_no_sockets(links, 2), socket_cases[_i].no_sockets);
 }
 END_TEST
 
@@ -185,10 +185,10 @@ int main(void)
         Suite *s = suite_create("voice");
         TCase *tc = tcase_create("voice");
 
-        tcase_add_loop_test(tc, who_is_heard, 0, (int)ARRAY_LEN(stories));
-        tcase_add_test(tc, what_is_gone_is_forgotten_some_day);
-        tcase_add_test(tc, without_memory_nothing_is_told);
-        tcase_add_loop_test(tc, when_all_is_refused, 0, (int)ARRAY_LEN(refusals));
+        tcase_add_loop_test(tc, state_follows_interface_changes, 0, (int)ARRAY_LEN(cases));
+        tcase_add_test(tc, removed_interfaces_are_bounded);
+        tcase_add_test(tc, allocation_failure_resets_state);
+        tcase_add_loop_test(tc, detects_that_no_socket_can_be_opened, 0, (int)ARRAY_LEN(socket_cases));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -15,20 +15,20 @@
 static const struct {
         /* In `published`, W is a full set and p is a partial set. `waiting` lists the indexes of the sets
          * that stay queued. */
-        const char *posted, *waiting;
+        const char *published, *waiting;
 } queues[] = { { "W", "0" }, { "WW", "1" }, { "Wpp", "012" }, { "pp", "01" }, { "WpWp", "23" } };
 
-START_TEST(a_whole_set_replaces_those_that_wait)
+START_TEST(full_set_replaces_queued_sets)
 {
         CLEANUP(desired_freep) struct desired *first = NULL;
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
 
-        for (uint8_t i = 0; queues[_i].posted[i]; i++) {
+        for (uint8_t i = 0; queues[_i].published[i]; i++) {
                 struct desired *d = NULL;
 
                 ck_assert_int_eq(desired_new(&d, 1), 0);
                 ck_assert_int_eq(desired_add(d, &(struct ip){ IP_V4, { i } }, NULL, 0), 0);
-                d->is_partial = queues[_i].posted[i] == 'p';
+                d->is_partial = queues[_i].published[i] == 'p';
                 first = desired_queue(first, d);
         }
         for (const struct desired *d = first; d; d = d->next)
@@ -51,16 +51,16 @@ static void put_service(struct view_script *w, struct rng *rng, unsigned i)
 }
 
 /* Runs both without and with candidate lists. */
-START_TEST(the_view_hands_over_what_changed)
+START_TEST(partial_sets_add_up_to_full_set)
 {
-        static const struct members everybody;
+        static const struct members all_alive;
         static struct view_script w;
         CLEANUP(desired_freep) struct desired *have = NULL;
         const struct view_conf conf = {
-                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = _i > 0
+                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = _i > 0
         };
         struct rng rng = { 5 };
-        unsigned n_partial = 0, n_whole = 0;
+        unsigned n_partial = 0, n_full = 0;
 
         w = (struct view_script){ .manual_activation = true };
         ck_assert_int_eq(view_new(&w.view, &conf), 0);
@@ -71,7 +71,7 @@ START_TEST(the_view_hands_over_what_changed)
                 "ad b {\"interfaces\":[\"eth1\"],\"serviceSelectors\":[{\"matchLabels\":{\"lan\":\"b\"}}]}",
                 "");
         for (unsigned step = 0; step < 3000; step++) {
-                CLEANUP(desired_freep) struct desired *whole = NULL, *wrong = NULL;
+                CLEANUP(desired_freep) struct desired *full = NULL, *diff = NULL;
                 struct desired *d = NULL;
 
                 put_service(&w, &rng, step % SERVICES);
@@ -81,22 +81,22 @@ START_TEST(the_view_hands_over_what_changed)
                         /* At most the Service's old VIP and its new VIP. */
                         ck_assert(!d->is_partial || d->n <= 2);
                         n_partial += d->is_partial;
-                        n_whole += !d->is_partial;
+                        n_full += !d->is_partial;
                         desired_sets_apply(&have, d, NULL, 0);
                 }
-                ck_assert_int_eq(view_desired(w.view, &whole), 0);
-                wrong = desired_sets_diff(have, whole);
-                ck_assert_msg(wrong->n == 0 && have->n == whole->n, "step %u", step);
+                ck_assert_int_eq(view_desired(w.view, &full), 0);
+                diff = desired_sets_diff(have, full);
+                ck_assert_msg(diff->n == 0 && have->n == full->n, "step %u", step);
         }
         ck_assert_uint_gt(n_partial, 300);
-        ck_assert_uint_gt(n_whole, 300);
+        ck_assert_uint_gt(n_full, 300);
         view_script_fini(&w);
 }
 END_TEST
 
 static const struct {
-        const char *told;
-        bool lines, is_out;
+        const char *command;
+        bool use_candidate_lists, ineligible;
 } own_nodes[] = {
         { "node n1 unavailable", true, true },
         { "node n1 l:node.kubernetes.io/exclude-from-external-load-balancers=", true, true },
@@ -104,43 +104,43 @@ static const struct {
         { "node n1 unavailable", false, false }, /* Without memberlist there are no peers to inform. */
 };
 
-static bool says_out(struct view_script *w, const char *line)
+static bool reports_ineligible(struct view_script *w, const char *line)
 {
-        CLEANUP(desired_freep) struct desired *next = NULL, *whole = NULL;
+        CLEANUP(desired_freep) struct desired *next = NULL, *full = NULL;
 
         view_script_exec(w, line, "");
         view_script_run(w);
         ck_assert_int_eq(view_next_desired(w->view, &next), 0);
-        ck_assert_int_eq(view_desired(w->view, &whole), 0);
-        ck_assert(next->node_ineligible == whole->node_ineligible);
+        ck_assert_int_eq(view_desired(w->view, &full), 0);
+        ck_assert(next->node_ineligible == full->node_ineligible);
         return next->node_ineligible;
 }
 
-START_TEST(every_set_says_whether_the_node_is_out)
+START_TEST(every_set_carries_node_eligibility)
 {
-        static const struct members everybody;
+        static const struct members all_alive;
         static struct view_script w;
         const struct view_conf conf = {
-                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = own_nodes[_i].lines
+                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = own_nodes[_i].use_candidate_lists
         };
 
         w = (struct view_script){ .manual_activation = true };
         ck_assert_int_eq(view_new(&w.view, &conf), 0);
-        ck_assert(!says_out(&w, "basic"));
-        ck_assert(says_out(&w, own_nodes[_i].told) == own_nodes[_i].is_out);
-        ck_assert(says_out(&w, "svc web 10.4.11.7") == own_nodes[_i].is_out);
-        ck_assert(!says_out(&w, "node n1"));
+        ck_assert(!reports_ineligible(&w, "basic"));
+        ck_assert(reports_ineligible(&w, own_nodes[_i].command) == own_nodes[_i].ineligible);
+        ck_assert(reports_ineligible(&w, "svc web 10.4.11.7") == own_nodes[_i].ineligible);
+        ck_assert(!reports_ineligible(&w, "node n1"));
         view_script_fini(&w);
 }
 END_TEST
 
 /* VIPs are added, removed and moved while other VIPs are being probed or handed over, and while a node is
  * down. */
-START_TEST(duty_follows_single_changes)
+START_TEST(failover_follows_partial_sets)
 {
-        static const char *const lines[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
+        static const char *const orders[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
         static struct failover_fixture w;
-        const char *line[VIPS] = { NULL };
+        const char *order[VIPS] = { NULL };
         struct rng rng = { (uint64_t)_i };
         char ip[32];
 
@@ -156,16 +156,16 @@ START_TEST(duty_follows_single_changes)
 
                 if (step == 55)
                         failover_fixture_kill(&w, 0);
-                line[rng_below(&rng, VIPS)] = lines[rng_below(&rng, ARRAY_LEN(lines))];
+                order[rng_below(&rng, VIPS)] = orders[rng_below(&rng, ARRAY_LEN(orders))];
                 buf_adds(&all, w.candidates);
                 for (unsigned v = 0; v < VIPS; v++)
-                        if (line[v])
-                                buf_addf(&all, " 10.0.0.%u=%s", v + 1, line[v]);
+                        if (order[v])
+                                buf_addf(&all, " 10.0.0.%u=%s", v + 1, order[v]);
                 for (size_t i = died; i < 3; i++)
                         failover_fixture_set_candidates(&w, i, buf_str(&all));
                 failover_fixture_run(&w, step % 10 ? rng_below(&rng, 60) : 1500);
                 for (unsigned v = 0; v < VIPS && step % 10 == 0; v++) {
-                        int want = !line[v] ? -1 : line[v][died && line[v][1] == '0' ? 4 : 1] - '0';
+                        int want = !order[v] ? -1 : order[v][died && order[v][1] == '0' ? 4 : 1] - '0';
 
                         (void)snprintf(ip, sizeof(ip), "10.0.0.%u", v + 1);
                         ck_assert_msg(failover_fixture_owner(&w, ip, 1) == want, "step %u: %s is with %d", step, ip,
@@ -183,10 +183,10 @@ int main(void)
         TCase *tc = tcase_create("partial");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, a_whole_set_replaces_those_that_wait, 0, (int)ARRAY_LEN(queues));
-        tcase_add_loop_test(tc, the_view_hands_over_what_changed, 0, 2);
-        tcase_add_loop_test(tc, every_set_says_whether_the_node_is_out, 0, (int)ARRAY_LEN(own_nodes));
-        tcase_add_loop_test(tc, duty_follows_single_changes, 0, 10);
+        tcase_add_loop_test(tc, full_set_replaces_queued_sets, 0, (int)ARRAY_LEN(queues));
+        tcase_add_loop_test(tc, partial_sets_add_up_to_full_set, 0, 2);
+        tcase_add_loop_test(tc, every_set_carries_node_eligibility, 0, (int)ARRAY_LEN(own_nodes));
+        tcase_add_loop_test(tc, failover_follows_partial_sets, 0, 10);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -21,7 +21,7 @@
 static const struct {
         const char *name;
         const char *const lines[24];
-} stories[] = {
+} scripts[] = {
         { "a Service comes and goes",
                 { "basic", "svc web 192.168.1.200", "slice s web n2=ready", "> +web 192.168.1.200@p; ",
                         "desired 192.168.1.200", ">", "svc- web", "> -web 192.168.1.200 serviceDeleted; ",
@@ -248,7 +248,7 @@ static const struct {
                         "pool p 192.168.1.0/24 l:a=b", ">" } },
 };
 
-static struct view *new_view(struct view_script *w, uint32_t hold_ms)
+static struct view *new_view(struct view_script *w, uint32_t grace_ms)
 {
         static struct members members;
         struct view *v = NULL;
@@ -257,45 +257,45 @@ static struct view *new_view(struct view_script *w, uint32_t hold_ms)
         ck_assert_int_eq(
                 view_new(&v,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .grace_ms = hold_ms, .members = &members }),
+                                .node = "n1", .lb_class = "", .grace_ms = grace_ms, .members = &members }),
                 0);
         return v;
 }
 
-START_TEST(tells_what_changed)
+START_TEST(reports_changes)
 {
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
         w.view = new_view(&w, 1000);
-        for (size_t i = 0; i < ARRAY_LEN(stories[0].lines) && stories[_i].lines[i]; i++) {
-                const char *line = stories[_i].lines[i];
+        for (size_t i = 0; i < ARRAY_LEN(scripts[0].lines) && scripts[_i].lines[i]; i++) {
+                const char *line = scripts[_i].lines[i];
 
                 if (line[0] == '>')
-                        view_script_expect(&w, line[1] ? line + 2 : "", stories[_i].name);
+                        view_script_expect(&w, line[1] ? line + 2 : "", scripts[_i].name);
                 else
-                        view_script_exec(&w, line, stories[_i].name);
+                        view_script_exec(&w, line, scripts[_i].name);
         }
-        view_script_expect(&w, "", stories[_i].name);
+        view_script_expect(&w, "", scripts[_i].name);
         view_script_fini(&w);
 }
 END_TEST
 
 /* Without memberlist, the Node's Ready condition decides whether a node is alive. With memberlist, that
  * condition is ignored. */
-START_TEST(without_a_ring)
+START_TEST(node_readiness_decides_without_memberlist)
 {
         static const char *const lines[] = { "pool p 192.168.1.0/24", "ad a", "node n1 ready",
                 "node n2 ready", "svc web 192.168.1.200", "slice s web n2=ready", "> +web 192.168.1.200@p; ",
                 "node n1", "> -web 192.168.1.200 notOwner n2; ", "node n2", "> +web 192.168.1.200@p; ",
                 "node n2 ready", "> -web 192.168.1.200 notOwner n2; ", "node n1 ready",
                 "> +web 192.168.1.200@p; " };
-        static struct members nobody;
+        static struct members no_members;
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
         ck_assert_int_eq(
-                view_new(&w.view, &(struct view_conf){ .node = "n1", .lb_class = "", .members = &nobody }),
+                view_new(&w.view, &(struct view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
                 if (lines[i][0] == '>')
@@ -310,7 +310,7 @@ END_TEST
 static const struct {
         const char *name;
         const char *const lines[16];
-} ringless_stories[] = {
+} no_memberlist_scripts[] = {
         { "held back, since a foreign host has it, and taken when that has gone",
                 { "basic", "svc web 192.168.1.200", "slice s web n2=ready", "> ", "desired 192.168.1.200",
                         "take 192.168.1.200", "> +web 192.168.1.200@p; ", "lose 192.168.1.200",
@@ -326,19 +326,19 @@ static const struct {
                         "> +web 192.168.1.200@p; " } },
 };
 
-START_TEST(without_a_ring_the_wire_thread_tells)
+START_TEST(dataplane_decides_announcement_without_memberlist)
 {
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000, .manual_activation = true };
         w.view = new_view(&w, 0);
-        for (size_t i = 0; i < ARRAY_LEN(ringless_stories[0].lines) && ringless_stories[_i].lines[i]; i++) {
-                const char *line = ringless_stories[_i].lines[i];
+        for (size_t i = 0; i < ARRAY_LEN(no_memberlist_scripts[0].lines) && no_memberlist_scripts[_i].lines[i]; i++) {
+                const char *line = no_memberlist_scripts[_i].lines[i];
 
                 if (line[0] == '>')
-                        view_script_expect(&w, line + 2, ringless_stories[_i].name);
+                        view_script_expect(&w, line + 2, no_memberlist_scripts[_i].name);
                 else
-                        view_script_exec(&w, line, ringless_stories[_i].name);
+                        view_script_exec(&w, line, no_memberlist_scripts[_i].name);
         }
         view_script_fini(&w);
 }
@@ -349,7 +349,7 @@ END_TEST
 static const struct {
         const char *name;
         const char *const lines[20];
-} line_stories[] = {
+} candidate_list_scripts[] = {
         { "announced when it is taken, not when it is won",
                 { "basic", "svc web 192.168.1.200", "slice s web n2=ready", ">",
                         "desired 192.168.1.200=n1,n2,n3", "take 192.168.1.200", "> +web 192.168.1.200@p; ",
@@ -403,7 +403,7 @@ static const struct {
                         "> +web 192.168.1.200@p; " } },
 };
 
-START_TEST(lines_and_what_is_taken)
+START_TEST(publishes_candidate_lists_and_tracks_active_vips)
 {
         static struct members members;
         static struct view_script w;
@@ -414,24 +414,24 @@ START_TEST(lines_and_what_is_taken)
                                  &(struct view_conf){
                                          .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true }),
                 0);
-        for (size_t i = 0; i < ARRAY_LEN(line_stories[0].lines) && line_stories[_i].lines[i]; i++) {
-                const char *line = line_stories[_i].lines[i];
+        for (size_t i = 0; i < ARRAY_LEN(candidate_list_scripts[0].lines) && candidate_list_scripts[_i].lines[i]; i++) {
+                const char *line = candidate_list_scripts[_i].lines[i];
 
                 if (line[0] == '>')
-                        view_script_expect(&w, line[1] ? line + 2 : "", line_stories[_i].name);
+                        view_script_expect(&w, line[1] ? line + 2 : "", candidate_list_scripts[_i].name);
                 else
-                        view_script_exec(&w, line, line_stories[_i].name);
+                        view_script_exec(&w, line, candidate_list_scripts[_i].name);
         }
-        view_script_expect(&w, "", line_stories[_i].name);
+        view_script_expect(&w, "", candidate_list_scripts[_i].name);
         ck_assert(view_desired_changed(w.view) && !view_desired_changed(w.view));
         view_script_fini(&w);
 }
 END_TEST
 
-static const struct members everybody;
+static const struct members all_alive;
 
 /* This node is never a candidate, so nothing is published and no set needs to be built. */
-START_TEST(lines_of_others_are_no_change)
+START_TEST(candidate_list_without_this_node_is_no_change)
 {
         static const char *const lines[] = { "basic", "node n2 l:rack=b", "node n3 l:rack=b",
                 "ad a {\"nodeSelectors\":[{\"matchLabels\":{\"rack\":\"b\"}}]}", "svc web 192.168.1.200",
@@ -442,7 +442,7 @@ START_TEST(lines_of_others_are_no_change)
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = true }),
+                                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
                 view_script_exec(&w, lines[i], "");
@@ -466,7 +466,7 @@ static enum node_meta_reach only_n3(
         return strcmp(node, "n3") == 0 ? NODE_META_REACHABLE : NODE_META_UNREACHABLE;
 }
 
-static size_t three_nodes(const char *line)
+static size_t first_three_nodes_len(const char *line)
 {
         size_t n = 0;
 
@@ -477,20 +477,20 @@ static size_t three_nodes(const char *line)
 
 /* Only one of twelve nodes has the interface. That node must be in every candidate list, and the first three
  * candidates must still match the order of MetalLB's speakers. */
-START_TEST(the_only_able_one_is_in_line)
+START_TEST(only_reachable_node_is_always_a_candidate)
 {
         static struct view_script w;
         char line[64], all[512], some[512];
 
         for (unsigned i = 1; i < 100; i++) {
-                for (int able = 0; able < 2; able++) {
+                for (int use_reachability = 0; use_reachability < 2; use_reachability++) {
                         w = (struct view_script){ .now_ms = 1000000 };
                         ck_assert_int_eq(view_new(&w.view,
                                                  &(struct view_conf){ .node = "n3",
                                                          .lb_class = "",
-                                                         .members = &everybody,
+                                                         .members = &all_alive,
                                                          .use_candidate_lists = true,
-                                                         .reachability = able ? only_n3 : NULL }),
+                                                         .reachability = use_reachability ? only_n3 : NULL }),
                                 0);
                         for (unsigned k = 1; k <= 12; k++) {
                                 (void)snprintf(line, sizeof(line), "node n%u", k);
@@ -502,12 +502,12 @@ START_TEST(the_only_able_one_is_in_line)
                         view_script_exec(&w, line, "");
                         view_script_exec(&w, "slice s web n2=ready", "");
                         view_script_run(&w);
-                        view_script_format_desired(w.view, able ? some : all);
+                        view_script_format_desired(w.view, use_reachability ? some : all);
                         view_script_fini(&w);
                 }
                 ck_assert_msg(strstr(some, "n3[vlan100]"), "%s", some);
                 if (all[0] != '\0')
-                        ck_assert_int_eq(strncmp(all, some, three_nodes(all)), 0);
+                        ck_assert_int_eq(strncmp(all, some, first_three_nodes_len(all)), 0);
         }
 }
 END_TEST
@@ -518,7 +518,7 @@ static const char pool_json[] =
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"uid\":\"u\",\"generation\":%d,"
         "\"resourceVersion\":\"%d\"},\"spec\":{\"addresses\":[\"192.168.1.0/24\"]}}";
 
-START_TEST(status_writes_elect_nobody)
+START_TEST(status_updates_trigger_no_election)
 {
         static struct view_script w;
         char json[512];
@@ -542,7 +542,7 @@ START_TEST(status_writes_elect_nobody)
 }
 END_TEST
 
-START_TEST(knows_when_to_look_again)
+START_TEST(deadline_tracks_grace_periods)
 {
         static struct view_script w;
 
@@ -616,7 +616,7 @@ START_TEST(counts_by_reason)
 END_TEST
 
 /* The check of whether the kernel replies for other nodes' VIPs uses this list. */
-START_TEST(tells_what_others_announce)
+START_TEST(lists_inactive_vips)
 {
         static struct view_script w;
         struct ip ips[4], want;
@@ -748,9 +748,9 @@ START_TEST(history_does_not_matter)
 END_TEST
 
 /* The control loop relies on view_desired_changed() alone to decide whether to publish. */
-START_TEST(a_change_of_the_set_is_said)
+START_TEST(desired_set_change_is_flagged)
 {
-        static const char *const told[] = { "take", "lose" }, *const ips[] = { "192.168.1.200", "10.4.11.7" };
+        static const char *const commands[] = { "take", "lose" }, *const ips[] = { "192.168.1.200", "10.4.11.7" };
         static struct view_script w;
         struct rng rng = { (uint64_t)_i + 200 };
         uint64_t last = 0;
@@ -760,14 +760,14 @@ START_TEST(a_change_of_the_set_is_said)
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = _i % 2 > 0 }),
+                                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = _i % 2 > 0 }),
                 0);
         for (unsigned step = 0; step < 3000; step++) {
                 CLEANUP(desired_freep) struct desired *d = NULL;
 
                 random_line(&rng, &w, line, sizeof(line));
                 if (rng_below(&rng, 6) == 0)
-                        (void)snprintf(line, sizeof(line), "%s %s", told[rng_below(&rng, 2)],
+                        (void)snprintf(line, sizeof(line), "%s %s", commands[rng_below(&rng, 2)],
                                 ips[rng_below(&rng, 2)]);
                 view_script_exec(&w, line, "random");
                 w.now_ms += rng_below(&rng, 3) * 5000;
@@ -793,7 +793,7 @@ static void on_change_quiet(void *ctx, const struct view_change *c)
 /* Passes all objects to a new view and runs the view, retrying each step until it succeeds. Uses no
  * assertions, because assertions allocate. Returns 0, or -ENOMEM if the view could not be created. Any other
  * result is a bug. */
-static int try_it_all(struct view_script *w, struct view **ret)
+static int run_with_retries(struct view_script *w, struct view **ret)
 {
         static const struct link_state_iface eth0 = { .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE };
         struct desired *d = NULL;
@@ -801,7 +801,7 @@ static int try_it_all(struct view_script *w, struct view **ret)
         struct ip ip;
         int r = view_new(&v,
                 &(struct view_conf){
-                        .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = w->use_candidate_lists });
+                        .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = w->use_candidate_lists });
 
         if (r < 0)
                 return r;
@@ -836,7 +836,7 @@ static int try_it_all(struct view_script *w, struct view **ret)
         return 0;
 }
 
-START_TEST(survives_no_memory)
+START_TEST(survives_allocation_failure)
 {
         static struct view_script w;
         unsigned n;
@@ -860,7 +860,7 @@ START_TEST(survives_no_memory)
                 int r;
 
                 alloc_fault_arm(n);
-                r = try_it_all(&w, &v);
+                r = run_with_retries(&w, &v);
                 failed = alloc_fault_disarm();
                 ck_assert(r == 0 || (r == -ENOMEM && failed));
                 if (!v)
@@ -888,19 +888,19 @@ int main(void)
         TCase *tc = tcase_create("view");
 
         tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, tells_what_changed, 0, (int)ARRAY_LEN(stories));
-        tcase_add_test(tc, the_only_able_one_is_in_line);
-        tcase_add_test(tc, without_a_ring);
-        tcase_add_loop_test(tc, without_a_ring_the_wire_thread_tells, 0, (int)ARRAY_LEN(ringless_stories));
-        tcase_add_loop_test(tc, lines_and_what_is_taken, 0, (int)ARRAY_LEN(line_stories));
-        tcase_add_test(tc, lines_of_others_are_no_change);
-        tcase_add_test(tc, status_writes_elect_nobody);
-        tcase_add_test(tc, knows_when_to_look_again);
+        tcase_add_loop_test(tc, reports_changes, 0, (int)ARRAY_LEN(scripts));
+        tcase_add_test(tc, only_reachable_node_is_always_a_candidate);
+        tcase_add_test(tc, node_readiness_decides_without_memberlist);
+        tcase_add_loop_test(tc, dataplane_decides_announcement_without_memberlist, 0, (int)ARRAY_LEN(no_memberlist_scripts));
+        tcase_add_loop_test(tc, publishes_candidate_lists_and_tracks_active_vips, 0, (int)ARRAY_LEN(candidate_list_scripts));
+        tcase_add_test(tc, candidate_list_without_this_node_is_no_change);
+        tcase_add_test(tc, status_updates_trigger_no_election);
+        tcase_add_test(tc, deadline_tracks_grace_periods);
         tcase_add_test(tc, counts_by_reason);
-        tcase_add_test(tc, tells_what_others_announce);
+        tcase_add_test(tc, lists_inactive_vips);
         tcase_add_loop_test(tc, history_does_not_matter, 0, 4);
-        tcase_add_loop_test(tc, a_change_of_the_set_is_said, 0, 4);
-        tcase_add_loop_test(tc, survives_no_memory, 0, 2);
+        tcase_add_loop_test(tc, desired_set_change_is_flagged, 0, 4);
+        tcase_add_loop_test(tc, survives_allocation_failure, 0, 2);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
