@@ -13,7 +13,8 @@
 void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
 {
         static const char *const labels[] = { "ok", "unknown", "warning", "FAIL" };
-        static const enum cli_color colors[] = { CLI_COLOR_GOOD, CLI_COLOR_DIM, CLI_COLOR_WARN, CLI_COLOR_BAD };
+        static const enum cli_color colors[] = { CLI_COLOR_GOOD, CLI_COLOR_DIM, CLI_COLOR_WARN,
+                CLI_COLOR_BAD };
         struct err text;
         va_list ap;
 
@@ -42,7 +43,8 @@ static const char *missing_verbs(struct check_report *c, const struct cli_check_
 
         for (unsigned i = 0; (verb = check_rbac_verb(&check_rbac_rules[rule], i, &len)); i++)
                 if ((probes->permissions[rule].known & ~probes->permissions[rule].allowed) >> i & 1)
-                        text = arena_printf(c->model->arena, "%s%s%.*s", text, text[0] ? ", " : "", (int)len, verb);
+                        text = arena_printf(
+                                c->model->arena, "%s%s%.*s", text, text[0] ? ", " : "", (int)len, verb);
         return text;
 }
 
@@ -53,7 +55,8 @@ static void check_permissions(struct check_report *c, const struct cli_check_pro
         for (size_t i = 0; probes && i < CHECK_RBAC_N_RULES; i++) {
                 const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
 
-                *(check_rbac_rules[i].component[0] == 's' ? &n_speaker_rules : &n_controller_rules) += probes->permissions[i].known != 0;
+                *(check_rbac_rules[i].component[0] == 's' ? &n_speaker_rules : &n_controller_rules) +=
+                        probes->permissions[i].known != 0;
                 if (verbs[0] == '\0')
                         continue;
                 denied++;
@@ -68,7 +71,7 @@ static void check_permissions(struct check_report *c, const struct cli_check_pro
                         "what %s may do: who asks is not allowed to, or nothing tells the account",
                         n_controller_rules > 0        ? "speakers"
                                 : n_speaker_rules > 0 ? "the controller"
-                                                 : "controller and speakers");
+                                                      : "controller and speakers");
         else if (denied == 0)
                 check_add_row(c, CHECK_OK, "RBAC", "controller and speakers may do what they need");
 }
@@ -105,7 +108,8 @@ static void check_admission(struct check_report *c, const struct cli_check_probe
         if (!probes || probes->dry_run_status < 0)
                 check_add_row(c, CHECK_UNKNOWN, "admission", "not asked without a cluster");
         else if (strstr(message, "metallb.io\" denied the request"))
-                check_add_row(c, CHECK_OK, "admission", "a wrong pool is refused (a dry run: nothing was stored)");
+                check_add_row(
+                        c, CHECK_OK, "admission", "a wrong pool is refused (a dry run: nothing was stored)");
         else if (probes->dry_run_status == 403 || strstr(message, "denied the request"))
                 check_add_row(c, CHECK_UNKNOWN, "admission", "nobody could offer a wrong pool: %s", message);
         else if (probes->dry_run_status / 100 != 2)
@@ -142,8 +146,8 @@ static bool check_webhooks(struct check_report *c)
                         check_add_row(c, CHECK_FAIL, "webhook", "%s has no caBundle: pools cannot be changed",
                                 o->name);
                 else if (!usable && snapshot_knows(s, SNAP_SLICE))
-                        check_add_row(c, CHECK_FAIL, "webhook", "%s: no ready endpoint behind Service %s", o->name,
-                                to);
+                        check_add_row(c, CHECK_FAIL, "webhook", "%s: no ready endpoint behind Service %s",
+                                o->name, to);
                 else
                         check_add_row(c, CHECK_OK, "webhook", "%s is served by Service %s", o->name, to);
         }
@@ -165,7 +169,8 @@ static const char *describe_kernel_reply(struct model *m)
 
                 for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++)
                         if (s->report->anomalies[k].reason == NODEREPORT_KERNEL)
-                                return arena_printf(m->arena, "%s: %s", ip_format(&s->report->anomalies[k].ip, ip),
+                                return arena_printf(m->arena, "%s: %s",
+                                        ip_format(&s->report->anomalies[k].ip, ip),
                                         diagnose_describe_selftest(m, s, &s->report->anomalies[k]));
         }
         return NULL;
@@ -176,7 +181,8 @@ static const char *describe_kernel_reply(struct model *m)
 static void check_kube_proxy(struct check_report *c)
 {
         const struct object *o = snapshot_find(c->model->snap, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
-        const char *text = o ? snapshot_summary_of(o)->text : "", *kernel_reply = describe_kernel_reply(c->model), *mode;
+        const char *text = o ? snapshot_summary_of(o)->text : "",
+                   *kernel_reply = describe_kernel_reply(c->model), *mode;
         CLEANUP(json_deletep) cJSON *conf = NULL;
         bool known = text[0] != '\0' && yaml_parse(&conf, text, strlen(text), NULL) == 0, strict = false;
 
@@ -192,8 +198,8 @@ static void check_kube_proxy(struct check_report *c)
                         text[0] ? "the configuration of kube-proxy cannot be read"
                                 : "no ConfigMap kube-system/kube-proxy that can be read");
         else
-                check_add_row(c, CHECK_OK, "strictARP", "kube-proxy is in mode %s%s", mode[0] ? mode : "iptables",
-                        strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
+                check_add_row(c, CHECK_OK, "strictARP", "kube-proxy is in mode %s%s",
+                        mode[0] ? mode : "iptables", strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
 }
 
 /* Returns true if @o is in the install namespace. That namespace may be kube-system, so @o may still be
@@ -215,8 +221,8 @@ static void check_other_load_balancers(struct check_report *c)
         size_t n = 0;
 
         if (!snapshot_knows(c->model->snap, SNAP_WORKLOAD)) {
-                check_add_row(
-                        c, CHECK_UNKNOWN, "other controllers", "Deployments and DaemonSets could not be read");
+                check_add_row(c, CHECK_UNKNOWN, "other controllers",
+                        "Deployments and DaemonSets could not be read");
                 return;
         }
         SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
@@ -258,8 +264,8 @@ static void check_exclude_label(struct check_report *c)
                         n == 0 ? "no node carries it" : "ignored by the speakers (--ignore-exclude-lb)");
         else
                 check_add_row(c, n == c->model->tables->n_nodes ? CHECK_FAIL : CHECK_WARN, "exclude label",
-                        "%zu of %zu nodes never announce (%s): " NODE_EXCLUDE_LABEL, n, c->model->tables->n_nodes,
-                        names);
+                        "%zu of %zu nodes never announce (%s): " NODE_EXCLUDE_LABEL, n,
+                        c->model->tables->n_nodes, names);
 }
 
 /* Looks for other workloads that use host port 7946. Whether a firewall blocks the port cannot be seen until
@@ -272,7 +278,8 @@ static void check_memberlist_port(struct check_report *c)
         {
                 if (snapshot_summary_of(o)->is_ok ||
                         (is_in_install_namespace(c, o) &&
-                                (strstr(o->name, "speaker") || strstr(snapshot_summary_of(o)->text, "speaker"))))
+                                (strstr(o->name, "speaker") ||
+                                        strstr(snapshot_summary_of(o)->text, "speaker"))))
                         continue;
                 n++;
                 check_add_row(c, CHECK_FAIL, "port 7946", "%s/%s takes it on its nodes, and speakers need it",
@@ -307,23 +314,26 @@ static void check_memberlist_connectivity(struct check_report *c)
                         if (n_unreachable++ >= CLI_UNREACHABLE_PAIRS_MAX)
                                 continue;
                         check_add_row(c, CHECK_FAIL, "port 7946",
-                                "%s sees %s %s although its pod is ready: TCP and UDP 7946 open?", reporter->node,
-                                s->node, nodereport_member_state_name(r->members[k].state));
+                                "%s sees %s %s although its pod is ready: TCP and UDP 7946 open?",
+                                reporter->node, s->node, nodereport_member_state_name(r->members[k].state));
                 }
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
-                check_add_row(c, CHECK_FAIL, "port 7946", "... and %zu more like that", n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
+                check_add_row(c, CHECK_FAIL, "port 7946", "... and %zu more like that",
+                        n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
         if (reports == 0)
                 check_add_row(c, CHECK_UNKNOWN, "port 7946", "no speaker tells about its ring");
         else if (n_unreachable == 0)
-                check_add_row(c, CHECK_OK, "port 7946", "the %zu speakers that tell reach each other", reports);
+                check_add_row(
+                        c, CHECK_OK, "port 7946", "the %zu speakers that tell reach each other", reports);
 }
 
-int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
+int cli_cmd_check(
+        struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
 {
-        struct check_report c = {
-                .model = m, .table = CLI_TABLE_INIT(out), .not_installed = m->snap->lists[SNAP_POOL].state == SNAP_NOT_SERVED
-        };
+        struct check_report c = { .model = m,
+                .table = CLI_TABLE_INIT(out),
+                .not_installed = m->snap->lists[SNAP_POOL].state == SNAP_NOT_SERVED };
 
         (void)e;
         if (c.not_installed) {

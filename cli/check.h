@@ -16,5 +16,6 @@ struct check_report {
         bool not_installed; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
 };
 
-void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...) PRINTF_LIKE(4, 5);
+void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
+        PRINTF_LIKE(4, 5);
 void check_ranges(struct check_report *c);

@@ -28,7 +28,8 @@ struct used_range_list {
 
 /* ---- Collecting the ranges in use ---- */
 
-static void add_prefix(struct used_range_list *used, enum used_range_kind kind, const struct ip_prefix *net, const struct object *owner)
+static void add_prefix(struct used_range_list *used, enum used_range_kind kind, const struct ip_prefix *net,
+        const struct object *owner)
 {
         char ip[IP_TEXT_MAX];
 
@@ -37,7 +38,8 @@ static void add_prefix(struct used_range_list *used, enum used_range_kind kind, 
                         arena_printf(used->c->model->arena, "%s/%u", ip_format(&net->ip, ip), net->len) };
 }
 
-static void add_ip(struct used_range_list *used, enum used_range_kind kind, const struct ip *ip, const struct object *owner)
+static void add_ip(struct used_range_list *used, enum used_range_kind kind, const struct ip *ip,
+        const struct object *owner)
 {
         if (used->n < used->cap)
                 used->v[used->n++] = (struct used_range){ kind, { *ip, *ip }, owner, NULL };
@@ -65,7 +67,9 @@ static void add_cluster_networks(struct used_range_list *used)
         const struct object *o = snapshot_find(s, SNAP_CONFIGMAP, "kube-system", "kubeadm-config");
         CLEANUP(json_deletep) cJSON *conf = NULL;
 
-        if (o && yaml_parse(&conf, snapshot_summary_of(o)->text, strlen(snapshot_summary_of(o)->text), NULL) == 0) {
+        if (o &&
+                yaml_parse(&conf, snapshot_summary_of(o)->text, strlen(snapshot_summary_of(o)->text), NULL) ==
+                        0) {
                 add_prefix_list(used, POD_NET, json_str_at(conf, "networking.podSubnet", ""));
                 add_prefix_list(used, SERVICE_NET, json_str_at(conf, "networking.serviceSubnet", ""));
         }
@@ -132,12 +136,17 @@ static const char *describe_overlap(struct model *m, const struct used_range *us
         (void)ip_format(&used->range.first, ip);
         switch (used->kind) {
         case POD_NET: return arena_printf(m->arena, "overlaps the pods of the cluster (%s)", used->cidr);
-        case POD_CIDR: return arena_printf(m->arena, "overlaps the pods of node %s (%s)", used->owner->name, used->cidr);
-        case SERVICE_NET: return arena_printf(m->arena, "overlaps the cluster IPs of Services (%s)", used->cidr);
-        case CLUSTER_IP:
+        case POD_CIDR:
                 return arena_printf(
-                        m->arena, "holds the cluster IP %s of Service %s/%s", ip, used->owner->ns, used->owner->name);
-        default: return arena_printf(m->arena, "holds %s of node %s, which is never given out", ip, used->owner->name);
+                        m->arena, "overlaps the pods of node %s (%s)", used->owner->name, used->cidr);
+        case SERVICE_NET:
+                return arena_printf(m->arena, "overlaps the cluster IPs of Services (%s)", used->cidr);
+        case CLUSTER_IP:
+                return arena_printf(m->arena, "holds the cluster IP %s of Service %s/%s", ip, used->owner->ns,
+                        used->owner->name);
+        default:
+                return arena_printf(
+                        m->arena, "holds %s of node %s, which is never given out", ip, used->owner->name);
         }
 }
 
@@ -159,8 +168,8 @@ static void add_row(struct check_pool_rows *r, enum check_level level, size_t ra
 static void end_rows(struct check_pool_rows *r)
 {
         if (r->n > ROWS_MAX)
-                check_add_row(
-                        r->c, CHECK_WARN, r->topic, "pool %s: and %zu more", r->pool->meta.name, r->n - ROWS_MAX);
+                check_add_row(r->c, CHECK_WARN, r->topic, "pool %s: and %zu more", r->pool->meta.name,
+                        r->n - ROWS_MAX);
 }
 
 /* ---- Checking the pools ---- */
@@ -179,8 +188,10 @@ static void check_range(struct check_pool_rows *rows, const struct used_range_li
                         first[x->kind] = x;
         }
         for (enum used_range_kind k = 0; k < N_RANGE_KINDS; k++) {
-                bool is_redundant = (k == POD_CIDR && first[POD_NET]) || (k == CLUSTER_IP && first[SERVICE_NET]);
-                const char *text = first[k] && !is_redundant ? describe_overlap(rows->c->model, first[k]) : NULL;
+                bool is_redundant =
+                        (k == POD_CIDR && first[POD_NET]) || (k == CLUSTER_IP && first[SERVICE_NET]);
+                const char *text =
+                        first[k] && !is_redundant ? describe_overlap(rows->c->model, first[k]) : NULL;
 
                 if (text && n[k] > 1)
                         text = arena_printf(rows->c->model->arena, "%s (and %zu more)", text, n[k] - 1);
@@ -225,9 +236,11 @@ static void report_no_pools(struct check_report *c, const struct used_range_list
 
         for (size_t i = 0; i < used->n; i++)
                 if (used->v[i].kind == POD_NET || used->v[i].kind == SERVICE_NET)
-                        text = arena_printf(c->model->arena, "%s%s%s", text, text[0] ? ", " : "", used->v[i].cidr);
-        check_add_row(c, c->not_installed ? CHECK_OK : CHECK_WARN, "ranges", "there is no IPAddressPool in %s%s%s",
-                c->model->snap->ns, text[0] ? "; keep it clear of pods and Services: " : "", text);
+                        text = arena_printf(
+                                c->model->arena, "%s%s%s", text, text[0] ? ", " : "", used->v[i].cidr);
+        check_add_row(c, c->not_installed ? CHECK_OK : CHECK_WARN, "ranges",
+                "there is no IPAddressPool in %s%s%s", c->model->snap->ns,
+                text[0] ? "; keep it clear of pods and Services: " : "", text);
 }
 
 void check_ranges(struct check_report *c)

@@ -5,14 +5,14 @@
 
 #include <string.h>
 
-#define METALLB_GROUP       "metallb.io"
-#define NO_EVENTS  "there are no events"
-#define NO_METRICS "nobody may read its metrics by HTTPS"
-#define NO_STATE   "its ConfigurationState is missing, or old"
-#define NO_BGP     "BGP objects do not say that nothing acts on them"
-#define NO_WEBHOOK_CERT    "webhooks get no certificate, so that pools cannot be changed"
-#define NO_REPORT  "nobody sees its links, its ring and what the LAN answers"
-#define NO_L2STATUS      "nobody sees which node announces a Service"
+#define METALLB_GROUP   "metallb.io"
+#define NO_EVENTS       "there are no events"
+#define NO_METRICS      "nobody may read its metrics by HTTPS"
+#define NO_STATE        "its ConfigurationState is missing, or old"
+#define NO_BGP          "BGP objects do not say that nothing acts on them"
+#define NO_WEBHOOK_CERT "webhooks get no certificate, so that pools cannot be changed"
+#define NO_REPORT       "nobody sees its links, its ring and what the LAN answers"
+#define NO_L2STATUS     "nobody sees which node announces a Service"
 
 const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "controller", "list watch", "", "services", NULL, false, NULL },
@@ -43,7 +43,8 @@ const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
                 "pools show no counters and conditions" },
         { "controller", "patch", METALLB_GROUP, "l2advertisements/status", NULL, true,
                 "advertisements show no conditions" },
-        { "controller", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true, NO_STATE },
+        { "controller", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true,
+                NO_STATE },
         { "controller", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
         { "controller", "create", "coordination.k8s.io", "leases", NULL, true,
                 "two controllers at once would both write" },
@@ -60,7 +61,8 @@ const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "speaker", "create", "authorization.k8s.io", "subjectaccessreviews", NULL, false, NO_METRICS },
         { "speaker", "list watch", METALLB_GROUP, "ipaddresspools", NULL, true, NULL },
         { "speaker", "list watch", METALLB_GROUP, "l2advertisements", NULL, true, NULL },
-        { "speaker", "list watch create patch delete", METALLB_GROUP, "servicel2statuses", NULL, true, NO_L2STATUS },
+        { "speaker", "list watch create patch delete", METALLB_GROUP, "servicel2statuses", NULL, true,
+                NO_L2STATUS },
         { "speaker", "patch", METALLB_GROUP, "servicel2statuses/status", NULL, true, NO_L2STATUS },
         { "speaker", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true, NO_REPORT },
         { "speaker", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },

@@ -20,12 +20,12 @@
 #include "common/kube/execrun.h"
 #include "common/runtime/log.h"
 
-#define IN_POD_SECRETS_DIR  "/var/run/secrets/kubernetes.io/"
-#define WATCH_INTERVAL_S 2
+#define IN_POD_SECRETS_DIR "/var/run/secrets/kubernetes.io/"
+#define WATCH_INTERVAL_S   2
 /* Longest error text that still fits into a message together with COMPLETENESS_SAVE_COMMAND. */
-#define ERROR_PREFIX_MAX  80
-#define KIND(k)    (1u << SNAP_##k)
-#define CONFIG_KINDS (KIND(POOL) | KIND(AD) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
+#define ERROR_PREFIX_MAX 80
+#define KIND(k)          (1u << SNAP_##k)
+#define CONFIG_KINDS     (KIND(POOL) | KIND(AD) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
 #define CLUSTER_KINDS    (CONFIG_KINDS | KIND(SERVICE) | KIND(SLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
 
 static const unsigned command_kinds[CLI_N_COMMANDS] = {
@@ -110,14 +110,16 @@ static int load_from_files(struct cli_state *cli, struct err *e)
         if (r == 0)
                 r = snapshot_seal(&cli->current);
         if (r == 0)
-                r = completeness_check_cluster(&cli->current, command_kinds[cli->opts.command], only_file(cli), e);
+                r = completeness_check_cluster(
+                        &cli->current, command_kinds[cli->opts.command], only_file(cli), e);
         if (r == -ENODATA)
                 return err_set(e, r, "%s: save it again with `" COMPLETENESS_SAVE_COMMAND "`",
                         strlen(e->text) <= ERROR_PREFIX_MAX ? e->text : "a file ends in the middle");
         if (r < 0)
                 return r;
         cli->current.from_files = true;
-        namespace_set(&cli->current, cli->opts.install_ns ? cli->opts.install_ns : namespace_detect(&cli->current));
+        namespace_set(
+                &cli->current, cli->opts.install_ns ? cli->opts.install_ns : namespace_detect(&cli->current));
         r = namespace_filter(&cli->current);
         pods_detect_lb_class(&cli->current, cli->opts.lb_class);
         return r;
@@ -131,8 +133,10 @@ static const char *configured_namespace(const struct cli_state *cli)
                 return cli->opts.install_ns;
         if (env && env[0] != '\0')
                 return env;
-        return cli->kube.token_file && strncmp(cli->kube.token_file, IN_POD_SECRETS_DIR, strlen(IN_POD_SECRETS_DIR)) == 0 ? cli->kube.ns
-                                                                                              : NULL;
+        return cli->kube.token_file &&
+                        strncmp(cli->kube.token_file, IN_POD_SECRETS_DIR, strlen(IN_POD_SECRETS_DIR)) == 0
+                ? cli->kube.ns
+                : NULL;
 }
 
 static int refresh_credentials(struct cli_state *cli, struct err *e)
@@ -170,7 +174,8 @@ static bool is_offline(const struct cli_options *o)
 
 /* ---- Running commands ---- */
 
-static int dispatch_command(struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
+static int dispatch_command(
+        struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
 {
         struct model m = { 0 };
         int r;
@@ -184,8 +189,9 @@ static int dispatch_command(struct cli_state *cli, struct cli_output *out, const
         switch (cli->opts.command) {
         case CLI_CMD_STATUS: r = cli_cmd_status(out, &m, cli->opts.format, e); break;
         case CLI_CMD_WHY:
-                r = cli_cmd_why(
-                        out, &m, model_find_service(&m, cli->preferred_ns, cli->name) ? cli->preferred_ns : cli->ns, cli->name, e);
+                r = cli_cmd_why(out, &m,
+                        model_find_service(&m, cli->preferred_ns, cli->name) ? cli->preferred_ns : cli->ns,
+                        cli->name, e);
                 break;
         case CLI_CMD_WHO: r = cli_cmd_who(out, &m, cli->opts.arg, e); break;
         case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
@@ -209,7 +215,8 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
 
         cli->current.ignore_exclude = cli->opts.ignore_exclude;
         cli->current.now_s = (int64_t)time(NULL);
-        r = is_offline(&cli->opts) ? load_from_files(cli, e) : load_from_cluster(cli, run_probes ? &probes : NULL, e);
+        r = is_offline(&cli->opts) ? load_from_files(cli, e)
+                                   : load_from_cluster(cli, run_probes ? &probes : NULL, e);
         if (r == 0)
                 r = dispatch_command(cli, &output, run_probes ? &probes : NULL, e);
         if (r >= 0 && !buf_ok(out))
@@ -343,8 +350,9 @@ int cli_main(const char *program, int argc, char *const *argv)
         r = cli_options_parse(&cli.opts, argc, argv, &e);
         if (r < 0)
                 return print_error(&cli, r, &e);
-        r = cli.opts.help || cli.opts.command == CLI_CMD_NONE || cli.opts.command >= CLI_CMD_COMPLETION ? run_local_command(&cli)
-                                                                                         : run_cluster_command(&cli);
+        r = cli.opts.help || cli.opts.command == CLI_CMD_NONE || cli.opts.command >= CLI_CMD_COMPLETION
+                ? run_local_command(&cli)
+                : run_cluster_command(&cli);
         snapshot_fini(&cli.to_apply);
         kube_conf_fini(&cli.kube);
         return r;

@@ -21,15 +21,16 @@ enum cli_exit_code { /* Process exit codes. */
 
 enum cli_format { CLI_FORMAT_TEXT, CLI_FORMAT_WIDE, CLI_FORMAT_JSON, CLI_FORMAT_YAML };
 
-int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const char *name, struct err *e) MUST_CHECK;
+int cli_cmd_why(
+        struct cli_output *out, struct model *m, const char *ns, const char *name, struct err *e) MUST_CHECK;
 int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, struct err *e) MUST_CHECK;
 int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, struct err *e) MUST_CHECK;
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e) MUST_CHECK;
 int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e) MUST_CHECK;
 /* Shows what would happen if the pools and L2Advertisements in @change were applied to @current. @change must
  * not be sealed, because the order of the files matters. */
-int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change, bool prune,
-        enum cli_format f, struct err *e) MUST_CHECK;
+int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,
+        bool prune, enum cli_format f, struct err *e) MUST_CHECK;
 
 struct cli_check_probes { /* Results of the requests that `check` sends to the API server in addition to lists. */
         /* Results of the SubjectAccessReviews, parallel to check_rbac_rules[]. Bit i stands for verb i of the
@@ -43,8 +44,8 @@ struct cli_check_probes { /* Results of the requests that `check` sends to the A
         char dry_run_message[512]; /* Error message from the response to the dry run. */
 };
 /* Runs the preflight checks. @probes is NULL if the snapshot was loaded from files. */
-int cli_cmd_check(
-        struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e) MUST_CHECK;
+int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes,
+        struct err *e) MUST_CHECK;
 
 /* Prints one line for each kind of data that the command needed but did not have, such as "(not allowed to
  * read pods: ...)". @kinds is the bitmask (1u << enum snapshot_kind) of the kinds that the command uses. */

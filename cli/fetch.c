@@ -25,8 +25,9 @@
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
 
-#define STATUS_MANAGERS_MAX 8 /* Maximum number of Services on one shared IP whose field manager is fetched. */
-#define OBJECT_MAX  (2u << 20) /* Maximum size of one object's JSON, in bytes. */
+#define STATUS_MANAGERS_MAX \
+        8 /* Maximum number of Services on one shared IP whose field manager is fetched. */
+#define OBJECT_MAX (2u << 20) /* Maximum size of one object's JSON, in bytes. */
 
 struct fetch_state;
 
@@ -264,7 +265,8 @@ static void on_review(void *ctx, const struct kube_response *res)
 
 static bool is_component(const struct pod *p, const char *component)
 {
-        return p->service_account[0] != '\0' && (component[0] == 's' ? pods_is_speaker(p) : pods_is_controller(p));
+        return p->service_account[0] != '\0' &&
+                (component[0] == 's' ? pods_is_speaker(p) : pods_is_controller(p));
 }
 
 /* Returns the ServiceAccount of @component from its Pods or, if there are none, from its Deployment or
@@ -277,9 +279,9 @@ static const char *find_service_account(const struct snapshot *s, const char *co
                 return pod_of(o)->service_account;
         SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
         {
-                const struct pod p = {
-                        .meta = *o, .service_account = snapshot_summary_of(o)->service_account, .image = snapshot_summary_of(o)->text
-                };
+                const struct pod p = { .meta = *o,
+                        .service_account = snapshot_summary_of(o)->service_account,
+                        .image = snapshot_summary_of(o)->text };
 
                 if (strcmp(o->ns, s->ns) == 0 && is_component(&p, component))
                         return p.service_account;
@@ -343,7 +345,8 @@ static void on_dry_run(void *ctx, const struct kube_response *res)
                 return;
         f->conf->probes->dry_run_status = res->status;
         /* Truncation is acceptable. */
-        (void)snprintf(f->conf->probes->dry_run_message, sizeof(f->conf->probes->dry_run_message), "%s", res->error);
+        (void)snprintf(
+                f->conf->probes->dry_run_message, sizeof(f->conf->probes->dry_run_message), "%s", res->error);
         advance(f);
 }
 
@@ -409,7 +412,8 @@ static bool target_shares_ip(const struct fetch_state *f)
                         for (size_t m = 0; m < target->n_ingress; m++)
                                 if ((strcmp(l->v[i]->name, target->meta.name) != 0 ||
                                             strcmp(l->v[i]->ns, target->meta.ns) != 0) &&
-                                        strcmp(service_of(l->v[i])->ingress[k].ip, target->ingress[m].ip) == 0)
+                                        strcmp(service_of(l->v[i])->ingress[k].ip, target->ingress[m].ip) ==
+                                                0)
                                         return true;
         return false;
 }
@@ -503,9 +507,9 @@ static int round_lists(struct fetch_state *f)
         for (size_t k = 0; k < SNAP_KINDS && r == 0; k++) {
                 bool is_per_service = k == SNAP_EVENT || k == SNAP_SLICE || k == SNAP_SERVICE;
                 const char *ns = snapshot_types[k].is_metallb && f->snap->ns[0] ? f->snap->ns
-                        : is_per_service                                          ? f->service_ns
-                        : k == SNAP_CONFIGMAP                             ? "kube-system"
-                                                                          : NULL;
+                        : is_per_service                                        ? f->service_ns
+                        : k == SNAP_CONFIGMAP                                   ? "kube-system"
+                                                                                : NULL;
 
                 if ((f->conf->kinds & (1u << k)) && k != SNAP_POD &&
                         (k != SNAP_EVENT || f->conf->service_name))
@@ -548,7 +552,8 @@ static int round_probes(struct fetch_state *f)
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
                 const char *account = find_service_account(f->snap, check_rbac_rules[i].component);
 
-                for (unsigned k = 0; r == 0 && account && check_rbac_verb(&check_rbac_rules[i], k, &len); k++) {
+                for (unsigned k = 0; r == 0 && account && check_rbac_verb(&check_rbac_rules[i], k, &len);
+                        k++) {
                         f->reviews[i][k] = (struct fetch_access_review){ f, i, k };
                         r = request_access_review(f, &f->reviews[i][k], account);
                 }
@@ -558,8 +563,8 @@ static int round_probes(struct fetch_state *f)
 
 static void advance(struct fetch_state *f)
 {
-        static int (*const rounds[])(
-                struct fetch_state * f) = { round_preferred_namespace, round_lists, round_other_services, round_pods_and_endpoints, round_status_managers, round_probes };
+        static int (*const rounds[])(struct fetch_state * f) = { round_preferred_namespace, round_lists,
+                round_other_services, round_pods_and_endpoints, round_status_managers, round_probes };
         int r = 0;
 
         while (r == 0 && f->n_open == 0 && f->next_round < ARRAY_LEN(rounds) && !f->closing)
@@ -591,7 +596,8 @@ static bool use_conditions_only(const struct snapshot *s, const struct fetch_con
 
 /* Fails if a list that the command cannot work without is unavailable. @allow_not_installed accepts missing
  * CRDs, so that `check` can run before the installation. */
-static int check_required_lists(const struct snapshot *s, unsigned kinds, bool allow_not_installed, struct err *e)
+static int check_required_lists(
+        const struct snapshot *s, unsigned kinds, bool allow_not_installed, struct err *e)
 {
         static const enum snapshot_kind required[] = { SNAP_POOL, SNAP_AD, SNAP_SERVICE, SNAP_NODE };
 
@@ -599,14 +605,16 @@ static int check_required_lists(const struct snapshot *s, unsigned kinds, bool a
                 const struct snapshot_list *l = &s->lists[required[i]];
 
                 if (!(kinds & (1u << required[i])) || l->state == SNAP_KNOWN ||
-                        (allow_not_installed && l->state == SNAP_NOT_SERVED) || (s->conditions_only && l->state == SNAP_DENIED))
+                        (allow_not_installed && l->state == SNAP_NOT_SERVED) ||
+                        (s->conditions_only && l->state == SNAP_DENIED))
                         continue;
                 if (l->state == SNAP_DENIED)
                         return err_set(e, ERR_DENIED, "not allowed: %s", l->error);
                 if (l->state == SNAP_NOT_SERVED)
                         return err_set(e, ERR_MISSING, "MetalLB is not installed: the API server knows no %s",
                                 snapshot_types[required[i]].plural);
-                return err_set(e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].plural, l->error);
+                return err_set(
+                        e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].plural, l->error);
         }
         return 0;
 }

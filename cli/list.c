@@ -16,7 +16,8 @@ static void add_header(struct cli_table *table, const char *const *names, size_t
 }
 
 /* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
-static const char *format_family_counts(struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
+static const char *format_family_counts(
+        struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
 {
         if (c->capacity[0] > 0 && c->capacity[1] > 0)
                 return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
@@ -29,8 +30,8 @@ static const char *format_l2advs(struct model *m, const struct object *pool)
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
         if (l2adv_selects_pool(l2adv_of(o), pool))
-                t = arena_printf(
-                        m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name, l2adv_of(o)->error ? "(invalid)" : "");
+                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name,
+                        l2adv_of(o)->error ? "(invalid)" : "");
         return t[0] ? t : "-";
 }
 
@@ -62,12 +63,16 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_family_counts(m, &info.counts, info.counts.assigned));
+                cli_table_add_cell(
+                        &table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        format_family_counts(m, &info.counts, info.counts.assigned));
                 cli_table_add_cell(&table,
-                        info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN : CLI_COLOR_NONE,
+                        info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN
+                                                                                 : CLI_COLOR_NONE,
                         "%s", format_family_counts(m, &info.counts, info.counts.available));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_family_counts(m, &info.counts, info.counts.reserved));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        format_family_counts(m, &info.counts, info.counts.reserved));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
@@ -89,8 +94,8 @@ static const char *format_ifaces(struct model *m, const struct nodereport *r)
         const char *t = "";
 
         for (size_t i = 0; r && i < r->n_links; i++)
-                t = arena_printf(
-                        m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name, r->links[i].up ? "" : "(down)");
+                t = arena_printf(m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name,
+                        r->links[i].up ? "" : "(down)");
         return t[0] ? t : "-";
 }
 
@@ -105,9 +110,10 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                 return "no ring";
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 if (r->state_counts[i] > 0)
-                        t = arena_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i], state_names[i]);
-        return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "nobody", diagnose_is_joining(r) ? ", not joined" : "",
-                r->leaving ? ", leaving" : "",
+                        t = arena_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i],
+                                state_names[i]);
+        return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "nobody",
+                diagnose_is_joining(r) ? ", not joined" : "", r->leaving ? ", leaving" : "",
                 r->failback_until_s > m->snap->now_s ? ", waits after a start" : "");
 }
 
@@ -132,12 +138,15 @@ static void print_speaker_problems(struct cli_output *out, struct model *m)
                 const struct nodereport *r = m->speakers[i].report;
 
                 for (size_t k = 0; r && k < r->n_members; k++)
-                        if (r->members[k].state != NODEREPORT_ALIVE && n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
+                        if (r->members[k].state != NODEREPORT_ALIVE &&
+                                n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
                                 cli_print_line(out, CLI_COLOR_WARN, "%s sees %s %s", m->speakers[i].node,
-                                        r->members[k].name, nodereport_member_state_name(r->members[k].state));
+                                        r->members[k].name,
+                                        nodereport_member_state_name(r->members[k].state));
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
-                cli_print_line(out, CLI_COLOR_WARN, "... and %zu more like that", n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
+                cli_print_line(out, CLI_COLOR_WARN, "... and %zu more like that",
+                        n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct nodereport *r = m->speakers[i].report;
                 char ip[IP_TEXT_MAX];
@@ -148,10 +157,12 @@ static void print_speaker_problems(struct cli_output *out, struct model *m)
 
                         cli_print_line(out, CLI_COLOR_WARN, "%s: %s %s%s%s%s%s", m->speakers[i].node,
                                 ip_format(&x->ip, ip),
-                                k < r->n_blocked ? "held back, since it is answered by " : "answered wrongly: ",
-                                x->reason == NODEREPORT_NO_REPLY           ? "nobody answers"
-                                        : x->reason == NODEREPORT_KERNEL ? "its own kernel, which has it"
-                                                                      : diagnose_format_mac(m->arena, x->mac),
+                                k < r->n_blocked ? "held back, since it is answered by "
+                                                 : "answered wrongly: ",
+                                x->reason == NODEREPORT_NO_REPLY ? "nobody answers"
+                                        : x->reason == NODEREPORT_KERNEL
+                                        ? "its own kernel, which has it"
+                                        : diagnose_format_mac(m->arena, x->mac),
                                 x->iface[0] ? " on " : "", x->iface,
                                 x->reason == NODEREPORT_EXTRA_REPLY ? " beside its owner" : "");
                 }
@@ -200,7 +211,8 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
 
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->node);
-                cli_table_add_cell(&table, !m->speakers_known || s->alive ? CLI_COLOR_NONE : CLI_COLOR_BAD, "%s%s", format_speaker_state(m, s),
+                cli_table_add_cell(&table, !m->speakers_known || s->alive ? CLI_COLOR_NONE : CLI_COLOR_BAD,
+                        "%s%s", format_speaker_state(m, s),
                         m->tables->nodes[i].excluded ? ", excluded by label" : "");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", version[0] ? version : "-");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_membership(m, r));
@@ -226,12 +238,14 @@ const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, uns
         const char *plural = i < SNAP_KINDS ? snapshot_types[i].plural : "";
 
         if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
-                return arena_printf(a, "not allowed to read %s: what they would tell is missing here", plural);
+                return arena_printf(
+                        a, "not allowed to read %s: what they would tell is missing here", plural);
         if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
                 return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
         if (i == SNAP_SLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_SLICE))
                 return "the files hold no EndpointSlice: every Service is taken to have endpoints on every node";
-        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) && any_service_has_ip(s))
+        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) &&
+                any_service_has_ip(s))
                 return "the files hold no ServiceL2Status: nobody announces, or it was not saved";
         if (i == SNAP_KINDS && s->n_undecodable > 0)
                 return arena_printf(a, "%zu objects could not be read and are left out", s->n_undecodable);

@@ -16,7 +16,8 @@
 
 static const struct {
         enum cli_command command;
-        const char *name, *arg_name, *help, *examples; /* In examples, "%p" is replaced by the program name. */
+        const char *name, *arg_name, *help,
+                *examples; /* In examples, "%p" is replaced by the program name. */
 } commands[] = {
         { CLI_CMD_STATUS, "status", NULL, "problems first, then Services, pools and speakers",
                 "%p status\n%p status -o wide\n%p status -o json\n%p status --watch\n" },
@@ -85,7 +86,8 @@ static const struct {
                 "nodes with the exclude label announce too; default: what the speakers are told" },
         { F_KUBECONFIG, 0, "kubeconfig", "FILE", FOR_CLUSTER_COMMANDS,
                 "how to reach the API server; default: $KUBECONFIG, the pod's account, ~/.kube/config" },
-        { F_CONTEXT, 0, "context", "NAME", FOR_CLUSTER_COMMANDS, "context of the kubeconfig; default: its current one" },
+        { F_CONTEXT, 0, "context", "NAME", FOR_CLUSTER_COMMANDS,
+                "context of the kubeconfig; default: its current one" },
         { F_TIMEOUT, 0, "timeout", "SECONDS", FOR_CLUSTER_COMMANDS, "give up after this time; default 15" },
         { F_NO_COLOR, 0, "no-color", NULL, FOR_CLUSTER_COMMANDS,
                 "no colours, also on a terminal (as with $NO_COLOR set)" },
@@ -379,8 +381,8 @@ void cli_options_help(struct buf *out, enum cli_command c, const char *program)
                 "%s answers why a Service of type LoadBalancer has no address, or is not reached.\n\nCommands:\n",
                 program);
         for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-                buf_addf(out, "  %-11s %-8s %s\n", commands[i].name, commands[i].arg_name ? commands[i].arg_name : "",
-                        commands[i].help);
+                buf_addf(out, "  %-11s %-8s %s\n", commands[i].name,
+                        commands[i].arg_name ? commands[i].arg_name : "", commands[i].help);
         }
         buf_addf(out, "\nExamples:\n  %s status\n  %s why shop/web\n  %s plan -f pools.yaml\n", program,
                 program, program);

@@ -42,7 +42,8 @@ struct cli_options { /* The parsed command line. Strings are borrowed from argv.
 
 /* Parses the command line, skipping argv[0]. Returns 0, or -EINVAL with a message. */
 int cli_options_parse(struct cli_options *ret, int argc, char *const *argv, struct err *e) MUST_CHECK;
-enum cli_command cli_options_find_command(const char *name); /* Returns the command called @name, or CLI_CMD_NONE. */
+enum cli_command cli_options_find_command(
+        const char *name); /* Returns the command called @name, or CLI_CMD_NONE. */
 /* Returns true if the first @n bytes of @arg are one of kubectl's names for the Service type, such as "svc",
  * "services" or "service.v1.". */
 bool cli_options_is_service_type(const char *arg, size_t n);
@@ -50,7 +51,8 @@ bool cli_options_is_service_type(const char *arg, size_t n);
  * such as "kubectl metallb". */
 void cli_options_help(struct buf *out, enum cli_command c, const char *program);
 /* Writes the completion script for bash, zsh or fish. Returns 0, or -EINVAL with a message. */
-int cli_options_completion_script(struct buf *out, const char *shell, const char *program, struct err *e) MUST_CHECK;
+int cli_options_completion_script(
+        struct buf *out, const char *shell, const char *program, struct err *e) MUST_CHECK;
 /* Writes the completion candidates for the last of @args, one per line. The format is that of cobra's
  * __complete, which kubectl expects from plugins. */
 void cli_options_complete(struct buf *out, char *const *args, size_t n);

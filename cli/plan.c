@@ -55,7 +55,8 @@ struct cli_plan {
 
 /* ---- Predicting IPs ---- */
 
-static void read_allocation(struct cli_plan *c, struct cli_plan_allocation *ret, const struct model_service *s)
+static void read_allocation(
+        struct cli_plan *c, struct cli_plan_allocation *ret, const struct model_service *s)
 {
         struct ipam_assignment h;
 
@@ -86,7 +87,7 @@ static int set_new_pools(struct cli_plan *c)
 static int by_age(const void *a, const void *b)
 {
         const struct model_service *x = *(struct model_service *const *)a,
-                                     *y = *(struct model_service *const *)b;
+                                   *y = *(struct model_service *const *)b;
 
         if (x->object->meta.created_s != y->object->meta.created_s)
                 return x->object->meta.created_s < y->object->meta.created_s ? -1 : 1;
@@ -143,10 +144,10 @@ static int build_proposed_services(struct cli_plan *c)
                 copies[i].ingress = ingress;
                 copies[i].n_ingress = s->n;
                 for (size_t k = 0; ingress && k < s->n; k++)
-                        ingress[k] =
-                                (struct service_ingress){ .ip = arena_dup(c->arena, ip_format(&s->ips[k], text)),
-                                        .hostname = "",
-                                        .ip_mode = "" };
+                        ingress[k] = (struct service_ingress){ .ip = arena_dup(
+                                                                       c->arena, ip_format(&s->ips[k], text)),
+                                .hostname = "",
+                                .ip_mode = "" };
         }
         return arena_ok(c->arena) ? 0 : -ENOMEM;
 }
@@ -186,8 +187,8 @@ static int simulate_allocation(struct cli_plan *c)
 
 /* ---- Comparing ---- */
 
-static void add_change(struct cli_plan *c, const struct model_service *s, enum cli_change_kind kind, const char *before,
-        const char *after, const char *text)
+static void add_change(struct cli_plan *c, const struct model_service *s, enum cli_change_kind kind,
+        const char *before, const char *after, const char *text)
 {
         if (c->n == c->cap)
                 return;
@@ -230,7 +231,8 @@ static bool is_same(const struct cli_plan_allocation *a, const struct cli_plan_a
 }
 
 /* Returns the IPs that are in @a but not in @b. */
-static struct cli_plan_allocation subtract(const struct cli_plan_allocation *a, const struct cli_plan_allocation *b)
+static struct cli_plan_allocation subtract(
+        const struct cli_plan_allocation *a, const struct cli_plan_allocation *b)
 {
         struct cli_plan_allocation s = { .n = 0 };
 
@@ -266,9 +268,11 @@ static void compare_addresses(struct cli_plan *c, const struct model_service *s,
                 add_change(c, s, ASSIGNED, before, after, format_allocation(c, &gained));
         else if (gained.n == 0)
                 add_change(c, s, RELEASED, before, after,
-                        arena_printf(c->arena, "%s: %s", format_allocation(c, &lost), describe_release(c, s)));
+                        arena_printf(
+                                c->arena, "%s: %s", format_allocation(c, &lost), describe_release(c, s)));
         else
-                add_change(c, s, RENUMBERED, before, after, arena_printf(c->arena, "%s -> %s", before, after));
+                add_change(
+                        c, s, RENUMBERED, before, after, arena_printf(c->arena, "%s -> %s", before, after));
 }
 
 /* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. */
@@ -300,8 +304,8 @@ static const struct model_claim *find_claim(const struct model_service *s, const
         return NULL;
 }
 
-static int add_withdrawal(struct cli_plan *c, const struct model_service *old_svc, struct model_service *new_svc,
-        const struct model_claim *new_claim, const char *before)
+static int add_withdrawal(struct cli_plan *c, const struct model_service *old_svc,
+        struct model_service *new_svc, const struct model_claim *new_claim, const char *before)
 {
         enum diagnose_level level;
         struct diagnose_result result;
@@ -309,15 +313,16 @@ static int add_withdrawal(struct cli_plan *c, const struct model_service *old_sv
 
         if (r == 0)
                 add_change(c, old_svc, WITHDRAWN, before, NULL,
-                        arena_dup(c->arena, diagnose_claim_summary(&c->new_model, &result, new_claim, &level)));
+                        arena_dup(
+                                c->arena, diagnose_claim_summary(&c->new_model, &result, new_claim, &level)));
         return r;
 }
 
 /* Compares the announcing node of an IP that the Service keeps. If the election gives the same node before
  * and after, the change does not move the IP. Otherwise the node that really announces the IP is reported as
  * the previous node. */
-static int compare_announcer(struct cli_plan *c, const struct model_service *old_svc, struct model_service *new_svc,
-        const struct model_claim *old_claim)
+static int compare_announcer(struct cli_plan *c, const struct model_service *old_svc,
+        struct model_service *new_svc, const struct model_claim *old_claim)
 {
         const struct model_claim *new_claim = find_claim(new_svc, &old_claim->ip);
         const char *old_node, *new_node, *actual_node;
@@ -340,15 +345,17 @@ static int compare_announcer(struct cli_plan *c, const struct model_service *old
         if (!new_node)
                 return add_withdrawal(c, old_svc, new_svc, new_claim, old_node);
         if (old_node)
-                add_change(c, old_svc, MOVED, old_node, new_node, arena_printf(c->arena, "%s: %s -> %s", ip, old_node, new_node));
+                add_change(c, old_svc, MOVED, old_node, new_node,
+                        arena_printf(c->arena, "%s: %s -> %s", ip, old_node, new_node));
         else
-                add_change(c, old_svc, ANNOUNCED, NULL, new_node, arena_printf(c->arena, "%s by %s", ip, new_node));
+                add_change(c, old_svc, ANNOUNCED, NULL, new_node,
+                        arena_printf(c->arena, "%s by %s", ip, new_node));
         return 0;
 }
 
 /* Reports a withdrawal if a Service that was announced gets a new IP that no node would announce. */
-static int compare_new_ip(struct cli_plan *c, const struct model_service *old_svc, struct model_service *new_svc,
-        const struct model_claim *new_claim)
+static int compare_new_ip(struct cli_plan *c, const struct model_service *old_svc,
+        struct model_service *new_svc, const struct model_claim *new_claim)
 {
         const char *old_node, *new_node;
         int r;
@@ -370,8 +377,10 @@ static void warn_off_subnet_ranges(struct cli_plan *c)
         for (size_t i = 0; i < pool_of(o)->n_ranges; i++) {
                 const struct ip *first = &pool_of(o)->ranges[i].first;
 
-                if (plan_apply_files_contain(&c->files, SNAP_POOL, o->name) && link_rank_subnets_known(&c->old_model) &&
-                        !link_rank_on_node_subnet(&c->old_model, first) && !cluster_pool_of(c->old_model.cluster, first))
+                if (plan_apply_files_contain(&c->files, SNAP_POOL, o->name) &&
+                        link_rank_subnets_known(&c->old_model) &&
+                        !link_rank_on_node_subnet(&c->old_model, first) &&
+                        !cluster_pool_of(c->old_model.cluster, first))
                         plan_apply_add_note(&c->files,
                                 "IPAddressPool %s: %s is in no subnet of any node: who is on the LAN needs a route",
                                 o->name, ip_format(first, ip));
@@ -428,7 +437,8 @@ static void print_text(const struct cli_plan *c)
 
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->key);
-                cli_table_add_cell(&table, x->kind <= RELEASED || x->kind == WITHDRAWN ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s",
+                cli_table_add_cell(&table,
+                        x->kind <= RELEASED || x->kind == WITHDRAWN ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s",
                         change_names[x->kind].label);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->text);
         }
@@ -536,8 +546,8 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
         return r < 0 ? r : c->n > 0 ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }
 
-int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change, bool prune,
-        enum cli_format f, struct err *e)
+int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,
+        bool prune, enum cli_format f, struct err *e)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1 << 16);
         struct cli_plan c = { .out = out, .arena = a, .current = current, .proposed = *current };

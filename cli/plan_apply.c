@@ -67,8 +67,8 @@ static const char *ordering_hint(const struct plan_apply *apply, const struct ob
         return "";
 }
 
-static int validate_overlap(
-        struct plan_apply *apply, const struct snapshot_list *l, const struct pool *p, size_t at, struct err *e)
+static int validate_overlap(struct plan_apply *apply, const struct snapshot_list *l, const struct pool *p,
+        size_t at, struct err *e)
 {
         CLEANUP(overlap_fini) struct overlap o = { 0 };
         int r;
@@ -82,7 +82,8 @@ static int validate_overlap(
         if (o.invalidated_pool)
                 return err_set(e, -EINVAL,
                         "IPAddressPool %s would be refused: \"%s\" could no longer be used: %s%s",
-                        p->meta.name, o.invalidated_pool, o.error, ordering_hint(apply, &p->meta, o.invalidated_pool));
+                        p->meta.name, o.invalidated_pool, o.error,
+                        ordering_hint(apply, &p->meta, o.invalidated_pool));
         return err_set(e, -EINVAL, "IPAddressPool %s would be refused: %s%s", p->meta.name, o.error,
                 ordering_hint(apply, &p->meta, o.overlaps_with));
 }
@@ -112,7 +113,8 @@ static int note_blocked_pools(struct plan_apply *apply, const struct snapshot_li
 
 /* Sets the namespace and creation time as the API server would. A new object is younger than all objects
  * before it. */
-static void set_server_metadata(const struct plan_apply *apply, const struct object *o, const struct object *old, size_t n_left)
+static void set_server_metadata(
+        const struct plan_apply *apply, const struct object *o, const struct object *old, size_t n_left)
 {
         /* The snapshot of the files is not shared, so casting away const is safe. */
         struct object *writable = (struct object *)(uintptr_t)o;
@@ -136,7 +138,8 @@ static int apply_one(
         int r = 0;
 
         if (is_in_other_namespace(apply, o) && namespace_is_misplaced(apply->current, kind, o)) {
-                plan_apply_add_note(apply, "%s %s is in namespace %s, where it counts for nothing", name, o->name, o->ns);
+                plan_apply_add_note(
+                        apply, "%s %s is in namespace %s, where it counts for nothing", name, o->name, o->ns);
                 return 0;
         }
         if (is_in_other_namespace(apply, o))
@@ -171,14 +174,17 @@ static void prune_list(struct plan_apply *apply, struct snapshot_list *l, enum s
                 if (plan_apply_files_contain(apply, kind, l->v[i]->name))
                         l->v[n++] = l->v[i];
                 else
-                        plan_apply_add_note(apply, "%s %s would be deleted", snapshot_types[kind].kind, l->v[i]->name);
+                        plan_apply_add_note(
+                                apply, "%s %s would be deleted", snapshot_types[kind].kind, l->v[i]->name);
         }
         l->n = n;
 }
 
-static int apply_kind(struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind, struct err *e)
+static int apply_kind(
+        struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind, struct err *e)
 {
-        const struct snapshot_list *current = &apply->current->lists[kind], *files = &apply->files->lists[kind];
+        const struct snapshot_list *current = &apply->current->lists[kind],
+                                   *files = &apply->files->lists[kind];
         int r = 0;
 
         *l = (struct snapshot_list){ .state = SNAP_KNOWN };
@@ -198,11 +204,12 @@ static int apply_kind(struct plan_apply *apply, struct snapshot_list *l, enum sn
         return r;
 }
 
-void plan_apply_warn(struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
+void plan_apply_warn(
+        struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
 {
         const struct snapshot_list *l = proposed->lists;
-        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
-                l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE), speakers };
+        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v,
+                l[SNAP_AD].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE), speakers };
         struct diagnose_l2adv_result v;
 
         SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
@@ -233,7 +240,8 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
         for (size_t k = 0; k < SNAP_KINDS; k++)
                 n_other += k == SNAP_POOL || k == SNAP_AD ? 0 : l[k].n;
         if (apply->files->n_undecodable > 0)
-                return err_set(e, -EINVAL, "%zu objects in the files have no name", apply->files->n_undecodable);
+                return err_set(
+                        e, -EINVAL, "%zu objects in the files have no name", apply->files->n_undecodable);
         if (l[SNAP_POOL].n + l[SNAP_AD].n == 0)
                 return err_set(e, -EINVAL, "no IPAddressPool and no L2Advertisement in the files");
         r = apply_kind(apply, &proposed->lists[SNAP_POOL], SNAP_POOL, e);

@@ -29,7 +29,8 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
 
 /* Adds the warnings that the webhooks would give for objects that are accepted but do not have their intended
  * effect. */
-void plan_apply_warn(struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers);
+void plan_apply_warn(
+        struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers);
 
 /* Appends a note. */
 void plan_apply_add_note(struct plan_apply *apply, const char *fmt, ...) PRINTF_LIKE(2, 3);

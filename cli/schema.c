@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define GROUP    "metallb.io/"
-#define PATH_MAX 160
-#define TYPO_LEN_MAX 40 /* Longest name for which a correction is suggested. */
-#define TYPO_DISTANCE_MAX     2 /* Largest edit distance at which a correction is suggested. */
+#define GROUP             "metallb.io/"
+#define PATH_MAX          160
+#define TYPO_LEN_MAX      40 /* Longest name for which a correction is suggested. */
+#define TYPO_DISTANCE_MAX 2 /* Largest edit distance at which a correction is suggested. */
 
 /* ---- The schemas ---- */
 
@@ -34,7 +34,11 @@ struct schema_field {
         }
 #define TOP_LEVEL_FIELDS(...) \
         { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
-                { .name = "metadata", .type = OBJECT, .required = true, .allows_unknown = true, .children = metadata }, \
+                { .name = "metadata", \
+                        .type = OBJECT, \
+                        .required = true, \
+                        .allows_unknown = true, \
+                        .children = metadata }, \
                 { .name = "spec", .type = OBJECT, __VA_ARGS__ }, END
 
 static const struct schema_field metadata[] = {
@@ -266,7 +270,8 @@ static int check_known(struct schema_validator *c, const cJSON *member, const st
                         return 0;
                 consider_suggestion(&g, member->string, fields->name);
         }
-        (void)push_path(c, member->string); /* Validation ends here, so the path does not need to be restored. */
+        (void)push_path(
+                c, member->string); /* Validation ends here, so the path does not need to be restored. */
         return reject(c, "unknown field %s%s%s%s", c->path, g.word ? " (" : "", g.word ? g.word : "",
                 g.word ? "?)" : "");
 }

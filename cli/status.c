@@ -22,7 +22,8 @@ struct cli_status {
         struct model *model;
         struct announced_speakers speakers;
         struct diagnose_l2adv_input l2adv_input;
-        struct diagnose_result *results; /* One diagnosis per LoadBalancer Service of this installation's class. */
+        struct diagnose_result
+                *results; /* One diagnosis per LoadBalancer Service of this installation's class. */
         size_t n, n_announced;
         /* Services of another loadBalancerClass, and how many of them have no IP. */
         size_t n_other_class, n_other_class_pending;
@@ -91,7 +92,8 @@ static void diagnose_pools(struct cli_status *s)
                         continue;
                 o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
                 if (info.error) {
-                        add_problem(s, DIAGNOSE_ERROR, "IPAddressPool", info.name, arena_dup(m->arena, info.error));
+                        add_problem(s, DIAGNOSE_ERROR, "IPAddressPool", info.name,
+                                arena_dup(m->arena, info.error));
                         continue;
                 }
                 if (o)
@@ -100,7 +102,8 @@ static void diagnose_pools(struct cli_status *s)
                         add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name, result->message);
                 if (info.counts.available[0] + info.counts.available[1] == 0)
                         add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
-                                arena_printf(m->arena, "no address is free (%" PRId64 " of %" PRId64 " in use)",
+                                arena_printf(m->arena,
+                                        "no address is free (%" PRId64 " of %" PRId64 " in use)",
                                         info.counts.assigned[0] + info.counts.assigned[1],
                                         info.counts.capacity[0] + info.counts.capacity[1]));
         }
@@ -138,7 +141,7 @@ static void diagnose_components(struct cli_status *s)
                 else if (!x->alive && (x->pod || x->state))
                         add_problem(s, DIAGNOSE_WARNING, "Speaker", x->node,
                                 x->down_votes > x->alive_votes ? "the other speakers do not reach it"
-                                                   : "its pod is not ready");
+                                                               : "its pod is not ready");
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
         if (strcmp(confstate_of(o)->result, "Invalid") == 0)
@@ -160,13 +163,15 @@ static int diagnose_all(struct cli_status *s)
         size_t n = HASH_COUNT(s->model->services);
         int r;
 
-        s->problems_cap = n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
+        s->problems_cap =
+                n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
         s->results = arena_calloc(s->model->arena, n + 1, sizeof(*s->results));
         s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
         if (!arena_ok(s->model->arena))
                 return -ENOMEM;
-        s->l2adv_input = (struct diagnose_l2adv_input){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
-                l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->snap, SNAP_NODE), &s->speakers };
+        s->l2adv_input = (struct diagnose_l2adv_input){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v,
+                l[SNAP_AD].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->snap, SNAP_NODE),
+                &s->speakers };
         r = announced_collect_speakers_from_model(&s->speakers, s->model);
         if (r == 0)
                 r = model_simulate_allocation(s->model);
@@ -197,11 +202,13 @@ static void print_problems(struct cli_output *out, const struct cli_status *s)
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->kind);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->name);
-                cli_table_add_cell(&table, x->level == DIAGNOSE_ERROR ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s", x->text);
+                cli_table_add_cell(
+                        &table, x->level == DIAGNOSE_ERROR ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s", x->text);
         }
         cli_table_print(&table, 2);
         if (table.n < s->n_problems)
-                cli_print_line(out, CLI_COLOR_DIM, "  and %zu more: -o wide lists all", s->n_problems - table.n);
+                cli_print_line(
+                        out, CLI_COLOR_DIM, "  and %zu more: -o wide lists all", s->n_problems - table.n);
 }
 
 static const char *format_addresses(struct model *m, const struct diagnose_result *result)
@@ -231,7 +238,8 @@ static const char *format_candidates(struct model *m, const struct diagnose_resu
         for (uint32_t rank = 1; e && e->node_results && rank <= 3; rank++)
                 for (size_t i = 0; i < m->tables->n_nodes; i++)
                         if (e->node_results[i].rank == rank)
-                                t = arena_printf(m->arena, "%s%s%s", t, t[0] ? "," : "", m->tables->nodes[i].name);
+                                t = arena_printf(
+                                        m->arena, "%s%s%s", t, t[0] ? "," : "", m->tables->nodes[i].name);
         return t[0] ? t : "-";
 }
 
@@ -268,7 +276,8 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
         cli_print(out, CLI_COLOR_BOLD, "SERVICES");
         cli_print(out, CLI_COLOR_DIM, "   %zu of type LoadBalancer, %zu announced", s->n, s->n_announced);
         if (s->n_other_class > 0)
-                cli_print(out, CLI_COLOR_DIM, "; %zu of another loadBalancerClass, %zu of them without an address",
+                cli_print(out, CLI_COLOR_DIM,
+                        "; %zu of another loadBalancerClass, %zu of them without an address",
                         s->n_other_class, s->n_other_class_pending);
         buf_addc(out->buf, '\n');
         for (size_t i = 0; i < s->n && (i < SERVICES_MAX || out->wide); i++) {
@@ -284,7 +293,8 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
                                 cli_table_add_cell(&table, CLI_COLOR_DIM, "LINE");
                 }
                 cli_table_add_row(&table);
-                cli_table_add_cell(&table, result->level == DIAGNOSE_ERROR ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", result->service->key);
+                cli_table_add_cell(&table, result->level == DIAGNOSE_ERROR ? CLI_COLOR_BAD : CLI_COLOR_NONE,
+                        "%s", result->service->key);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_addresses(s->model, result));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool_name_of(result));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", announcer_of(result));
@@ -419,7 +429,10 @@ static void encode_speakers(struct encode_doc *d, const struct cli_status *s)
                 if (m->speakers_known)
                         encode_bool(d, "alive", x->alive);
                 encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
-                encode_string(d, "version", x->report ? x->report->version : x->pod ? pods_image_tag(x->pod) : NULL);
+                encode_string(d, "version",
+                        x->report        ? x->report->version
+                                : x->pod ? pods_image_tag(x->pod)
+                                         : NULL);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
                         const struct nodereport_link *l = &x->report->links[k];
@@ -468,7 +481,8 @@ int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, s
         int r = diagnose_all(&s);
 
         if (r == 0)
-                r = f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML ? print_document(out, &s, f) : print_all(out, &s, e);
+                r = f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML ? print_document(out, &s, f)
+                                                                 : print_all(out, &s, e);
         announced_speakers_fini(&s.speakers);
         return r;
 }

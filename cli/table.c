@@ -136,8 +136,8 @@ void cli_table_print(struct cli_table *table, unsigned indent)
                 for (size_t i = 0; i < r->n; i++) {
                         write_colored(table->p, r->cells[i].color, r->cells[i].text);
                         if (i + 1 < r->n)
-                                buf_addf(
-                                        table->p->buf, "%*s", (int)(widest[i] + 3 - display_width(r->cells[i].text)), "");
+                                buf_addf(table->p->buf, "%*s",
+                                        (int)(widest[i] + 3 - display_width(r->cells[i].text)), "");
                 }
                 buf_addc(table->p->buf, '\n');
         }

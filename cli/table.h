@@ -8,7 +8,14 @@
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 
-enum cli_color { CLI_COLOR_NONE, CLI_COLOR_GOOD, CLI_COLOR_WARN, CLI_COLOR_BAD, CLI_COLOR_DIM, CLI_COLOR_BOLD };
+enum cli_color {
+        CLI_COLOR_NONE,
+        CLI_COLOR_GOOD,
+        CLI_COLOR_WARN,
+        CLI_COLOR_BAD,
+        CLI_COLOR_DIM,
+        CLI_COLOR_BOLD
+};
 
 struct cli_output {
         struct buf *buf; /* Receives the output. Borrowed. */
@@ -38,7 +45,8 @@ struct cli_table {
         }
 
 void cli_table_add_row(struct cli_table *table); /* Starts a new row. */
-void cli_table_add_cell(struct cli_table *table, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void cli_table_add_cell(struct cli_table *table, enum cli_color color, const char *fmt, ...)
+        PRINTF_LIKE(3, 4);
 /* Prints the table, indented by @indent spaces. Each column is as wide as its widest cell, and columns are
  * three spaces apart. An empty table prints nothing. */
 void cli_table_print(struct cli_table *table, unsigned indent);

@@ -15,10 +15,10 @@
 
 static enum cli_color level_color(enum diagnose_level l)
 {
-        return l == DIAGNOSE_ERROR     ? CLI_COLOR_BAD
+        return l == DIAGNOSE_ERROR      ? CLI_COLOR_BAD
                 : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
-                : l == DIAGNOSE_OK ? CLI_COLOR_GOOD
-                                  : CLI_COLOR_NONE;
+                : l == DIAGNOSE_OK      ? CLI_COLOR_GOOD
+                                        : CLI_COLOR_NONE;
 }
 
 /* Prints the one-line summary. If the summary is a warning or an error, the other findings follow on their
@@ -40,12 +40,14 @@ static void print_request(struct cli_output *out, const struct request *q)
         if (q->pool[0] != '\0')
                 cli_print(out, CLI_COLOR_NONE, ", asks for pool %s", q->pool);
         for (size_t i = 0; i < q->n_ips; i++)
-                cli_print(out, CLI_COLOR_NONE, "%s%s", i ? " and " : ", asks for ", ip_format(&q->ips[i], text));
+                cli_print(out, CLI_COLOR_NONE, "%s%s", i ? " and " : ", asks for ",
+                        ip_format(&q->ips[i], text));
         if (q->share_key[0] != '\0')
                 cli_print(out, CLI_COLOR_NONE, ", shares under the key %s", q->share_key);
 }
 
-static void print_address(struct cli_output *out, const struct diagnose_result *result, const struct request *q)
+static void print_address(
+        struct cli_output *out, const struct diagnose_result *result, const struct request *q)
 {
         cli_print(out, CLI_COLOR_DIM, "address     ");
         for (size_t i = 0; i < result->n_addresses; i++) {
@@ -62,10 +64,12 @@ static void print_address(struct cli_output *out, const struct diagnose_result *
         for (size_t i = 0; i < result->n_addresses; i++) {
                 const char *sep = "shared with ";
 
-                for (const struct model_claim *c = result->addresses[i].claim->address->claims; c; c = c->next) {
+                for (const struct model_claim *c = result->addresses[i].claim->address->claims; c;
+                        c = c->next) {
                         if (c->service == result->service)
                                 continue;
-                        cli_print(out, CLI_COLOR_NONE, "%*s%s%s", sep[0] == ',' ? 0 : 12, "", sep, c->service->key);
+                        cli_print(out, CLI_COLOR_NONE, "%*s%s%s", sep[0] == ',' ? 0 : 12, "", sep,
+                                c->service->key);
                         sep = ", ";
                 }
                 if (sep[0] == ',')
@@ -82,8 +86,8 @@ static void print_endpoints(struct cli_output *out, const struct diagnose_result
                 for (size_t i = 0; i < e->eps->n_nodes; i++) {
                         const struct endpointslice_node *n = &e->eps->nodes[i];
 
-                        cli_print(out, CLI_COLOR_NONE, "%s%s: %u ready", sep, n->node[0] ? n->node : "(no node)",
-                                n->usable);
+                        cli_print(out, CLI_COLOR_NONE, "%s%s: %u ready", sep,
+                                n->node[0] ? n->node : "(no node)", n->usable);
                         if (n->not_usable > 0)
                                 cli_print(out, CLI_COLOR_NONE, " and %u not", n->not_usable);
                         sep = ", ";
@@ -96,15 +100,15 @@ static void print_endpoints(struct cli_output *out, const struct diagnose_result
  * Services were not fetched. */
 static bool is_full_by_status(const struct model *m, const struct request *q, const struct pool *pool)
 {
-        return m->snap->lists[SNAP_SERVICE].single_service && pool && pool->has_status && (!q->want4 || pool->available4 == 0) &&
-                (!q->want6 || pool->available6 == 0);
+        return m->snap->lists[SNAP_SERVICE].single_service && pool && pool->has_status &&
+                (!q->want4 || pool->available4 == 0) && (!q->want6 || pool->available6 == 0);
 }
 
 /* Describes whether the pool could give this Service an IP, by running a trial allocation with a copy of its
  * request. The prefix 'pool "NAME" ' is cut from the text of ipam_format_rejections() by its length, so rewording that
  * text changes this output. */
-static int describe_trial_allocation(struct model *m, const struct request *original, const struct ipam_pool_info *info,
-        const struct pool *spec, const char **ret)
+static int describe_trial_allocation(struct model *m, const struct request *original,
+        const struct ipam_pool_info *info, const struct pool *spec, const char **ret)
 {
         struct request q = *original;
         struct ipam_rejection_list rejections = { 0 };
@@ -167,7 +171,8 @@ static const char *format_usage(struct model *m, const struct ipam_pool_info *i,
                 i->counts.capacity[0] + i->counts.capacity[1]);
 }
 
-static int print_pools(struct cli_output *out, struct model *m, const struct diagnose_result *result, const struct request *q)
+static int print_pools(struct cli_output *out, struct model *m, const struct diagnose_result *result,
+        const struct request *q)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
 
@@ -227,10 +232,14 @@ static int print_candidates(struct cli_output *out, struct model *m, const struc
                         if (node_results[i].rank != (rank <= n ? rank : 0))
                                 continue;
                         cli_table_add_row(&table);
-                        cli_table_add_cell(&table, CLI_COLOR_NONE, node_results[i].rank ? "%u" : "-", node_results[i].rank);
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, node_results[i].rank ? "%u" : "-",
+                                node_results[i].rank);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
-                        cli_table_add_cell(&table, strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD : CLI_COLOR_NONE,
-                                "%s%s", strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "announces; " : "",
+                        cli_table_add_cell(&table,
+                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
+                                                                                    : CLI_COLOR_NONE,
+                                "%s%s",
+                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "announces; " : "",
                                 diagnose_describe_candidate(m, a, i));
                 }
         buf_addc(out->buf, '\n');
@@ -266,10 +275,14 @@ static int print_events(struct cli_output *out, struct model *m, const struct se
         qsort(events, n, sizeof(const struct event *), by_time);
         for (size_t i = 0; i < n && i < EVENTS_MAX; i++) {
                 cli_table_add_row(&table);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", cli_format_age(m->snap->now_s - events[i]->last_s, age));
-                cli_table_add_cell(&table, events[i]->is_warning ? CLI_COLOR_WARN : CLI_COLOR_NONE, "%s", events[i]->reason);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        cli_format_age(m->snap->now_s - events[i]->last_s, age));
+                cli_table_add_cell(&table, events[i]->is_warning ? CLI_COLOR_WARN : CLI_COLOR_NONE, "%s",
+                        events[i]->reason);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s%s", events[i]->message,
-                        events[i]->count > 1 ? arena_printf(m->arena, " (%" PRId64 " times)", events[i]->count) : "");
+                        events[i]->count > 1
+                                ? arena_printf(m->arena, " (%" PRId64 " times)", events[i]->count)
+                                : "");
         }
         if (table.n > 0) {
                 buf_addc(out->buf, '\n');
@@ -282,14 +295,16 @@ static int print_events(struct cli_output *out, struct model *m, const struct se
 static int print_diagnosis(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", result->service->object->meta.ns);
+        const struct object *ns =
+                snapshot_find(m->snap, SNAP_NAMESPACE, "", result->service->object->meta.ns);
         struct request q;
         int r = a ? request_init(&q, a, result->service->object, ns ? &ns->labels : NULL) : -ENOMEM;
 
         if (r < 0)
                 return r;
         print_summary(out, m, result);
-        if (result->service->reason == ELECT_NOT_LOAD_BALANCER || result->service->reason == ELECT_OTHER_CLASS)
+        if (result->service->reason == ELECT_NOT_LOAD_BALANCER ||
+                result->service->reason == ELECT_OTHER_CLASS)
                 return 0;
         buf_addc(out->buf, '\n');
         print_address(out, result, &q);
@@ -319,8 +334,8 @@ static int print_conditions_only(struct cli_output *out, struct model *m, const 
         else if (allocated && strcmp(allocated->status, "True") != 0)
                 cli_print_line(out, CLI_COLOR_BAD, "%s", allocated->message);
         else if (announced && *ip)
-                cli_print_line(out, strcmp(announced->status, "True") == 0 ? CLI_COLOR_GOOD : CLI_COLOR_BAD, "%s: %s", ip,
-                        announced->message);
+                cli_print_line(out, strcmp(announced->status, "True") == 0 ? CLI_COLOR_GOOD : CLI_COLOR_BAD,
+                        "%s: %s", ip, announced->message);
         else if (*ip)
                 cli_print_line(out, CLI_COLOR_WARN, "%s: nothing on the Service says who announces it", ip);
         else if (in)
@@ -363,8 +378,8 @@ int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const c
 /* ---- The who command ---- */
 
 /* Prints the summary for the IP of @c, followed by the relevant other findings of its Service. */
-static void print_claim_summary(
-        struct cli_output *out, struct model *m, const struct diagnose_result *result, const struct model_claim *c)
+static void print_claim_summary(struct cli_output *out, struct model *m, const struct diagnose_result *result,
+        const struct model_claim *c)
 {
         enum diagnose_level level;
         const char *text = diagnose_claim_summary(m, result, c, &level);
@@ -377,7 +392,8 @@ static void print_claim_summary(
                         cli_print_line(out, CLI_COLOR_NONE, "  %s", result->findings[i].text);
 }
 
-static void print_unclaimed_ip(struct cli_output *out, struct model *m, const struct ip *ip, const char *text, bool has_other_owner)
+static void print_unclaimed_ip(
+        struct cli_output *out, struct model *m, const struct ip *ip, const char *text, bool has_other_owner)
 {
         const struct cluster_pool *pool = cluster_pool_of(m->cluster, ip);
 
@@ -386,23 +402,27 @@ static void print_unclaimed_ip(struct cli_output *out, struct model *m, const st
                 if (ip_equal(&node_of(o)->addresses[i], ip))
                         cli_print_line(out, CLI_COLOR_WARN, "%s is the address of node %s", text, o->name);
         for (const struct model_service *s = m->services; s; s = s->hh.next)
-                for (const struct ip *x = s->object ? s->object->external_ips : NULL; x && x->family != IP_NONE; x++)
+                for (const struct ip *x = s->object ? s->object->external_ips : NULL;
+                        x && x->family != IP_NONE; x++)
                         if (ip_equal(x, ip))
-                                cli_print_line(out, CLI_COLOR_WARN, "%s is in spec.externalIPs of %s", text, s->key);
+                                cli_print_line(
+                                        out, CLI_COLOR_WARN, "%s is in spec.externalIPs of %s", text, s->key);
         if (!pool) {
                 cli_print_line(out, CLI_COLOR_BAD, "%s is in no IPAddressPool", text);
                 return;
         }
         for (size_t i = 0; i < pool_of(*pool->object)->n_reserved; i++)
                 if (ip_range_has(&pool_of(*pool->object)->reserved[i], ip))
-                        cli_print_line(out, CLI_COLOR_WARN, "%s is reserved on pool %s: nobody is given it", text,
-                                (*pool->object)->name);
+                        cli_print_line(out, CLI_COLOR_WARN, "%s is reserved on pool %s: nobody is given it",
+                                text, (*pool->object)->name);
         cli_print_line(out, CLI_COLOR_NONE, "%s is in pool %s (%s) and no Service %sholds it", text,
-                (*pool->object)->name, diagnose_format_ranges(m, pool_of(*pool->object)), has_other_owner ? "of ours " : "");
+                (*pool->object)->name, diagnose_format_ranges(m, pool_of(*pool->object)),
+                has_other_owner ? "of ours " : "");
 }
 
 /* Prints the Services that have @ip in their status but are not handled by this installation. */
-static int print_other_owners(struct cli_output *out, struct model *m, const struct ip *ip, const char *text, bool *any)
+static int print_other_owners(
+        struct cli_output *out, struct model *m, const struct ip *ip, const char *text, bool *any)
 {
         for (struct model_service *s = m->services; s; s = s->hh.next) {
                 struct diagnose_result result;

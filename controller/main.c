@@ -30,14 +30,14 @@
 #include "controller/tasks/other_controllers.h"
 #include "controller/webhook/server.h"
 
-#define DRAIN_MS   2000 /* Shutdown: time allowed for writes in flight. */
+#define DRAIN_MS         2000 /* Shutdown: time allowed for writes in flight. */
 #define LEASE_RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
-#define EVENT_FLUSH_MS  5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
-#define DRAIN_POLL_MS 10
+#define EVENT_FLUSH_MS   5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
+#define DRAIN_POLL_MS    10
 /* Delay before checking for unsupported BGP objects and other controllers, so that the main work starts
  * first. */
 #define BACKGROUND_CHECK_DELAY_MS 5000
-#define SERVICE_ACCOUNT_DIR   "/var/run/secrets/kubernetes.io/serviceaccount"
+#define SERVICE_ACCOUNT_DIR       "/var/run/secrets/kubernetes.io/serviceaccount"
 
 struct controller {
         struct controller_options opt;
@@ -114,9 +114,9 @@ static void on_timer(uv_timer_t *t);
 
 static int confstate_begin(struct controller *c)
 {
-        const struct confstate_conf conf = {
-                .kube = c->kube, .ns = c->opt.ns, .skips_validation = c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY
-        };
+        const struct confstate_conf conf = { .kube = c->kube,
+                .ns = c->opt.ns,
+                .skips_validation = c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY };
         int r = confstate_new(&c->confstate, &c->loop, &conf);
 
         if (r == 0 && c->pod_uid[0] != '\0')
@@ -161,7 +161,8 @@ static void term_begin(struct controller *c)
         if (r == 0)
                 r = manager_new(&c->manager, &conf);
         if (r == 0)
-                r = bgp_unsupported_new(&c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
+                r = bgp_unsupported_new(
+                        &c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
         if (r == 0)
                 r = other_controllers_begin(c);
         if (r == 0)
@@ -360,8 +361,8 @@ static int signals_open(struct controller *c)
 static void make_identity(struct controller *c)
 {
         char host[HOST_NAME_MAX + 1] = "controller";
-        bool in_pod =
-                c->kube_conf.token_file && strncmp(c->kube_conf.token_file, SERVICE_ACCOUNT_DIR, strlen(SERVICE_ACCOUNT_DIR)) == 0;
+        bool in_pod = c->kube_conf.token_file &&
+                strncmp(c->kube_conf.token_file, SERVICE_ACCOUNT_DIR, strlen(SERVICE_ACCOUNT_DIR)) == 0;
 
         (void)gethostname(host, sizeof(host) - 1); /* On failure the default name is kept. */
         if (c->opt.pod_name[0] != '\0')
@@ -397,7 +398,7 @@ static const struct informer *get_cache(void *ctx, enum webhook_kind kind)
         const char *resource = kind == WEBHOOK_SERVICES ? "services"
                 : kind == WEBHOOK_NAMESPACES            ? "namespaces"
                 : kind == WEBHOOK_NODES                 ? "nodes"
-                                                      : NULL;
+                                                        : NULL;
 
         return c->manager && resource ? manager_cache(c->manager, resource) : NULL;
 }
@@ -417,7 +418,8 @@ static int open_webhook(struct controller *c)
                 .shared_informer = get_cache,
                 .ctx = c };
 
-        (void)snprintf(c->webhook_dns_name, sizeof(c->webhook_dns_name), "%s.%s.svc", c->opt.cert_service_name, c->opt.ns);
+        (void)snprintf(c->webhook_dns_name, sizeof(c->webhook_dns_name), "%s.%s.svc",
+                c->opt.cert_service_name, c->opt.ns);
         return webhook_server_new(&c->webhook, &conf);
 }
 
@@ -429,7 +431,9 @@ static int open_components(struct controller *c, struct err *e)
         struct elector_conf elector_conf = {
                 .ns = c->opt.ns, .identity = c->identity, .on_change = on_leadership_change, .ctx = c
         };
-        struct ownpod_conf ownpod_conf = { .ns = c->opt.ns, .pod = c->opt.pod_name, .on_uid = on_own_pod, .ctx = c };
+        struct ownpod_conf ownpod_conf = {
+                .ns = c->opt.ns, .pod = c->opt.pod_name, .on_uid = on_own_pod, .ctx = c
+        };
         int r = kube_new(&c->kube, &c->loop, &c->kube_conf, &limits, c->metrics, e);
 
         if (r < 0)

@@ -24,10 +24,10 @@
 #include "controller/status/pool.h"
 #include "controller/status/writer.h"
 
-#define NODES_RELIST_MS  60000 /* Interval for listing Nodes if they cannot be watched. */
+#define NODES_RELIST_MS       60000 /* Interval for listing Nodes if they cannot be watched. */
 #define NODES_DENIED_RETRY_MS 600000 /* Retry interval if Nodes cannot be listed. */
-#define RETRY_MS       500
-#define LOG_INTERVAL_MS         60000
+#define RETRY_MS              500
+#define LOG_INTERVAL_MS       60000
 /* Batches changes, so that a thousand new Services make a thousand pools recheck their selectors only
  * once. */
 #define SELECTOR_DEBOUNCE_MS 500
@@ -264,7 +264,8 @@ static void on_timer(uv_timer_t *t)
                 at_ms = maybe_start(mgr);
         } else if (mgr->pools_dirty || mgr->nodes_dirty) {
                 apply_changes(mgr);
-                if (mgr->pools_dirty || mgr->nodes_dirty) { /* The flags are still set only if memory ran out. */
+                if (mgr->pools_dirty ||
+                        mgr->nodes_dirty) { /* The flags are still set only if memory ran out. */
                         uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
                         return;
                 }
@@ -370,7 +371,8 @@ static bool is_load_balancer(const struct object *o)
 static void on_service(struct manager *mgr, const struct object *old, const struct object *o)
 {
         reconciler_enqueue(mgr->reconciler, (o ? o : old)->ns, (o ? o : old)->name);
-        if (is_load_balancer(old) != is_load_balancer(o) || (is_load_balancer(o) && !kv_list_equal(&old->labels, &o->labels)))
+        if (is_load_balancer(old) != is_load_balancer(o) ||
+                (is_load_balancer(o) && !kv_list_equal(&old->labels, &o->labels)))
                 schedule_selector_check(mgr);
 }
 
@@ -451,7 +453,10 @@ static void on_nodes_denied(struct watched_resource *s, const char *message)
         mgr->nodes_denial_logged = s->initialized = is_known;
         if (listed && apply_nodes(mgr) < 0)
                 mgr->nodes_dirty = true; /* Out of memory; retry with the next list. */
-        mgr->nodes_relist_ms = now(mgr) + (mgr->node_ips ? NODES_RELIST_MS : is_known ? NODES_DENIED_RETRY_MS : RETRY_MS);
+        mgr->nodes_relist_ms = now(mgr) +
+                (mgr->node_ips             ? NODES_RELIST_MS
+                                : is_known ? NODES_DENIED_RETRY_MS
+                                           : RETRY_MS);
         informer_close(TAKE(s->inf), on_child_closed, mgr);
         arm_timer(mgr, now(mgr));
 }
@@ -487,7 +492,8 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
                 s->initialized = true;
                 arm_timer(mgr, now(mgr));
         }
-        s->failure_logged = code == ERR_DENIED || code == ERR_MISSING || log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
+        s->failure_logged = code == ERR_DENIED || code == ERR_MISSING ||
+                log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
         if (s->failure_logged)
                 log_warn("cannot list or watch, retrying", F_STR("resource", kinds[s->kind].resource),
                         F_STR("server", kube_server(mgr->conf.kube)), F_STR("error", message),
@@ -557,7 +563,8 @@ static void before_batch(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && !mgr->stopped && reconciler_is_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+        if (!mgr->closing && !mgr->stopped && reconciler_is_started(mgr->reconciler) &&
+                (mgr->pools_dirty || mgr->nodes_dirty))
                 apply_changes(mgr); /* The timer is already armed and retries on failure. */
 }
 
@@ -584,7 +591,8 @@ static void on_links_changed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && reconciler_is_started(mgr->reconciler) && l2adv_status_enqueue_with_ifaces(mgr->l2adv_status))
+        if (!mgr->closing && reconciler_is_started(mgr->reconciler) &&
+                l2adv_status_enqueue_with_ifaces(mgr->l2adv_status))
                 pool_status_enqueue_all(mgr->pool_status);
 }
 
@@ -598,7 +606,8 @@ static bool is_loading_speakers(void *ctx)
         return announced_status_speakers_pending(((struct manager *)ctx)->announced_status);
 }
 
-static struct patch_announced desired_announced_condition(void *ctx, const char *ns, const char *name, const struct service *s)
+static struct patch_announced desired_announced_condition(
+        void *ctx, const char *ns, const char *name, const struct service *s)
 {
         struct manager *mgr = ctx;
 

@@ -27,10 +27,10 @@ static const struct flag_def defs[] = {
                 "enabled, disabled, or onlywebhook: then no address is given out"),
         FLAG_BOOL("disable-cert-rotation", struct controller_options, disable_cert_rotation, NULL, NULL,
                 "neither make nor inject webhook certificates"),
-        FLAG_STRING("cert-dir", struct controller_options, cert_dir, "/tmp/k8s-webhook-server/serving-certs", NULL,
-                "where webhook certificates are mounted"),
-        FLAG_STRING("cert-service-name", struct controller_options, cert_service_name, "metallb-webhook-service", NULL,
-                "Service name in the webhook certificate"),
+        FLAG_STRING("cert-dir", struct controller_options, cert_dir, "/tmp/k8s-webhook-server/serving-certs",
+                NULL, "where webhook certificates are mounted"),
+        FLAG_STRING("cert-service-name", struct controller_options, cert_service_name,
+                "metallb-webhook-service", NULL, "Service name in the webhook certificate"),
         FLAG_STRING("webhook-secret", struct controller_options, webhook_secret, "metallb-webhook-cert", NULL,
                 "Secret with the webhook certificates"),
         FLAG_INT("webhook-port", struct controller_options, webhook_port, "9443", NULL, 0, 65535,
@@ -43,8 +43,8 @@ static const struct flag_def defs[] = {
 
 const struct flag_set controller_options_flags = { .defs = defs, .n_defs = ARRAY_LEN(defs) };
 
-int controller_options_parse(struct controller_options *ret, struct flags_result *ret_found, int argc, char *const *argv,
-        char *(*env)(const char *name), struct err *e)
+int controller_options_parse(struct controller_options *ret, struct flags_result *ret_found, int argc,
+        char *const *argv, char *(*env)(const char *name), struct err *e)
 {
         const struct flag_set set = { .defs = defs, .n_defs = ARRAY_LEN(defs), .env = env };
         struct controller_options o = { .port = 0 };

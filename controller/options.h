@@ -4,7 +4,11 @@
  * plus a few additions. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 
-enum controller_webhook_mode { CONTROLLER_WEBHOOK_ENABLED, CONTROLLER_WEBHOOK_DISABLED, CONTROLLER_WEBHOOK_ONLY };
+enum controller_webhook_mode {
+        CONTROLLER_WEBHOOK_ENABLED,
+        CONTROLLER_WEBHOOK_DISABLED,
+        CONTROLLER_WEBHOOK_ONLY
+};
 
 struct controller_options { /* Strings are borrowed from argv and the environment, and are never NULL. */
         /* Options that MetalLB also has. */
@@ -38,8 +42,8 @@ extern const struct flag_set controller_options_flags;
 
 /* Parses the flags and the environment. Returns 0, or -EINVAL with a message in @e; the caller then prints
  * the usage text and exits with status 2. */
-int controller_options_parse(struct controller_options *ret, struct flags_result *ret_found, int argc, char *const *argv,
-        char *(*env)(const char *name), struct err *e) MUST_CHECK;
+int controller_options_parse(struct controller_options *ret, struct flags_result *ret_found, int argc,
+        char *const *argv, char *(*env)(const char *name), struct err *e) MUST_CHECK;
 /* Validates values that Go's flag package would accept but the controller rejects. Returns 0, or -EINVAL with
  * a message in @e; the caller then logs it and exits with status 1. */
 int controller_options_check(struct controller_options *o, struct err *e) MUST_CHECK;

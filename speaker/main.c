@@ -30,14 +30,15 @@
 #include "speaker/net/packet_socket.h"
 #include "speaker/options.h"
 
-#define MAX_OPEN_FILES 65536
-#define MMAP_THRESHOLD_BYTES  (128 << 10)
-#define LEAVE_TIMEOUT_MS    4000 /* Longest wait for the dataplane thread to finish the handover at shutdown. */
+#define MAX_OPEN_FILES       65536
+#define MMAP_THRESHOLD_BYTES (128 << 10)
+#define LEAVE_TIMEOUT_MS     4000 /* Longest wait for the dataplane thread to finish the handover at shutdown. */
 /* Longest wait for pending Kubernetes events to be written, counted from the signal. */
-#define EVENT_FLUSH_TIMEOUT_MS  4000
-#define DRAIN_POLL_MS 10
-#define SECRET_POLL_MS  5000 /* Interval at which the memberlist secret file is checked for changes. */
-#define NO_NET_RAW_MESSAGE  "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
+#define EVENT_FLUSH_TIMEOUT_MS 4000
+#define DRAIN_POLL_MS          10
+#define SECRET_POLL_MS         5000 /* Interval at which the memberlist secret file is checked for changes. */
+#define NO_NET_RAW_MESSAGE \
+        "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
 
 struct speaker {
         struct speaker_options opt;
@@ -119,7 +120,8 @@ static void on_leave_timer(uv_timer_t *t);
 static void drain_events(struct speaker *s)
 {
         s->left = true;
-        if (s->control && !control_events_flushed(s->control) && uv_now(&s->loop) < s->leaving_ms + EVENT_FLUSH_TIMEOUT_MS)
+        if (s->control && !control_events_flushed(s->control) &&
+                uv_now(&s->loop) < s->leaving_ms + EVENT_FLUSH_TIMEOUT_MS)
                 (void)uv_timer_start(&s->leave_timer, on_leave_timer, DRAIN_POLL_MS, 0);
         else
                 close_all(s);
@@ -158,7 +160,8 @@ static void on_stop(void *ctx, int number)
                 return;
         }
         log_info("leaving memberlist cluster", F_STR("op", "shutdown"));
-        (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0); /* Fails only for a closing handle. */
+        (void)uv_timer_start(
+                &s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0); /* Fails only for a closing handle. */
         dataplane_leave(s->dataplane);
 }
 
@@ -231,7 +234,8 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
-                (void)uv_timer_stop(&s->rekey_timer); /* The secret was reverted to the current primary key. */
+                (void)uv_timer_stop(
+                        &s->rekey_timer); /* The secret was reverted to the current primary key. */
         } else {
                 s->pending_key = fresh.keys[0];
                 publish_keys(s, "the new key is accepted");
@@ -387,7 +391,8 @@ static int open_all(struct speaker *s, struct err *e)
                 r = open_control(s);
         if (r == 0 && s->gossip.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret_poll) == 0) {
                 s->has_secret_poll = true;
-                r = uv_fs_poll_start(&s->secret_poll, on_secret_changed, buf_str(&s->secret_path), SECRET_POLL_MS);
+                r = uv_fs_poll_start(
+                        &s->secret_poll, on_secret_changed, buf_str(&s->secret_path), SECRET_POLL_MS);
         }
         return r;
 }

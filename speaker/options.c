@@ -110,7 +110,8 @@ static int check_choice(const char *flag, const char *value, const char *const *
                 if (strcmp(value, choices[i]) == 0)
                         return 0;
         return err_set(e, -EINVAL, "--%s is %s%s%s%s%s, not \"%.40s\"", flag, choices[0],
-                choices[2] ? ", " : " or ", choices[1], choices[2] ? " or " : "", choices[2] ? choices[2] : "", value);
+                choices[2] ? ", " : " or ", choices[1], choices[2] ? " or " : "",
+                choices[2] ? choices[2] : "", value);
 }
 
 static int check_choices(const struct speaker_options *o, struct err *e)

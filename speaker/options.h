@@ -53,8 +53,8 @@ static inline bool speaker_options_use_memberlist(const struct speaker_options *
 /* Returns the address that memberlist listens on and the address that memberlist advertises to other members.
  * With a wildcard bind address, the node's address (METALLB_HOST) is advertised. Returns 0, or -EINVAL with a
  * message in @e. */
-int speaker_options_memberlist_addrs(
-        struct ip *ret_bind, struct ip *ret_advertise, const struct speaker_options *o, struct err *e) MUST_CHECK;
+int speaker_options_memberlist_addrs(struct ip *ret_bind, struct ip *ret_advertise,
+        const struct speaker_options *o, struct err *e) MUST_CHECK;
 /* Rejects values that the flag parser accepts but the speaker cannot use. Returns 0, or -EINVAL with a
  * message in @e; the caller then logs the message and exits with status 1. */
 int speaker_options_check(const struct speaker_options *o, struct err *e) MUST_CHECK;

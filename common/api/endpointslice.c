@@ -37,7 +37,8 @@ static bool is_first_of_node(const struct endpointslice_endpoint *p, size_t i)
         return i == 0 || strcmp(p[i - 1].node, p[i].node) != 0;
 }
 
-static const struct endpointslice_api_servers *decode_api_servers(struct object *o, const cJSON *json, const cJSON *endpoints)
+static const struct endpointslice_api_servers *decode_api_servers(
+        struct object *o, const cJSON *json, const cJSON *endpoints)
 {
         const cJSON *ports = NULL, *item;
         struct endpointslice_api_servers *s;
@@ -101,7 +102,9 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
 
 int endpointslice_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct endpointslice), .minimal_metadata = true, .fill = fill_endpointslice };
+        static const struct object_kind kind = {
+                .size = sizeof(struct endpointslice), .minimal_metadata = true, .fill = fill_endpointslice
+        };
 
         return object_build(ret, &kind, json);
 }

@@ -4,7 +4,8 @@
 
 #include <string.h>
 
-static const char *first_nonempty(struct arena *a, const cJSON *json, const char *path, const char *fallback_path)
+static const char *first_nonempty(
+        struct arena *a, const cJSON *json, const char *path, const char *fallback_path)
 {
         const char *text = json_str_at(json, path, "");
 
@@ -26,7 +27,8 @@ static int fill_event(struct object *o, const cJSON *json)
         e->host = first_nonempty(o->arena, json, "source.host", "reportingInstance");
         e->is_warning = strcmp(json_str_at(json, "type", ""), "Warning") == 0;
         e->count = json_int_clamped(json, "count", 1);
-        if (json_time(timestamp, &e->last_s) < 0 && json_time(json_str_at(json, "eventTime", ""), &e->last_s) < 0)
+        if (json_time(timestamp, &e->last_s) < 0 &&
+                json_time(json_str_at(json, "eventTime", ""), &e->last_s) < 0)
                 e->last_s = o->created_s;
         return 0;
 }

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PREFIX_BYTES       40
-#define HASH_BYTES 11
+#define PREFIX_BYTES 40
+#define HASH_BYTES   11
 
 const char *label_value(char out[static LABEL_VALUE_MAX], const char *name)
 {

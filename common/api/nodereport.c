@@ -14,7 +14,8 @@
 #define TAIL_RESERVE 64 /* Bytes reserved for closing brackets, the keys of empty lists and "cut". */
 
 static const char *const state_names[NODEREPORT_N_MEMBER_STATES] = { "alive", "suspect", "dead", "left" };
-static const char *const reason_names[NODEREPORT_N_REASONS] = { "hold", "conflict", "silent", "other", "more", "kernel" };
+static const char *const reason_names[NODEREPORT_N_REASONS] = { "hold", "conflict", "silent", "other", "more",
+        "kernel" };
 static const uint8_t no_mac[6];
 
 const char *nodereport_member_state_name(enum nodereport_member_state state)
@@ -141,7 +142,8 @@ static void put_list(struct buf *b, const char *key, struct nodereport *r, size_
         for (size_t i = 0; i < n && buf_ok(b); i++) {
                 size_t rollback_len = b->len;
 
-                if (put == put_member && n > NODEREPORT_MEMBERS_MAX && r->members[i].state == NODEREPORT_ALIVE)
+                if (put == put_member && n > NODEREPORT_MEMBERS_MAX &&
+                        r->members[i].state == NODEREPORT_ALIVE)
                         continue;
                 if (first)
                         buf_addf(b, ",\"%s\":[", key);
@@ -187,7 +189,8 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         sort_array(r->anomalies, r->n_anomalies, sizeof(*r->anomalies), compare_addresses);
         sort_array(r->links, r->n_links, sizeof(*r->links), compare_links);
         for (size_t i = 0; i < r->n_links; i++)
-                sort_array(r->links[i].subnets, r->links[i].n_subnets, sizeof(struct ip_prefix), compare_prefixes);
+                sort_array(r->links[i].subnets, r->links[i].n_subnets, sizeof(struct ip_prefix),
+                        compare_prefixes);
         r->truncated = false;
         buf_adds(out, "{\"v\":1");
         put_text(out, "ver", r->version);
@@ -227,7 +230,8 @@ static bool mac_parse(uint8_t out[static 6], const char *text)
 
 /* Stores the JSON array @key in *@ret and allocates one element of @size bytes per array item. Returns the
  * elements, or NULL if the array is absent or empty. */
-static void *alloc_for_list(struct arena *a, const cJSON *obj, const char *key, size_t size, const cJSON **ret)
+static void *alloc_for_list(
+        struct arena *a, const cJSON *obj, const char *key, size_t size, const cJSON **ret)
 {
         *ret = NULL;
         if (json_arr(obj, key, ret) < 0)
@@ -277,7 +281,8 @@ static void get_memberlist(struct nodereport *r, struct arena *a, const cJSON *m
         r->leaving = get_flag(memberlist, "leaving");
         r->failback_until_s = get_nonnegative(memberlist, "withhold");
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
-                r->state_counts[i] = (size_t)MIN(get_nonnegative(memberlist, state_names[i]), (int64_t)UINT32_MAX);
+                r->state_counts[i] =
+                        (size_t)MIN(get_nonnegative(memberlist, state_names[i]), (int64_t)UINT32_MAX);
         get_members(r, a, memberlist);
 }
 
@@ -361,8 +366,10 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         r.ignore_exclude_lb = get_flag(tree, "allnodes");
         if (json_obj(tree, "ring", &memberlist) == 0)
                 get_memberlist(&r, a, memberlist);
-        r.blocked = get_addresses(a, tree, "held", NODEREPORT_BLOCKED_BY_PEER, NODEREPORT_CONFLICT + 1, &r.n_blocked);
-        r.anomalies = get_addresses(a, tree, "wrong", NODEREPORT_NO_REPLY, NODEREPORT_N_REASONS, &r.n_anomalies);
+        r.blocked = get_addresses(
+                a, tree, "held", NODEREPORT_BLOCKED_BY_PEER, NODEREPORT_CONFLICT + 1, &r.n_blocked);
+        r.anomalies =
+                get_addresses(a, tree, "wrong", NODEREPORT_NO_REPLY, NODEREPORT_N_REASONS, &r.n_anomalies);
         get_links(&r, a, tree);
         if (!arena_ok(a))
                 return -ENOMEM;

@@ -87,7 +87,8 @@ static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *
                 kv_list_from_prefixed(o->arena, json_at(meta, "annotations"), object_annotation_prefixes);
 }
 
-static int build_in_arena(struct object **ret, size_t arena_bytes, const struct object_kind *kind, const cJSON *json)
+static int build_in_arena(
+        struct object **ret, size_t arena_bytes, const struct object_kind *kind, const cJSON *json)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(arena_bytes);
         struct object *o = a ? arena_calloc(a, 1, kind->size) : NULL;

@@ -31,7 +31,8 @@ static void check_overlap(struct pool *p, struct pool_range_entry *v, size_t n)
                         continue;
                 object_set_error(&p->error, p->meta.arena,
                         "CIDR \"%.80s\" overlaps with already defined CIDR \"%.80s\"",
-                        p->addresses.v[MAX(v[i - 1].index, v[i].index)], p->addresses.v[MIN(v[i - 1].index, v[i].index)]);
+                        p->addresses.v[MAX(v[i - 1].index, v[i].index)],
+                        p->addresses.v[MIN(v[i - 1].index, v[i].index)]);
                 return;
         }
 }
@@ -138,8 +139,8 @@ static int fill_allocation(struct pool *p, const cJSON *allocation)
         p->namespaces = str_list_field(p->meta.arena, allocation, "namespaces", &p->error);
         duplicate = str_list_find_duplicate(&p->namespaces, p->meta.arena);
         if (duplicate)
-                object_set_error(
-                        &p->error, p->meta.arena, "duplicate definition in namespaces field: \"%s\"", duplicate);
+                object_set_error(&p->error, p->meta.arena, "duplicate definition in namespaces field: \"%s\"",
+                        duplicate);
         r = fill_selectors(&p->ns_selectors, p, allocation, "namespaceSelectors");
         return r < 0 ? r : fill_selectors(&p->service_selectors, p, allocation, "serviceSelectors");
 }

@@ -261,7 +261,8 @@ static int read_values(struct selector_requirement *req, struct arena *a, const 
         return req->values ? 0 : -ENOMEM;
 }
 
-static int read_expression(struct selector_requirement *req, struct arena *a, const cJSON *json, struct err *e)
+static int read_expression(
+        struct selector_requirement *req, struct arena *a, const cJSON *json, struct err *e)
 {
         const char *key = "", *op = "";
         const cJSON *values = NULL;
@@ -398,7 +399,8 @@ static const char *find_duplicate(const char *const *sorted, size_t n)
         return NULL;
 }
 
-static int check_duplicate_expressions(const struct selector *s, struct arena *a, const char *field, struct err *e)
+static int check_duplicate_expressions(
+        const struct selector *s, struct arena *a, const char *field, struct err *e)
 {
         const char **sorted, *duplicate;
 
@@ -412,7 +414,9 @@ static int check_duplicate_expressions(const struct selector *s, struct arena *a
         if (!arena_ok(a))
                 return -ENOMEM;
         duplicate = find_duplicate(sorted, s->n - s->n_labels);
-        return duplicate ? err_set(e, -EINVAL, "duplicate definition of %s expression \"%s\"", field, duplicate) : 0;
+        return duplicate
+                ? err_set(e, -EINVAL, "duplicate definition of %s expression \"%s\"", field, duplicate)
+                : 0;
 }
 
 /* Rejects a list that contains the same selector twice. MetalLB does not treat selectors with the same
@@ -425,7 +429,8 @@ static int check_duplicate_selectors(
 
         for (size_t i = 0; written && i < n; i++) {
                 const char *labels = join_unique(a, v[i]->texts, v[i]->n_labels);
-                const char *expressions = join_unique(a, v[i]->texts + v[i]->n_labels, v[i]->n - v[i]->n_labels);
+                const char *expressions =
+                        join_unique(a, v[i]->texts + v[i]->n_labels, v[i]->n - v[i]->n_labels);
 
                 if (!labels || !expressions)
                         return -ENOMEM;

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ALIGN     _Alignof(max_align_t)
-#define BLOCK_MIN 512
-#define BLOCK_MAX 65536 /* Size limit for growth. A larger request gets a block of its own size. */
-#define TOTAL_MAX ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
-#define USED_FAILED    UINT32_MAX
+#define ALIGN       _Alignof(max_align_t)
+#define BLOCK_MIN   512
+#define BLOCK_MAX   65536 /* Size limit for growth. A larger request gets a block of its own size. */
+#define TOTAL_MAX   ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
+#define USED_FAILED UINT32_MAX
 
 /* A block after the first. All allocations of an arena are numbered as one contiguous byte range, regardless
  * of their block. An "offset" in this file is a position in that range. */
@@ -24,7 +24,8 @@ struct arena_block {
 
 /* Ten thousand arenas can exist at once, so this header is kept small: 16 bytes on 64-bit machines. */
 struct arena {
-        struct arena_block *blocks; /* All blocks except the first, newest first. Allocations go to the newest. */
+        struct arena_block
+                *blocks; /* All blocks except the first, newest first. Allocations go to the newest. */
         uint32_t used; /* Offset of the next free byte, or USED_FAILED after a failed allocation. */
         uint32_t end; /* Offset at which the current block ends. */
         _Alignas(max_align_t) char data[]; /* The first block. */

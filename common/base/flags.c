@@ -78,7 +78,8 @@ static bool parse_int(int *ret, const char *text)
 
 /* Parses @text and stores the value in the flag's field. @origin names the source of the value in error
  * messages: "flag --port" or "$METALLB_PORT". */
-static int store_value(void *options, const struct flag_def *d, const char *text, const char *origin, struct err *e)
+static int store_value(
+        void *options, const struct flag_def *d, const char *text, const char *origin, struct err *e)
 {
         char *field = (char *)options + d->offset;
         bool b;
@@ -128,8 +129,8 @@ static void note_ignored(struct flags_result *result, const char *before, const 
 {
         size_t len = strlen(result->ignored);
 
-        (void)snprintf(result->ignored + len, sizeof(result->ignored) - len, "%s%s%s%s", len ? ", " : "", before,
-                arg, after);
+        (void)snprintf(result->ignored + len, sizeof(result->ignored) - len, "%s%s%s%s", len ? ", " : "",
+                before, arg, after);
 }
 
 struct flags_parser {
@@ -139,8 +140,8 @@ struct flags_parser {
 };
 
 /* Parses the flag at argv[next] and advances past the flag and its value. */
-static int parse_flag(
-        struct flags_parser *parser, struct flags_result *result, void *options, const struct flag_set *set, struct err *e)
+static int parse_flag(struct flags_parser *parser, struct flags_result *result, void *options,
+        const struct flag_set *set, struct err *e)
 {
         const char *arg = parser->argv[parser->next++], *name = arg + 1 + (arg[1] == '-'), *value;
         size_t len = strcspn(name, "=");
@@ -183,7 +184,8 @@ int flags_parse(struct flags_result *ret, void *options, const struct flag_set *
         int r;
 
         assert(set->n_defs <= FLAGS_MAX);
-        while (parser.next < argc && argv[parser.next][0] == '-' && argv[parser.next][1] != '\0' && !result.help) {
+        while (parser.next < argc && argv[parser.next][0] == '-' && argv[parser.next][1] != '\0' &&
+                !result.help) {
                 if (strcmp(argv[parser.next], "--") == 0) {
                         parser.next++;
                         break;

@@ -52,7 +52,8 @@ struct flag_def {
         }
 #define FLAG_INT(name, T, m, initial, env, min, max, help) \
         { \
-                (name), FLAG_TYPE_INT, false, FLAG_OFFSET_(T, m, int), (initial), (env), (min), (max), (help) \
+                (name), FLAG_TYPE_INT, false, FLAG_OFFSET_(T, m, int), (initial), (env), (min), (max), \
+                        (help) \
         }
 #define FLAG_IGNORED(name, is_bool) \
         { \

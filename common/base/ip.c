@@ -73,7 +73,8 @@ static bool parse_v6(uint8_t out[static 16], struct ip_substring t)
                 }
                 if (pos == start)
                         return false;
-                if (pos < t.len && t.p[pos] == '.') { /* The last two groups may be written as a dotted quad. */
+                if (pos < t.len &&
+                        t.p[pos] == '.') { /* The last two groups may be written as a dotted quad. */
                         if (n > 12 || !parse_v4(b + n, (struct ip_substring){ t.p + start, t.len - start }))
                                 return false;
                         n += 4;
@@ -333,8 +334,8 @@ int ip_prefix_parse(struct ip_prefix *ret, const char *text, struct err *e)
         }
         if (!parse_literal(&p.ip, (struct ip_substring){ text, (size_t)(slash - text) }, &was_mapped))
                 return err_set(e, ERR_MALFORMED, "invalid CIDR \"%.100s\": the address is not one", text);
-        if (!parse_prefix_len((struct ip_substring){ slash + 1, strlen(slash + 1) }, was_mapped ? V6_BITS : ip_bits(&p.ip),
-                    &len))
+        if (!parse_prefix_len((struct ip_substring){ slash + 1, strlen(slash + 1) },
+                    was_mapped ? V6_BITS : ip_bits(&p.ip), &len))
                 return err_set(e, ERR_MALFORMED, "invalid CIDR \"%.100s\": the length must be 0 to %u", text,
                         was_mapped ? V6_BITS : ip_bits(&p.ip));
         if (was_mapped) {

@@ -389,6 +389,7 @@ const char *json_time_format(int64_t seconds, char out[static 32])
         /* The modulo operations do not change any value. They prove to the compiler that the output fits in
          * 20 characters. */
         (void)snprintf(out, 32, "%04u-%02u-%02uT%02u:%02u:%02uZ", (unsigned)year % 10000,
-                (unsigned)month % 100, ((unsigned)days + 1) % 100, day_seconds / 3600, day_seconds / 60 % 60, day_seconds % 60);
+                (unsigned)month % 100, ((unsigned)days + 1) % 100, day_seconds / 3600, day_seconds / 60 % 60,
+                day_seconds % 60);
         return out;
 }

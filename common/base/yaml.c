@@ -232,7 +232,8 @@ static int read_scalar(struct yaml_reader *r, const yaml_event_t *ev, cJSON **re
 
 /* ---- Anchors and aliases ---- */
 
-static int add_anchor(struct yaml_reader *r, const yaml_event_t *ev, const yaml_char_t *name, const cJSON *node)
+static int add_anchor(
+        struct yaml_reader *r, const yaml_event_t *ev, const yaml_char_t *name, const cJSON *node)
 {
         struct yaml_anchor *a = &r->anchors[r->n_anchors];
 

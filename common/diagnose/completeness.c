@@ -42,9 +42,11 @@ int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const c
         if (!services && !nodes)
                 return 0;
         if (!file || strlen(file) > FILE_NAME_SHOWN_MAX)
-                return err_set(
-                        e, ERR_MISSING, "the files hold no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`", missing);
-        return err_set(e, ERR_MISSING, "%s holds no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`", file, missing);
+                return err_set(e, ERR_MISSING,
+                        "the files hold no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`",
+                        missing);
+        return err_set(e, ERR_MISSING,
+                "%s holds no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`", file, missing);
 }
 
 int completeness_check_pools(const struct snapshot *s, struct err *e)

@@ -17,7 +17,8 @@ bool completeness_list_is_intact(const cJSON *tree);
 /* Checks that the snapshot contains Services and Nodes, which every cluster has. Only the kinds in @kinds (a
  * bitmask of 1u << enum snapshot_kind) are checked. Returns 0, or ERR_MISSING with a message that says what
  * @file lacks and how to save a cluster. @file is NULL if several files were read. */
-int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const char *file, struct err *e) MUST_CHECK;
+int completeness_check_cluster(
+        const struct snapshot *s, unsigned kinds, const char *file, struct err *e) MUST_CHECK;
 
 /* Returns true if the snapshot was loaded from files that contain no object of @kind. The cluster itself may
  * still have such objects. */

@@ -117,8 +117,8 @@ static bool selects_any_node(const struct l2adv *l, const struct announced_list 
 
 /* Returns true if a valid L2Advertisement selects @pool, the Service and at least one of @nodes. If @nodes is
  * NULL, the node selectors are ignored. */
-static bool is_advertised(const struct service *s, const struct object *pool, const struct announced_list *l2advs,
-        const struct announced_list *nodes)
+static bool is_advertised(const struct service *s, const struct object *pool,
+        const struct announced_list *l2advs, const struct announced_list *nodes)
 {
         for (size_t i = 0; i < l2advs->n; i++) {
                 const struct l2adv *l = l2adv_of(l2advs->v[i]);
@@ -157,7 +157,8 @@ static const struct object *find_unadvertised_pool(
         return found;
 }
 
-bool announced_check_partial(struct announced_result *ret, const struct service *s, const struct announced_lists *l)
+bool announced_check_partial(
+        struct announced_result *ret, const struct service *s, const struct announced_lists *l)
 {
         for (size_t i = 0; i < s->n_ingress && l->pools.known && l->l2advs.known; i++) {
                 const struct object *pool;
@@ -172,7 +173,8 @@ bool announced_check_partial(struct announced_result *ret, const struct service 
                 has_l2adv = is_advertised(s, pool, &l->l2advs, NULL);
                 ret->reason = has_l2adv ? "NoNode" : "NoAdvertisement";
                 append_message(ret, ", but not %s: no L2Advertisement of pool \"%s\" %stakes this Service%s",
-                        s->ingress[i].ip, pool->name, has_l2adv ? "that " : "", has_l2adv ? " selects a node" : "");
+                        s->ingress[i].ip, pool->name, has_l2adv ? "that " : "",
+                        has_l2adv ? " selects a node" : "");
                 return true;
         }
         return false;
@@ -269,7 +271,8 @@ static int collect_nodes(struct announced_speakers *to, const struct model *m)
                 n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
                 to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
                 r = s->report ? copy_ifaces(to, n, s->report) : 0;
-                to->reachable[to->n_nodes] = copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
+                to->reachable[to->n_nodes] =
+                        copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
         }
         return r;
 }
@@ -289,7 +292,8 @@ static int collect_selftest_failures(struct announced_speakers *to, struct model
                 for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++) {
                         const struct nodereport_address *x = &s->report->anomalies[k];
 
-                        to->failures[to->n_failures++] = (struct announced_selftest_failure){ x->ip, x->reason,
+                        to->failures[to->n_failures++] = (struct announced_selftest_failure){ x->ip,
+                                x->reason,
                                 arena_dup(to->arena, x->reason == NODEREPORT_KERNEL ? s->node : x->node),
                                 arena_dup(to->arena, diagnose_describe_selftest(m, s, x)) };
                 }
@@ -367,10 +371,12 @@ static size_t find_first_failure(const struct announced_speakers *s, const struc
 }
 
 /* Returns the node in @nodes that the failure applies to, or NULL if the IP has moved since the report. */
-static const char *affected_node(const struct announced_selftest_failure *failure, const char *const *nodes, size_t n)
+static const char *affected_node(
+        const struct announced_selftest_failure *failure, const char *const *nodes, size_t n)
 {
         for (size_t i = 0; i < n; i++)
-                if (failure->node[0] == '\0' || (strcmp(failure->node, nodes[i]) == 0) == (failure->kind != NODEREPORT_KERNEL))
+                if (failure->node[0] == '\0' ||
+                        (strcmp(failure->node, nodes[i]) == 0) == (failure->kind != NODEREPORT_KERNEL))
                         return nodes[i];
         return NULL;
 }
@@ -389,17 +395,18 @@ static bool is_on_subnet(const struct announced_node *n, const struct ip *ip)
 static bool is_split_brain(
         const struct announced_speakers *speakers, const struct ip *ip, const char *a, const char *b)
 {
-        const struct announced_node *x = announced_find_node(speakers, a), *y = announced_find_node(speakers, b);
+        const struct announced_node *x = announced_find_node(speakers, a),
+                                    *y = announced_find_node(speakers, b);
 
         if (!x || !y ||
-                !model_is_partitioned(
-                        speakers->reachable, speakers->n_nodes, (size_t)(x - speakers->nodes), (size_t)(y - speakers->nodes)))
+                !model_is_partitioned(speakers->reachable, speakers->n_nodes, (size_t)(x - speakers->nodes),
+                        (size_t)(y - speakers->nodes)))
                 return false;
         return x->ifaces_incomplete || y->ifaces_incomplete || is_on_subnet(x, ip) == is_on_subnet(y, ip);
 }
 
-static bool check_split_brain(struct announced_result *ret, const struct announced_speakers *speakers, const char *address,
-        const struct ip *ip, const char *const *nodes, size_t n)
+static bool check_split_brain(struct announced_result *ret, const struct announced_speakers *speakers,
+        const char *address, const struct ip *ip, const char *const *nodes, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 for (size_t k = i + 1; k < n; k++) {
@@ -430,10 +437,11 @@ bool announced_check_network(struct announced_result *ret, const struct service 
                                 break;
                         if (!node)
                                 continue;
-                        *ret = (struct announced_result){
-                                .reason = failure->kind == NODEREPORT_NO_REPLY ? "NobodyAnswers" : "AnotherAnswers"
-                        };
-                        append_message(ret, "%s is announced by %s, but %s", s->ingress[i].ip, node, failure->message);
+                        *ret = (struct announced_result){ .reason = failure->kind == NODEREPORT_NO_REPLY
+                                        ? "NobodyAnswers"
+                                        : "AnotherAnswers" };
+                        append_message(ret, "%s is announced by %s, but %s", s->ingress[i].ip, node,
+                                failure->message);
                         return true;
                 }
         }

@@ -49,13 +49,15 @@ DEFINE_CLEANUP(struct announced_context, announced_free);
 
 /* Explains why no node announces @s, which must have an IP. Returns 0, -ENOENT if @s is not in the list of
  * Services, or -ENOMEM. */
-int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret) MUST_CHECK;
+int announced_diagnose(
+        struct announced_context *a, const struct service *s, struct announced_result *ret) MUST_CHECK;
 /* Sets @ret to the reason "Announced" and a message that names @nodes, which must be sorted and not empty. */
 void announced_format_nodes(struct announced_result *ret, const char *const *nodes, size_t n);
 /* Checks whether one of the Service's IPs has no L2Advertisement, or none that selects a node. If so, changes
  * the reason, appends the cause to the message from announced_format_nodes() and returns true. Reads only the
  * nodes, pools and L2Advertisements in @l. */
-bool announced_check_partial(struct announced_result *ret, const struct service *s, const struct announced_lists *l);
+bool announced_check_partial(
+        struct announced_result *ret, const struct service *s, const struct announced_lists *l);
 
 /* A speaker's report that the announcing node is not the only host that replies for an IP, or does not
  * reply. */

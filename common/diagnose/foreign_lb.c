@@ -18,7 +18,9 @@ static int fill(struct object *o, const cJSON *json)
 
 int foreign_lb_decode_manager(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill };
+        static const struct object_kind kind = {
+                .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill
+        };
 
         return object_build(ret, &kind, json);
 }
@@ -80,13 +82,15 @@ static bool is_node_ip(const struct snapshot *s, const char *text)
 
 const char *foreign_lb_describe(struct model *m, const struct model_service *s)
 {
-        const char *manager = manager_of(m->snap, &s->object->meta), *author = balancer_name(manager), *ingress_text = "";
+        const char *manager = manager_of(m->snap, &s->object->meta), *author = balancer_name(manager),
+                   *ingress_text = "";
         bool all_node_ips = s->object->n_ingress > 0, has_hostname = false;
 
         for (size_t i = 0; i < s->object->n_ingress; i++) {
                 const struct service_ingress *in = &s->object->ingress[i];
 
-                ingress_text = arena_printf(m->arena, "%s%s%s", ingress_text, i ? ", " : "", in->ip[0] ? in->ip : in->hostname);
+                ingress_text = arena_printf(
+                        m->arena, "%s%s%s", ingress_text, i ? ", " : "", in->ip[0] ? in->ip : in->hostname);
                 has_hostname |= in->hostname[0] != '\0' && in->ip[0] == '\0';
                 all_node_ips &= is_node_ip(m->snap, in->ip);
         }
@@ -98,8 +102,9 @@ const char *foreign_lb_describe(struct model *m, const struct model_service *s)
                 return arena_printf(m->arena, "its status holds %s%s, which %s wrote",
                         all_node_ips ? "node addresses " : "", ingress_text, author);
         if (all_node_ips)
-                return arena_printf(
-                        m->arena, "its status holds node addresses %s, as ServiceLB of k3s writes them", ingress_text);
-        return has_hostname ? arena_printf(m->arena, "its status holds %s, as controllers of clouds write it", ingress_text)
-                    : NULL;
+                return arena_printf(m->arena,
+                        "its status holds node addresses %s, as ServiceLB of k3s writes them", ingress_text);
+        return has_hostname ? arena_printf(m->arena, "its status holds %s, as controllers of clouds write it",
+                                      ingress_text)
+                            : NULL;
 }

@@ -8,7 +8,7 @@
 
 /* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
  * bytes. */
-#define NAMES_MAX 8
+#define NAMES_MAX    8
 #define NAME_LEN_MAX 63
 
 /* ---- Building messages ---- */
@@ -91,7 +91,8 @@ static bool pool_exists(const struct diagnose_l2adv_input *in, const char *name)
         return false;
 }
 
-static void report_unknown_pools(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
+static void report_unknown_pools(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_input *in,
+        const struct l2adv *l2adv)
 {
         struct l2adv_name_list l = { .result = result };
 
@@ -107,7 +108,8 @@ static void report_unknown_pools(struct diagnose_l2adv_result *result, const str
 
 /* Returns true if the speakers of all selected nodes have reported their interfaces and none of them has
  * @interface. */
-static bool iface_is_missing(const struct diagnose_l2adv_input *in, const struct l2adv *l2adv, const char *interface)
+static bool iface_is_missing(
+        const struct diagnose_l2adv_input *in, const struct l2adv *l2adv, const char *interface)
 {
         bool any = false;
 
@@ -131,7 +133,8 @@ static bool has_some_interface(const struct diagnose_l2adv_input *in, const stru
         return l2adv->interfaces.n == 0;
 }
 
-static void report_missing_ifaces(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
+static void report_missing_ifaces(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_input *in,
+        const struct l2adv *l2adv)
 {
         struct l2adv_name_list l = { .result = result };
 
@@ -145,7 +148,8 @@ static void report_missing_ifaces(struct diagnose_l2adv_result *result, const st
         end_names(&l);
 }
 
-void diagnose_l2adv(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
+void diagnose_l2adv(
+        struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
         struct l2adv_name_list l = { .result = ret };
         bool any = false;
@@ -187,7 +191,8 @@ void diagnose_l2adv(struct diagnose_l2adv_result *ret, const struct diagnose_l2a
 
 /* ---- Selectors that match nothing yet ---- */
 
-void diagnose_l2adv_add_unmatched(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched)
+void diagnose_l2adv_add_unmatched(
+        struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched)
 {
         struct l2adv_name_list l = { .result = result };
         const char *sep = result->message[0] != '\0' ? "; " : "";
@@ -201,7 +206,8 @@ void diagnose_l2adv_add_unmatched(struct diagnose_l2adv_result *result, const st
                 add_name(&l, "there is no namespace yet called ", unmatched->namespaces.v[i]);
         end_names(&l);
         if (unmatched->ns_selectors)
-                append_message(result, "%sno namespace matches its namespaceSelectors yet", l.n > 0 ? "; " : "");
+                append_message(
+                        result, "%sno namespace matches its namespaceSelectors yet", l.n > 0 ? "; " : "");
         if (unmatched->service_selectors)
                 append_message(result, "%sno Service of type LoadBalancer matches its serviceSelectors yet",
                         l.n > 0 || unmatched->ns_selectors ? "; " : "");
@@ -221,7 +227,8 @@ static enum l2adv_usability classify_l2adv(const struct diagnose_l2adv_input *in
         return has_some_interface(in, l2adv) ? USABLE : NO_INTERFACE;
 }
 
-void diagnose_l2adv_pool(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
+void diagnose_l2adv_pool(
+        struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
 {
         static const char *const prefix[N_USABILITIES] = { "by L2Advertisements ",
                 "; invalid: ", "; without a node: ", "; without an interface: " };
@@ -242,6 +249,7 @@ void diagnose_l2adv_pool(struct diagnose_l2adv_result *ret, const struct diagnos
                 if (l.n > 0)
                         return;
                 begin_problem(ret, "NotAdvertised");
-                append_message(ret, "nobody answers for its addresses: no L2Advertisement that works selects it");
+                append_message(
+                        ret, "nobody answers for its addresses: no L2Advertisement that works selects it");
         }
 }

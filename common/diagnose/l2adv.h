@@ -39,7 +39,8 @@ struct diagnose_l2adv_result {
  * - "NoNodes": no node is selected.
  * - "UnknownPools": some of the named pools do not exist.
  * - "UnknownInterfaces": a named interface exists on none of the selected nodes. */
-void diagnose_l2adv(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv);
+void diagnose_l2adv(
+        struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv);
 
 struct diagnose_l2adv_unmatched { /* Parts of a spec that match nothing yet. These are not errors. */
         struct str_list namespaces; /* Namespaces that are named but do not exist. */
@@ -47,8 +48,10 @@ struct diagnose_l2adv_unmatched { /* Parts of a spec that match nothing yet. The
 };
 /* Appends the unmatched parts to the message. A successful result stays successful, but its reason becomes
  * "Waiting". */
-void diagnose_l2adv_add_unmatched(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched);
+void diagnose_l2adv_add_unmatched(
+        struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched);
 
 /* Checks whether any node would announce the IPs of @pool. The reason is "Advertised" or "NotAdvertised".
  * in->pools is not read. */
-void diagnose_l2adv_pool(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool);
+void diagnose_l2adv_pool(
+        struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool);

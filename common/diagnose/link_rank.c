@@ -104,7 +104,8 @@ enum link_rank_state link_rank_classify(
         return s.up[0] > 0 ? LINK_RANK_OFF_SUBNET : LINK_RANK_DOWN;
 }
 
-const char *link_rank_down_ifaces(struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
+const char *link_rank_down_ifaces(
+        struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
 {
         const struct nodereport *r = m->speakers[node].report;
         const char *text = "";
@@ -114,7 +115,8 @@ const char *link_rank_down_ifaces(struct model *m, const struct model_election *
                 return "";
         s = count_ifaces(r, e, node, ip);
         for (size_t i = 0; i < r->n_links; i++)
-                if (iface_is_allowed(e, node, r->links[i].name) && (s.n[1] == 0 || is_on_subnet(&r->links[i], ip)))
+                if (iface_is_allowed(e, node, r->links[i].name) &&
+                        (s.n[1] == 0 || is_on_subnet(&r->links[i], ip)))
                         text = arena_printf(m->arena, "%s%s%s", text, text[0] ? ", " : "", r->links[i].name);
         return text;
 }
@@ -124,7 +126,8 @@ const char *link_rank_successor(const struct model *m, const struct model_electi
         size_t best = SIZE_MAX;
 
         for (size_t i = 0; i < m->tables->n_nodes && !m->speakers[e->result.chosen].is_legacy; i++)
-                if (e->node_results[i].rank > 0 && !m->speakers[i].is_legacy && link_rank_classify(m, e, ip, i) < LINK_RANK_DOWN &&
+                if (e->node_results[i].rank > 0 && !m->speakers[i].is_legacy &&
+                        link_rank_classify(m, e, ip, i) < LINK_RANK_DOWN &&
                         (best == SIZE_MAX || e->node_results[i].rank < e->node_results[best].rank))
                         best = i;
         return best == SIZE_MAX ? NULL : m->tables->nodes[best].name;
@@ -169,8 +172,8 @@ bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip)
 
 enum { GROUP_ON_SUBNET, GROUP_OFF_SUBNET, GROUP_LEGACY };
 
-int link_rank_reorder(
-        struct model *m, struct model_election *e, struct elect_node_result *node_results, const struct ip *ip)
+int link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
+        const struct ip *ip)
 {
         size_t n = m->tables->n_nodes, first = e->result.chosen, *by_rank;
         uint32_t next = 1;
@@ -185,15 +188,16 @@ int link_rank_reorder(
         for (int group = GROUP_ON_SUBNET; group <= GROUP_LEGACY; group++)
                 for (size_t rank = 1; rank <= e->result.n_candidates; rank++) {
                         size_t i = by_rank[rank];
-                        enum link_rank_state l = m->speakers[i].is_legacy ? LINK_RANK_OK : link_rank_classify(m, e, ip, i);
+                        enum link_rank_state l =
+                                m->speakers[i].is_legacy ? LINK_RANK_OK : link_rank_classify(m, e, ip, i);
 
                         if (l == LINK_RANK_NO_IFACE)
                                 node_results[i].rank = 0;
                         if (l == LINK_RANK_NO_IFACE ||
                                 group !=
-                                        (m->speakers[i].is_legacy                  ? GROUP_LEGACY
+                                        (m->speakers[i].is_legacy                   ? GROUP_LEGACY
                                                         : l == LINK_RANK_OFF_SUBNET ? GROUP_OFF_SUBNET
-                                                                                : GROUP_ON_SUBNET))
+                                                                                    : GROUP_ON_SUBNET))
                                 continue;
                         /* Legacy speakers defer to the election winner even if it cannot announce. */
                         if (group == GROUP_LEGACY && next == 1)

@@ -21,7 +21,8 @@ enum link_rank_state link_rank_classify(
         const struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
 /* Returns the names of the interfaces without carrier ("eth0, eth1") if the state is LINK_RANK_DOWN,
  * otherwise "". The string is allocated in m->arena. */
-const char *link_rank_down_ifaces(struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
+const char *link_rank_down_ifaces(
+        struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
 /* Returns the node that takes over the IP when the chosen node has no carrier: the highest-ranked non-legacy
  * speaker with a working interface. Returns NULL if there is none. */
 const char *link_rank_successor(const struct model *m, const struct model_election *e, const struct ip *ip);
@@ -36,7 +37,8 @@ bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip);
 
 /* Returns true if one network segment may see announcements of @ip from both speakers. Returns false if only
  * one of them is on the IP's subnet. */
-bool link_rank_same_segment(const struct model_speaker *a, const struct model_speaker *b, const struct ip *ip);
+bool link_rank_same_segment(
+        const struct model_speaker *a, const struct model_speaker *b, const struct ip *ip);
 
 /* Applies the rules at the top of this file to the election @e: updates the ranks in @node_results and the
  * chosen node. A node with none of the allowed interfaces gets rank 0. If that applies to all candidates, the

@@ -283,7 +283,9 @@ static int add_claims(struct model *m, struct model_service *s)
 
                 if (!address)
                         return -ENOMEM;
-                *c = (struct model_claim){ .ip = ips[i], .service = s, .address = address, .next = address->claims };
+                *c = (struct model_claim){
+                        .ip = ips[i], .service = s, .address = address, .next = address->claims
+                };
                 address->claims = c;
         }
         return 0;
@@ -446,7 +448,8 @@ static int fill_claims(struct model *m, const struct model_address *address, con
         for (const struct model_claim *c = address->claims; c; c = c->next, n++) {
                 const struct elect_l2adv **l2advs =
                         arena_calloc(m->arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
-                uint64_t *local = arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
+                uint64_t *local =
+                        arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
 
                 if (!arena_ok(m->arena))
                         return -ENOMEM;
@@ -456,8 +459,8 @@ static int fill_claims(struct model *m, const struct model_address *address, con
                         claims[n].any_endpoint = true;
                         memset(local, 0xff, ELECT_BITMAP_WORDS(m->tables->n_nodes) * sizeof(*local));
                 }
-                for (const struct model_endpoints *e = c->service->endpointslices; e && claims[n].local_policy;
-                        e = e->next)
+                for (const struct model_endpoints *e = c->service->endpointslices;
+                        e && claims[n].local_policy; e = e->next)
                         claim_mark_local_endpoints(m->cluster, e->eps, local);
                 if (n == 0 || ip_cmp(&c->service->claims->ip, key) < 0)
                         *key = c->service->claims->ip;
@@ -617,7 +620,8 @@ int model_replan(struct model *m, struct model_service *s)
 }
 
 /* Undoes a trial allocation by restoring the Service's real IPs from @allocation. */
-static int restore_allocation(struct model *m, const struct model_service *s, const struct ipam_assignment *allocation)
+static int restore_allocation(
+        struct model *m, const struct model_service *s, const struct ipam_assignment *allocation)
 {
         CLEANUP(arena_freep) struct arena *a = NULL;
         const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);

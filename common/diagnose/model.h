@@ -91,7 +91,8 @@ struct model {
         struct model_address *addresses; /* Hash table, keyed by IP. */
         struct ipam *ipam; /* Set by model_load_ipam(). */
         bool is_allocated;
-        const struct model_service *only_service; /* If not NULL, allocation is simulated for this Service only. */
+        const struct model_service
+                *only_service; /* If not NULL, allocation is simulated for this Service only. */
 };
 
 /* Builds the model. @s is borrowed and must be sealed. Returns 0 or -ENOMEM. */
@@ -111,8 +112,7 @@ struct model_election {
 
 /* Runs the speaker's election for @address, including the link ranking of link_rank.h. The result is
  * allocated in the model's arena. Returns 0 or -ENOMEM. */
-int model_elect(
-        struct model *m, const struct model_address *address, struct model_election *ret) MUST_CHECK;
+int model_elect(struct model *m, const struct model_address *address, struct model_election *ret) MUST_CHECK;
 /* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
  * it. */
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);

@@ -7,7 +7,8 @@
  * user has created in another namespace are called "misplaced". */
 #include "common/diagnose/snapshot.h"
 
-#define NAMESPACE_DEFAULT_INSTALL "metallb-system" /* Used if the namespace is neither specified nor detected. */
+#define NAMESPACE_DEFAULT_INSTALL \
+        "metallb-system" /* Used if the namespace is neither specified nor detected. */
 
 /* Returns the namespace with the most ConfigurationStates. If there are none, the following are tried in
  * order: controller and speaker Pods, ServiceL2Statuses, pools, L2Advertisements. The result is borrowed from

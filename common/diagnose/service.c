@@ -81,7 +81,8 @@ struct diagnose_name_list {
 static void add_name(struct diagnose_name_list *l, const char *name)
 {
         if (l->n < NAMES_MAX)
-                l->text = arena_printf(l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
+                l->text =
+                        arena_printf(l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
         l->n++;
 }
 
@@ -92,7 +93,8 @@ static const char *names_text(const struct diagnose_name_list *l)
         return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
 }
 
-static struct diagnose_name_list nodes_with_status(struct model *m, const struct elect_node_result *node_results, enum elect_node_status status)
+static struct diagnose_name_list nodes_with_status(
+        struct model *m, const struct elect_node_result *node_results, enum elect_node_status status)
 {
         struct diagnose_name_list l = { .model = m };
 
@@ -103,7 +105,8 @@ static struct diagnose_name_list nodes_with_status(struct model *m, const struct
 }
 
 /* Returns a clause that explains why the nodes in @l are not candidates. */
-static const char *describe_ineligible(struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
+static const char *describe_ineligible(
+        struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
 {
         const char *names = names_text(l);
         bool one = l->n == 1;
@@ -116,7 +119,8 @@ static const char *describe_ineligible(struct model *m, enum elect_node_status s
         case ELECT_EXCLUDED:
                 return arena_printf(
                         m->arena, "%s %s the label " NODE_EXCLUDE_LABEL, names, one ? "carries" : "carry");
-        case ELECT_NOT_COVERED: return arena_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
+        case ELECT_NOT_COVERED:
+                return arena_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
         case ELECT_NO_LOCAL_ENDPOINT:
                 return arena_printf(
                         m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
@@ -127,8 +131,8 @@ static const char *describe_ineligible(struct model *m, enum elect_node_status s
 static const char *describe_no_speaker(struct model *m)
 {
         if (m->n_speaker_pods > 0)
-                return arena_printf(m->arena, "no speaker is ready (%zu pod%s, in namespace %s)", m->n_speaker_pods,
-                        m->n_speaker_pods == 1 ? "" : "s", m->snap->ns);
+                return arena_printf(m->arena, "no speaker is ready (%zu pod%s, in namespace %s)",
+                        m->n_speaker_pods, m->n_speaker_pods == 1 ? "" : "s", m->snap->ns);
         if (snapshot_knows(m->snap, SNAP_POD))
                 return arena_printf(m->arena, "no speaker runs: namespace %s has no pod of one", m->snap->ns);
         return "no living speaker is known";
@@ -146,7 +150,8 @@ static const char *describe_no_candidate(struct model *m, const struct elect_nod
                 struct diagnose_name_list l = nodes_with_status(m, node_results, status);
 
                 if (l.n > 0)
-                        text = arena_printf(m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
+                        text = arena_printf(m->arena, "%s%s%s", text, text[0] ? "; " : "",
+                                describe_ineligible(m, status, &l));
         }
         return arena_printf(m->arena, "no node can: %s", text);
 }
@@ -170,7 +175,8 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
 }
 
 /* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
-static const char *describe_link_problem(struct model *m, const struct diagnose_address_result *a, size_t node)
+static const char *describe_link_problem(
+        struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const char *down, *name = m->tables->nodes[node].name;
 
@@ -179,8 +185,8 @@ static const char *describe_link_problem(struct model *m, const struct diagnose_
                  * nodes. */
                 return a->election.node_results[node].rank > 0
                         ? arena_printf(m->arena, "node %s has none of the interfaces it may use", name)
-                        : arena_printf(
-                                  m->arena, "%s%s", a->announcer[0] ? "" : "no node can: ", describe_no_interface(m, a));
+                        : arena_printf(m->arena, "%s%s",
+                                  a->announcer[0] ? "" : "no node can: ", describe_no_interface(m, a));
         down = link_rank_down_ifaces(m, &a->election, &a->claim->ip, node);
         return down[0] ? arena_printf(m->arena, "link %s of node %s is down", down, name) : NULL;
 }
@@ -193,8 +199,9 @@ static const char *describe_mac(struct model *m, const uint8_t mac[static 6])
 
                 for (size_t k = 0; r && k < r->n_links; k++)
                         if (memcmp(r->links[k].mac, mac, 6) == 0)
-                                return arena_printf(m->arena, "MAC %s (node %s, %s)", diagnose_format_mac(m->arena, mac),
-                                        m->speakers[i].node, r->links[k].name);
+                                return arena_printf(m->arena, "MAC %s (node %s, %s)",
+                                        diagnose_format_mac(m->arena, mac), m->speakers[i].node,
+                                        r->links[k].name);
         }
         return arena_printf(m->arena, "foreign MAC %s", diagnose_format_mac(m->arena, mac));
 }
@@ -215,7 +222,8 @@ const char *diagnose_describe_selftest(
                         "the kernel of %s answers for it too: it has it on %s, and strictARP is off", s->node,
                         failure->iface);
         return arena_printf(m->arena, "%s answers for it%s (%s)", describe_mac(m, failure->mac),
-                failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead of the announcing node", describe_observer(m, s, failure));
+                failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead of the announcing node",
+                describe_observer(m, s, failure));
 }
 
 /* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not
@@ -240,7 +248,8 @@ static const char *describe_conflict(struct model *m, const struct ip *ip, const
 
 /* Returns true if a self-test failure no longer applies now that @node announces the IP: the IP has moved, or
  * the node whose kernel replied has become the announcer. */
-static bool failure_is_stale(const struct model_speaker *s, const struct nodereport_address *x, const char *node)
+static bool failure_is_stale(
+        const struct model_speaker *s, const struct nodereport_address *x, const char *node)
 {
         if (x->reason == NODEREPORT_KERNEL)
                 return strcmp(s->node, node) == 0;
@@ -260,7 +269,8 @@ static const char *describe_worst_selftest_failure(struct model *m, const struct
                 for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++) {
                         const struct nodereport_address *x = &s->report->anomalies[k];
 
-                        if (!ip_equal(&x->ip, ip) || failure_is_stale(s, x, node) || (worst && x->reason <= worst->reason))
+                        if (!ip_equal(&x->ip, ip) || failure_is_stale(s, x, node) ||
+                                (worst && x->reason <= worst->reason))
                                 continue;
                         worst = x;
                         by = s;
@@ -279,8 +289,8 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
         n_reachable = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
         n_reachable -= n_reachable > 0; /* Do not count the speaker itself. */
         return 2 * n_reachable < others
-                ? arena_printf(m->arena, "%s hears %zu of %zu other speakers: TCP and UDP 7946 open?", subject, n_reachable,
-                          others)
+                ? arena_printf(m->arena, "%s hears %zu of %zu other speakers: TCP and UDP 7946 open?",
+                          subject, n_reachable, others)
                 : NULL;
 }
 
@@ -294,7 +304,8 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
                 for (size_t i = 0; i < e->eps->n_nodes; i++)
                         not_usable += e->eps->nodes[i].not_usable;
         if (not_usable > 0)
-                return arena_printf(ctx->model->arena, "the Service has no ready endpoint (%zu not ready)", not_usable);
+                return arena_printf(
+                        ctx->model->arena, "the Service has no ready endpoint (%zu not ready)", not_usable);
         if (ctx->service->selector.n == 0)
                 return "the Service has no endpoint: it has no selector, and nobody made an EndpointSlice for it";
         return "the Service has no endpoint: no running pod matches its selector";
@@ -308,9 +319,10 @@ static const char *describe_invalid_l2adv(struct model *m, const struct cluster_
         {
                 const struct l2adv *l = l2adv_of(o);
 
-                if ((l->error || l->has_invalid_selector) && (l->pool_selectors.n > 0 || l2adv_selects_pool(l, *pool->object)))
-                        return arena_printf(
-                                m->arena, "; L2Advertisement %s is invalid: %s", o->name, l2adv_config_error(l));
+                if ((l->error || l->has_invalid_selector) &&
+                        (l->pool_selectors.n > 0 || l2adv_selects_pool(l, *pool->object)))
+                        return arena_printf(m->arena, "; L2Advertisement %s is invalid: %s", o->name,
+                                l2adv_config_error(l));
         }
         return "";
 }
@@ -348,7 +360,8 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
                 diagnose_describe_misplaced(ctx->model, SNAP_AD), describe_invalid_l2adv(ctx->model, pool));
 }
 
-static const char *describe_not_announced(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static const char *describe_not_announced(
+        struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         switch (a->reason) {
         case ELECT_IP_NOT_ALLOWED:
@@ -356,11 +369,13 @@ static const char *describe_not_announced(struct diagnose_context *ctx, const st
                         return "it is an address of a node, which answers for it itself";
                 return completeness_files_lack(ctx->model->snap, SNAP_POOL)
                         ? "the files hold no IPAddressPool"
-                        : arena_printf(ctx->model->arena, "no IPAddressPool holds it%s", diagnose_describe_misplaced(ctx->model, SNAP_POOL));
+                        : arena_printf(ctx->model->arena, "no IPAddressPool holds it%s",
+                                  diagnose_describe_misplaced(ctx->model, SNAP_POOL));
         case ELECT_NO_ENDPOINTS: return describe_no_endpoints(ctx);
         case ELECT_NO_ADVERTISEMENT: return describe_no_l2adv(ctx, a->election.pool);
         case ELECT_NO_CANDIDATE:
-                return arena_printf(ctx->model->arena, "%s%s", describe_no_candidate(ctx->model, a->election.node_results),
+                return arena_printf(ctx->model->arena, "%s%s",
+                        describe_no_candidate(ctx->model, a->election.node_results),
                         describe_invalid_l2adv(ctx->model, a->election.pool));
         case ELECT_SHARED_WITH_SELECTOR: return describe_sharing_conflict(ctx, a->election.pool);
         default: return elect_reason_message(a->reason);
@@ -369,7 +384,8 @@ static const char *describe_not_announced(struct diagnose_context *ctx, const st
 
 bool diagnose_is_joining(const struct nodereport *r)
 {
-        return r->has_memberlist && !r->joined && r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT] <= 1;
+        return r->has_memberlist && !r->joined &&
+                r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT] <= 1;
 }
 
 /* Uses the elected speaker's report to explain why it does not announce @ip yet. */
@@ -378,7 +394,8 @@ static const char *describe_delay(struct model *m, const struct nodereport *r, c
         for (size_t i = 0; r && i < r->n_blocked; i++)
                 if (ip_equal(&r->blocked[i].ip, ip) && r->blocked[i].reason == NODEREPORT_BLOCKED_BY_PEER)
                         return arena_printf(m->arena, "another node still answers for it, %s",
-                                r->blocked[i].node[0] ? r->blocked[i].node : diagnose_format_mac(m->arena, r->blocked[i].mac));
+                                r->blocked[i].node[0] ? r->blocked[i].node
+                                                      : diagnose_format_mac(m->arena, r->blocked[i].mac));
         if (r && r->has_memberlist && r->leaving)
                 return "its speaker is ending";
         if (r && diagnose_is_joining(r))
@@ -390,7 +407,8 @@ static const char *describe_delay(struct model *m, const struct nodereport *r, c
 
 /* Returns another node that announces the IP on the same network segment because it cannot reach the
  * announcer (split brain), or NULL. */
-static const char *find_conflicting_peer(const struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static const char *find_conflicting_peer(
+        const struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         const struct model_speaker *by = model_find_speaker(ctx->model, a->announcer);
         const struct model_service *s = ctx->result->service;
@@ -399,8 +417,8 @@ static const char *find_conflicting_peer(const struct diagnose_context *ctx, con
                 const struct model_speaker *x = model_find_speaker(ctx->model, s->announcers[i]);
 
                 if (x && x->alive && x != by &&
-                        model_is_partitioned(ctx->model->reachable, ctx->model->tables->n_nodes, (size_t)(x - ctx->model->speakers),
-                                (size_t)(by - ctx->model->speakers)) &&
+                        model_is_partitioned(ctx->model->reachable, ctx->model->tables->n_nodes,
+                                (size_t)(x - ctx->model->speakers), (size_t)(by - ctx->model->speakers)) &&
                         link_rank_same_segment(x, by, &a->claim->ip))
                         return x->node;
         }
@@ -432,20 +450,25 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
         const struct model_speaker *s = model_find_speaker(m, a->elected);
         const char *link = describe_link_problem(m, a, a->election.result.chosen);
         const char *conflict = describe_conflict(m, &a->claim->ip, a->announcer);
-        const char *failure = describe_worst_selftest_failure(m, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
+        const char *failure = describe_worst_selftest_failure(
+                m, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
         const char *peer = find_conflicting_peer(ctx, a), *successor = NULL;
-        bool announcers_known = snapshot_knows(m->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
+        bool announcers_known =
+                snapshot_knows(m->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
 
         if (link)
                 successor = link_rank_successor(m, &a->election, &a->claim->ip);
 
         if (peer)
-                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, a->announcer, peer));
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, a->announcer, peer));
         else if (conflict)
-                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "%s is not announced: %s", a->text, conflict));
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s is not announced: %s", a->text, conflict));
         else if (failure && a->announcer[0] != '\0')
                 add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer, failure));
+                        arena_printf(
+                                m->arena, "%s is announced by %s, but %s", a->text, a->announcer, failure));
         else if (failure)
                 add_finding(ctx, DIAGNOSE_ERROR,
                         arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected, failure));
@@ -453,7 +476,8 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
                 add_finding(ctx, DIAGNOSE_ERROR, ctx->result->service->network_problem);
         else if (a->announcer[0] == '\0' && successor && announcers_known)
                 add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s, so it belongs to %s, but %s", a->text, link, successor,
+                        arena_printf(m->arena, "%s: %s, so it belongs to %s, but %s", a->text, link,
+                                successor,
                                 describe_delay(m, model_find_speaker(m, successor)->report, &a->claim->ip)));
         else if (a->announcer[0] == '\0' && successor)
                 add_finding(ctx, DIAGNOSE_WARNING,
@@ -461,19 +485,23 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
                                 "%s: %s, so it belongs to %s; whether %s announces it is not known", a->text,
                                 link, successor, successor));
         else if (a->announcer[0] == '\0' && link)
-                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "%s is not announced: %s", a->text, link));
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s is not announced: %s", a->text, link));
         else if (a->announcer[0] == '\0' && lacks_status_reporting(m, s))
                 add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s belongs to %s, whose speaker does not say what it announces",
-                                a->text, a->elected));
+                        arena_printf(m->arena,
+                                "%s belongs to %s, whose speaker does not say what it announces", a->text,
+                                a->elected));
         else if (a->announcer[0] == '\0' && announcers_known)
                 add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected,
                                 describe_delay(m, s ? s->report : NULL, &a->claim->ip)));
         else if (a->announcer[0] == '\0')
-                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s belongs to %s", a->text, a->elected));
+                add_finding(
+                        ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s belongs to %s", a->text, a->elected));
         else if (strcmp(a->announcer, a->elected) == 0 && !link)
-                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer));
+                add_finding(ctx, DIAGNOSE_OK,
+                        arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer));
         else if (link)
                 add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer, link));
@@ -486,7 +514,8 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
 /* Adds notes about nodes that would be candidates if they were not excluded, down or without a link. */
 static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE, ELECT_NO_SPEAKER };
+        static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE,
+                ELECT_NO_SPEAKER };
         struct model *m = ctx->model;
         struct diagnose_name_list without_link = { .model = m };
         const char *link = NULL;
@@ -499,14 +528,16 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
         }
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct elect_node_result *p = &a->election.node_results[i];
-                const char *text = p->status == ELECT_ELIGIBLE && p->rank > 0 ? describe_link_problem(m, a, i) : NULL;
+                const char *text =
+                        p->status == ELECT_ELIGIBLE && p->rank > 0 ? describe_link_problem(m, a, i) : NULL;
 
                 if (text)
                         add_name(&without_link, m->tables->nodes[i].name);
                 link = text ? text : link;
         }
         if (without_link.n > 1)
-                link = arena_printf(m->arena, "%s have no link that could carry it", names_text(&without_link));
+                link = arena_printf(
+                        m->arena, "%s have no link that could carry it", names_text(&without_link));
         add_finding(ctx, DIAGNOSE_NOTE, link);
 }
 
@@ -541,13 +572,17 @@ static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_a
                 a->announcer = model_announcer(m, ctx->result->service, "");
         if (a->announcer[0] != '\0')
                 add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s is announced by %s, but only until the speakers restart: %s",
-                                a->text, a->announcer, describe_not_announced(ctx, a)));
+                        arena_printf(m->arena,
+                                "%s is announced by %s, but only until the speakers restart: %s", a->text,
+                                a->announcer, describe_not_announced(ctx, a)));
         else
-                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "%s is not announced: %s", a->text, describe_not_announced(ctx, a)));
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s is not announced: %s", a->text,
+                                describe_not_announced(ctx, a)));
 }
 
-static int diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a, const struct model_claim *c)
+static int diagnose_address(
+        struct diagnose_context *ctx, struct diagnose_address_result *a, const struct model_claim *c)
 {
         char text[IP_TEXT_MAX];
         struct model *m = ctx->model;
@@ -574,8 +609,8 @@ static int diagnose_address(struct diagnose_context *ctx, struct diagnose_addres
         diagnose_elected(ctx, a);
         if (link_rank_subnets_known(m) && !link_rank_on_node_subnet(m, &c->ip))
                 add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena, "%s is in no subnet of any node: who is on the LAN needs a route",
-                                a->text));
+                        arena_printf(m->arena,
+                                "%s is in no subnet of any node: who is on the LAN needs a route", a->text));
         ctx->claim = NULL;
         if (a == ctx->result->addresses)
                 note_unusable_nodes(ctx, a);
@@ -639,14 +674,16 @@ static const char *describe_rejections(struct diagnose_context *ctx)
         /* List full pools first, because that is the cause that most users can fix. */
         for (int pass = 0; pass < 2; pass++)
                 for (size_t i = 0; i < rejections->n && n < NAMES_MAX; i++) {
-                        bool full = rejections->v[i].reason == IPAM_FULL || rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
+                        bool full = rejections->v[i].reason == IPAM_FULL ||
+                                rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
 
                         if (full == (pass == 0))
                                 text = arena_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
                                         describe_rejection(ctx, &rejections->v[i]));
                 }
         if (rejections->n + rejections->n_omitted > NAMES_MAX)
-                text = arena_printf(ctx->model->arena, "%s; and %zu more", text, rejections->n + rejections->n_omitted - NAMES_MAX);
+                text = arena_printf(ctx->model->arena, "%s; and %zu more", text,
+                        rejections->n + rejections->n_omitted - NAMES_MAX);
         return text;
 }
 
@@ -665,7 +702,7 @@ static const char *describe_controller_state(const struct model *m)
         if (any)
                 return "no controller pod is ready";
         return snapshot_knows(m->snap, SNAP_POD) ? "there is no controller pod"
-                                              : "the controller has not acted (is it running?)";
+                                                 : "the controller has not acted (is it running?)";
 }
 
 static const char *describe_pending(struct diagnose_context *ctx)
@@ -682,10 +719,12 @@ static const char *describe_pending(struct diagnose_context *ctx)
         if (s->rejections && completeness_check_namespace_labels(ctx->model->snap, &e) < 0)
                 return arena_dup(ctx->model->arena, e.text);
         if (s->rejections)
-                return arena_printf(ctx->model->arena, "%s%s", describe_rejections(ctx), diagnose_describe_misplaced(ctx->model, SNAP_POOL));
+                return arena_printf(ctx->model->arena, "%s%s", describe_rejections(ctx),
+                        diagnose_describe_misplaced(ctx->model, SNAP_POOL));
         if (s->state == PLAN_PENDING)
                 return s->message;
-        return arena_printf(ctx->model->arena, "an address is free for it, but %s", describe_controller_state(ctx->model));
+        return arena_printf(ctx->model->arena, "an address is free for it, but %s",
+                describe_controller_state(ctx->model));
 }
 
 /* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
@@ -698,8 +737,8 @@ static const char *describe_pending_reassignment(struct diagnose_context *ctx)
 
         if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
                 return NULL;
-        return arena_printf(ctx->model->arena, "it should have %s, but %s", single_service ? "another address" : s->planned_ips,
-                describe_controller_state(ctx->model));
+        return arena_printf(ctx->model->arena, "it should have %s, but %s",
+                single_service ? "another address" : s->planned_ips, describe_controller_state(ctx->model));
 }
 
 static void diagnose_other_class(struct diagnose_context *ctx)
@@ -719,16 +758,19 @@ static void diagnose_other_class(struct diagnose_context *ctx)
         add_finding(ctx, DIAGNOSE_ERROR,
                 arena_printf(ctx->model->arena,
                         "not ours: its loadBalancerClass is %s%s%s, this installation serves %s%s%s",
-                        service_class[0] ? "\"" : "", service_class[0] ? service_class : "not set", service_class[0] ? "\"" : "",
-                        installed_class[0] ? "\"" : "", installed_class[0] ? installed_class : "those without one", installed_class[0] ? "\"" : ""));
+                        service_class[0] ? "\"" : "", service_class[0] ? service_class : "not set",
+                        service_class[0] ? "\"" : "", installed_class[0] ? "\"" : "",
+                        installed_class[0] ? installed_class : "those without one",
+                        installed_class[0] ? "\"" : ""));
 }
 
 /* Reports a Service that another load balancer manages and that no speaker announces, and returns true in
  * that case. Findings about individual IPs are then suppressed. */
 static bool check_foreign_lb(struct diagnose_context *ctx)
 {
-        const char *other =
-                model_announcer(ctx->model, ctx->result->service, "")[0] == '\0' ? foreign_lb_describe(ctx->model, ctx->result->service) : NULL;
+        const char *other = model_announcer(ctx->model, ctx->result->service, "")[0] == '\0'
+                ? foreign_lb_describe(ctx->model, ctx->result->service)
+                : NULL;
 
         if (!other)
                 return false;
@@ -757,9 +799,12 @@ static const char *first_invalid_ip(const struct service *s)
 
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s)
 {
-        struct diagnose_context ctx = { .result = ret, .model = m, .service = s->object, .reason = "NoAddress" };
-        int r = m->snap->lists[SNAP_SERVICE].partial || !snapshot_knows(m->snap, SNAP_POOL) ? 0
-                                                                                      : model_simulate_allocation(m);
+        struct diagnose_context ctx = {
+                .result = ret, .model = m, .service = s->object, .reason = "NoAddress"
+        };
+        int r = m->snap->lists[SNAP_SERVICE].partial || !snapshot_knows(m->snap, SNAP_POOL)
+                ? 0
+                : model_simulate_allocation(m);
 
         *ret = (struct diagnose_result){ .service = s };
         if (r < 0)
@@ -771,7 +816,8 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         else if (check_foreign_lb(&ctx))
                 r = 0; /* check_foreign_lb() has added the only finding. */
         else if (s->reason == ELECT_NO_IP)
-                add_finding(&ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "no address: %s", describe_pending(&ctx)));
+                add_finding(&ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "no address: %s", describe_pending(&ctx)));
         else if (s->reason == ELECT_INVALID_IP) {
                 ctx.reason = "InvalidIP";
                 add_finding(&ctx, DIAGNOSE_ERROR,
@@ -792,7 +838,8 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
                 add_finding(&ctx, DIAGNOSE_WARNING, plan_annotation_typo(m->arena, s->object));
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
-                add_finding(&ctx, DIAGNOSE_NOTE, arena_printf(m->arena, "it has no second address: %s", describe_rejections(&ctx)));
+                add_finding(&ctx, DIAGNOSE_NOTE,
+                        arena_printf(m->arena, "it has no second address: %s", describe_rejections(&ctx)));
         return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;
 }
 
@@ -801,8 +848,8 @@ static bool applies_to_claim(const struct diagnose_finding *f, const struct mode
         return !c || !f->claim || f->claim == c;
 }
 
-const char *diagnose_claim_summary(
-        struct model *m, const struct diagnose_result *result, const struct model_claim *c, enum diagnose_level *ret)
+const char *diagnose_claim_summary(struct model *m, const struct diagnose_result *result,
+        const struct model_claim *c, enum diagnose_level *ret)
 {
         const char *text = "";
         size_t n = 0;
@@ -821,8 +868,9 @@ const char *diagnose_claim_summary(
                 for (size_t i = 0; i < result->n_findings; i++)
                         if ((result->findings[i].level == DIAGNOSE_OK) == (pass == 0) &&
                                 applies_to_claim(&result->findings[i], c))
-                                text = n++ == 0 ? result->findings[i].text
-                                                : arena_printf(m->arena, "%s; %s", text, result->findings[i].text);
+                                text = n++ == 0
+                                        ? result->findings[i].text
+                                        : arena_printf(m->arena, "%s; %s", text, result->findings[i].text);
         return text;
 }
 

@@ -32,7 +32,8 @@ struct diagnose_address_result {
 struct diagnose_result {
         const struct model_service *service;
         enum diagnose_level level; /* Level of the most severe finding. */
-        struct diagnose_finding findings[DIAGNOSE_FINDINGS_MAX]; /* Most severe first. There is at least one finding. */
+        struct diagnose_finding
+                findings[DIAGNOSE_FINDINGS_MAX]; /* Most severe first. There is at least one finding. */
         size_t n_findings;
         struct diagnose_address_result *addresses;
         size_t n_addresses;
@@ -47,12 +48,13 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
 const char *diagnose_summary(struct model *m, const struct diagnose_result *result);
 /* Like diagnose_summary(), but leaves out the findings about IPs other than that of @c. Stores the level in
  * @ret. */
-const char *diagnose_claim_summary(
-        struct model *m, const struct diagnose_result *result, const struct model_claim *c, enum diagnose_level *ret);
+const char *diagnose_claim_summary(struct model *m, const struct diagnose_result *result,
+        const struct model_claim *c, enum diagnose_level *ret);
 
 /* Describes the status of @node in the election for the IP, such as "next in line" or "excluded by label
  * ...". Link problems that its speaker reports are included. The string is allocated in m->arena. */
-const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node);
+const char *diagnose_describe_candidate(
+        struct model *m, const struct diagnose_address_result *a, size_t node);
 
 /* Describes a failed self-test from the report of @s as a clause, such as "foreign MAC ... answers for it too
  * (heard by n2 on eth0)". The string is allocated in m->arena. */

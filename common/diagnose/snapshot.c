@@ -52,7 +52,8 @@ static int fill_configmap(struct object *o, const cJSON *json)
         if (strstr(o->name, "kube-proxy")) {
                 const cJSON *conf = cJSON_GetObjectItemCaseSensitive(data, "config.conf");
 
-                ((struct snapshot_summary *)o)->text = arena_dup(o->arena, cJSON_IsString(conf) ? conf->valuestring : "");
+                ((struct snapshot_summary *)o)->text =
+                        arena_dup(o->arena, cJSON_IsString(conf) ? conf->valuestring : "");
         } else if (strcmp(o->name, "kubeadm-config") == 0) {
                 ((struct snapshot_summary *)o)->text = object_text(o->arena, data, "ClusterConfiguration");
         }
@@ -132,28 +133,32 @@ static int decode_cidr(struct object **ret, const cJSON *json)
 
 static int decode_webhook(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_webhook };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_webhook };
 
         return object_build(ret, &kind, json);
 }
 
 static int decode_configmap(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_configmap };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_configmap };
 
         return object_build(ret, &kind, json);
 }
 
 static int decode_workload(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_workload };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_workload };
 
         return object_build(ret, &kind, json);
 }
 
 const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_SERVICE] = { "Service", "services", "", "v1", service_decode, false },
-        [SNAP_SLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1", endpointslice_decode, false },
+        [SNAP_SLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1", endpointslice_decode,
+                false },
         [SNAP_NODE] = { "Node", "nodes", "", "v1", node_decode, false },
         [SNAP_NAMESPACE] = { "Namespace", "namespaces", "", "v1", metadata_decode, false },
         [SNAP_POOL] = { "IPAddressPool", "ipaddresspools", "metallb.io", "v1beta1", pool_decode, true },

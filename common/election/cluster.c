@@ -167,14 +167,16 @@ static bool spec_is_same(const struct object *a, const struct object *b)
                 labels_equal(&a->labels, &b->labels);
 }
 
-static bool is_invalid_l2adv(const struct cluster *c, struct cluster_entry *const *table, const struct object *o)
+static bool is_invalid_l2adv(
+        const struct cluster *c, struct cluster_entry *const *table, const struct object *o)
 {
         return table == &c->l2advs && (l2adv_of(o)->error || l2adv_of(o)->has_invalid_selector);
 }
 
 /* Replaces the object of @entry with @cur. If an edit makes an L2Advertisement invalid, its last valid
  * version stays in effect until the error is fixed, so that a typo does not stop announcements. */
-static void entry_replace(struct cluster *c, struct cluster_entry *const *table, struct cluster_entry *entry, const struct object *cur)
+static void entry_replace(struct cluster *c, struct cluster_entry *const *table, struct cluster_entry *entry,
+        const struct object *cur)
 {
         bool same = strcmp(entry->effective->uid, cur->uid) == 0;
 
@@ -188,7 +190,8 @@ static void entry_replace(struct cluster *c, struct cluster_entry *const *table,
         entry->expires_ms = 0;
 }
 
-static int entry_update(struct cluster *c, struct cluster_entry **table, const struct object *old, const struct object *cur)
+static int entry_update(
+        struct cluster *c, struct cluster_entry **table, const struct object *old, const struct object *cur)
 {
         const char *name = cur ? cur->name : old->name;
         struct cluster_entry *entry;
@@ -230,7 +233,9 @@ static void keep_old_pool(struct cluster *c, const struct object *old, uint64_t 
 
         if (!f)
                 return;
-        *f = (struct cluster_old_pool){ .ref = object_ref(old), .o = old, .expires_ms = now_ms + OLD_POOL_GRACE_MS };
+        *f = (struct cluster_old_pool){
+                .ref = object_ref(old), .o = old, .expires_ms = now_ms + OLD_POOL_GRACE_MS
+        };
         TAILQ_INSERT_HEAD(&c->old_pools, f, next);
         c->n_old_pools++;
         c->n_old_ranges += pool_of(old)->n_ranges;
@@ -238,7 +243,8 @@ static void keep_old_pool(struct cluster *c, const struct object *old, uint64_t 
                 drop_oldest_old_pool(c);
 }
 
-int cluster_update_pool(struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
+int cluster_update_pool(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
 {
         if (old && old != cur && (!cur || !pool_same_ranges(pool_of(old), pool_of(cur))))
                 keep_old_pool(c, old, now_ms);
@@ -259,7 +265,8 @@ static void drop_deleted_l2advs(struct cluster *c, uint64_t due_ms)
         }
 }
 
-int cluster_update_l2adv(struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
+int cluster_update_l2adv(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
 {
         struct cluster_entry *entry;
 
@@ -338,7 +345,8 @@ static bool node_is_same(const struct cluster *c, const struct cluster_node_entr
                 labels_equal(&n->labels, &cur->meta.labels) && addresses_equal(n, cur);
 }
 
-int cluster_update_node(struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
+int cluster_update_node(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
 {
         const char *name = cur ? cur->name : old->name;
         struct cluster_node_entry *n, *fresh = NULL;
@@ -391,7 +399,8 @@ uint64_t cluster_deadline(const struct cluster *c)
         for (const struct cluster_entry *entry = c->l2advs; entry; entry = entry->hh.next)
                 if (entry->expires_ms > 0)
                         due = MIN(due, entry->expires_ms);
-        return c->n_old_pools > 0 ? MIN(due, TAILQ_LAST(&c->old_pools, cluster_old_pool_list)->expires_ms) : due;
+        return c->n_old_pools > 0 ? MIN(due, TAILQ_LAST(&c->old_pools, cluster_old_pool_list)->expires_ms)
+                                  : due;
 }
 
 void cluster_expire(struct cluster *c, uint64_t now_ms)
@@ -410,21 +419,24 @@ void cluster_expire(struct cluster *c, uint64_t now_ms)
 
 static int by_name(const void *a, const void *b)
 {
-        const struct cluster_node_entry *x = *(struct cluster_node_entry *const *)a, *y = *(struct cluster_node_entry *const *)b;
+        const struct cluster_node_entry *x = *(struct cluster_node_entry *const *)a,
+                                        *y = *(struct cluster_node_entry *const *)b;
 
         return strcmp(x->name, y->name);
 }
 
 static int by_entry_name(const void *a, const void *b)
 {
-        const struct cluster_entry *x = *(struct cluster_entry *const *)a, *y = *(struct cluster_entry *const *)b;
+        const struct cluster_entry *x = *(struct cluster_entry *const *)a,
+                                   *y = *(struct cluster_entry *const *)b;
 
         return strcmp(x->name, y->name);
 }
 
 static int by_age(const void *a, const void *b)
 {
-        const struct cluster_entry *x = *(struct cluster_entry *const *)a, *y = *(struct cluster_entry *const *)b;
+        const struct cluster_entry *x = *(struct cluster_entry *const *)a,
+                                   *y = *(struct cluster_entry *const *)b;
 
         if (x->latest->created_s != y->latest->created_s)
                 return x->latest->created_s < y->latest->created_s ? -1 : 1;
@@ -492,8 +504,8 @@ static int64_t score_of(const struct l2adv *l2adv, const struct kv_list *labels)
         return (int64_t)sum;
 }
 
-static int build_l2adv(struct cluster_l2adv *ret, struct cluster_tables *t, struct cluster_node_entry *const *nodes,
-        const struct cluster_entry *entry)
+static int build_l2adv(struct cluster_l2adv *ret, struct cluster_tables *t,
+        struct cluster_node_entry *const *nodes, const struct cluster_entry *entry)
 {
         const struct l2adv *l2adv = l2adv_of(entry->effective);
         uint64_t *covers = arena_calloc(t->arena, ELECT_BITMAP_WORDS(t->n_nodes) + 1, sizeof(*covers));
@@ -523,7 +535,8 @@ static int build_l2advs(struct cluster *c, struct cluster_tables *t, struct clus
         struct cluster_l2adv **ret, size_t *ret_n)
 {
         size_t n_entries = HASH_COUNT(c->l2advs), n = 0;
-        const struct cluster_entry **list = arena_calloc(t->arena, n_entries + 1, sizeof(const struct cluster_entry *));
+        const struct cluster_entry **list =
+                arena_calloc(t->arena, n_entries + 1, sizeof(const struct cluster_entry *));
         struct cluster_l2adv *l2advs = arena_calloc(t->arena, n_entries + 1, sizeof(*l2advs));
 
         if (!arena_ok(t->arena))
@@ -557,7 +570,8 @@ static int build_pools(
         struct cluster *c, struct cluster_tables *t, const struct cluster_l2adv *l2advs, size_t n_l2advs)
 {
         size_t n = HASH_COUNT(c->pools), at = 0;
-        const struct cluster_entry **list = arena_calloc(t->arena, n + 1, sizeof(const struct cluster_entry *));
+        const struct cluster_entry **list =
+                arena_calloc(t->arena, n + 1, sizeof(const struct cluster_entry *));
         const struct cluster_old_pool *f;
 
         t->pools = arena_calloc(t->arena, n + c->n_old_pools + 1, sizeof(*t->pools));
@@ -619,8 +633,8 @@ int cluster_build(struct cluster *c)
         if (!arena)
                 return -ENOMEM;
         if (build_nodes(c, &t, &nodes) < 0 || build_node_ips(&t, nodes) < 0 ||
-                build_l2advs(c, &t, nodes, &l2advs, &n_l2advs) < 0 || build_pools(c, &t, l2advs, n_l2advs) < 0 ||
-                build_ranges(&t) < 0)
+                build_l2advs(c, &t, nodes, &l2advs, &n_l2advs) < 0 ||
+                build_pools(c, &t, l2advs, n_l2advs) < 0 || build_ranges(&t) < 0)
                 return -ENOMEM;
         arena_free(c->tables.arena);
         c->tables = t;
@@ -681,7 +695,8 @@ const struct cluster_pool *cluster_invalid_pool(const struct cluster *c, const c
 
 bool cluster_is_node_ip(const struct cluster *c, const struct ip *ip)
 {
-        return c->tables.n_node_ips > 0 && bsearch(ip, c->tables.node_ips, c->tables.n_node_ips, sizeof(*ip), compare_ips);
+        return c->tables.n_node_ips > 0 &&
+                bsearch(ip, c->tables.node_ips, c->tables.n_node_ips, sizeof(*ip), compare_ips);
 }
 
 size_t cluster_node_index(const struct cluster *c, const char *name)

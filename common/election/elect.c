@@ -119,7 +119,8 @@ enum elect_reason elect_claim_reason(const struct elect_claim *c)
 
 /* Returns the status that prevents node @i from serving the claim, or ELECT_ELIGIBLE, and computes the node's
  * score. The score wraps around on overflow, as it does in MetalLB. */
-static enum elect_node_status evaluate_claim_on_node(const struct elect_claim *c, size_t i, int64_t *ret_score)
+static enum elect_node_status evaluate_claim_on_node(
+        const struct elect_claim *c, size_t i, int64_t *ret_score)
 {
         bool covered = false;
         uint64_t score = 0;
@@ -171,11 +172,11 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
         }
         if (p.n_served == 0)
                 p.score = 0;
-        p.status = !node->has_speaker         ? ELECT_NO_SPEAKER
+        p.status = !node->has_speaker           ? ELECT_NO_SPEAKER
                 : node_status != ELECT_ELIGIBLE ? node_status
-                : n_active_claims == 0            ? ELECT_IP_NOT_ANNOUNCED
-                : p.n_served == 0            ? claim_status
-                                           : ELECT_ELIGIBLE;
+                : n_active_claims == 0          ? ELECT_IP_NOT_ANNOUNCED
+                : p.n_served == 0               ? claim_status
+                                                : ELECT_ELIGIBLE;
         return p;
 }
 
@@ -219,7 +220,8 @@ static void exclude_last_resort_nodes(const struct elect_input *in, struct elect
 
 /* Keeps only the eligible nodes that serve the most claims, and returns their number. Also returns the
  * highest score and the number of candidates that have it. */
-static size_t narrow_candidates(struct elect_node_result *node_results, size_t n, int64_t *ret_score, size_t *ret_n_best)
+static size_t narrow_candidates(
+        struct elect_node_result *node_results, size_t n, int64_t *ret_score, size_t *ret_n_best)
 {
         size_t n_candidates = 0;
         uint32_t max_served = 0;
@@ -245,8 +247,8 @@ static size_t narrow_candidates(struct elect_node_result *node_results, size_t n
         return n_candidates;
 }
 
-int elect_run(
-        struct elect_result *ret, struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
+int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results)
 {
         struct elect_result res = { .reason = ELECT_NO_CANDIDATE, .chosen = SIZE_MAX };
         size_t n_active_claims = 0, n_best;
@@ -267,7 +269,8 @@ int elect_run(
                         if (r < 0)
                                 return r;
                 }
-                if (res.chosen == SIZE_MAX || memcmp(node_results[i].digest, node_results[res.chosen].digest, 32) < 0)
+                if (res.chosen == SIZE_MAX ||
+                        memcmp(node_results[i].digest, node_results[res.chosen].digest, 32) < 0)
                         res.chosen = i;
         }
         if (n_active_claims == 0)
@@ -283,7 +286,8 @@ int elect_run(
 
 static int by_score_and_digest(const void *a, const void *b)
 {
-        const struct elect_node_result *x = *(struct elect_node_result *const *)a, *y = *(struct elect_node_result *const *)b;
+        const struct elect_node_result *x = *(struct elect_node_result *const *)a,
+                                       *y = *(struct elect_node_result *const *)b;
 
         if (x->score != y->score)
                 return x->score > y->score ? -1 : 1;
@@ -292,13 +296,14 @@ static int by_score_and_digest(const void *a, const void *b)
 
 /* Finds the best candidate that is not yet in @list, or SIZE_MAX if none is left. Digests break ties between
  * equal scores. */
-static int next_candidate(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results,
-        const size_t *list, size_t n_list, size_t *ret)
+static int next_candidate(struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results, const size_t *list, size_t n_list, size_t *ret)
 {
         size_t best = SIZE_MAX;
 
         for (size_t i = 0; i < in->n_nodes; i++) {
-                bool skip = node_results[i].status != ELECT_ELIGIBLE && node_results[i].status != ELECT_CHOSEN;
+                bool skip =
+                        node_results[i].status != ELECT_ELIGIBLE && node_results[i].status != ELECT_CHOSEN;
                 int r;
 
                 for (size_t k = 0; k < n_list; k++)
@@ -309,15 +314,16 @@ static int next_candidate(struct elect *e, const struct elect_input *in, struct 
                 if (r < 0)
                         return r;
                 if (best == SIZE_MAX || node_results[i].score > node_results[best].score ||
-                        memcmp(node_results[i].digest, node_results[best].digest, sizeof(node_results[i].digest)) < 0)
+                        memcmp(node_results[i].digest, node_results[best].digest,
+                                sizeof(node_results[i].digest)) < 0)
                         best = i;
         }
         *ret = best;
         return 0;
 }
 
-int elect_candidate_list(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results, size_t max,
-        size_t *ret_list, size_t *ret_n)
+int elect_candidate_list(struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results, size_t max, size_t *ret_list, size_t *ret_n)
 {
         size_t n = 0, next;
         int r;
@@ -336,7 +342,8 @@ int elect_candidate_list(struct elect *e, const struct elect_input *in, struct e
 
 int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
 {
-        CLEANUP(freep) struct elect_node_result **order = calloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
+        CLEANUP(freep)
+        struct elect_node_result **order = calloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
         size_t n = 0;
         int r;
 

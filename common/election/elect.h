@@ -144,13 +144,14 @@ DEFINE_CLEANUP(struct elect, elect_free);
 int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results) MUST_CHECK;
 /* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
-int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
+int elect_rank(
+        struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
 /* elect_candidate_list() writes the node indexes of the first @max candidates to @ret_list, in rank order,
  * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
  * returns 0 or -ENOMEM. */
 #define ELECT_CANDIDATES_MAX 8
-int elect_candidate_list(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results, size_t max,
-        size_t *ret_list, size_t *ret_n) MUST_CHECK;
+int elect_candidate_list(struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results, size_t max, size_t *ret_list, size_t *ret_n) MUST_CHECK;
 /* Returns ELECT_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
  * checks run in the same order as in MetalLB. */
 enum elect_reason elect_claim_reason(const struct elect_claim *c);

@@ -20,13 +20,13 @@
 
 /* Timeout of each review. Two reviews fit into the 10 s limit of an HTTP request and of a Prometheus
  * scrape. */
-#define REVIEW_TIMEOUT_MS     4000
-#define TOKEN_TTL_MS  60000
-#define ALLOW_TTL_MS  300000
-#define DENY_TTL_MS   30000
-#define CACHE_MAX     64
-#define PENDING_MAX      16
-#define WARN_INTERVAL_MS 60000
+#define REVIEW_TIMEOUT_MS 4000
+#define TOKEN_TTL_MS      60000
+#define ALLOW_TTL_MS      300000
+#define DENY_TTL_MS       30000
+#define CACHE_MAX         64
+#define PENDING_MAX       16
+#define WARN_INTERVAL_MS  60000
 
 struct authz_cache_entry {
         unsigned char key[32];
@@ -78,8 +78,8 @@ static const struct authz_cache_entry *cache_get(
 
 /* Stores a result and takes ownership of @user. Replaces the existing entry for @key, or else the entry that
  * expires first. */
-static void cache_put(
-        struct authz_cache *c, const unsigned char key[static 32], uint64_t expires_ms, bool allowed, char *user)
+static void cache_put(struct authz_cache *c, const unsigned char key[static 32], uint64_t expires_ms,
+        bool allowed, char *user)
 {
         struct authz_cache_entry *slot = &c->entries[0];
 
@@ -177,13 +177,14 @@ static void finish(struct authz_request *req, enum authz_result result)
 static void warn_failure(struct authz *a, const char *op, const char *reason)
 {
         if (log_limit_ok(&a->warn_limit, now(a), WARN_INTERVAL_MS, NULL))
-                log_warn("metrics access not checked, answering 500", F_STR("op", op), F_STR("error", reason));
+                log_warn(
+                        "metrics access not checked, answering 500", F_STR("op", op), F_STR("error", reason));
 }
 
 /* ---- TokenReview and SubjectAccessReview ---- */
 
-static enum authz_result post_review(struct authz_request *req, const char *path, const char *resource, struct buf *body,
-        void (*on_done)(void *ctx, const struct kube_response *res))
+static enum authz_result post_review(struct authz_request *req, const char *path, const char *resource,
+        struct buf *body, void (*on_done)(void *ctx, const struct kube_response *res))
 {
         struct kube_call call = { .method = "POST",
                 .path = path,
@@ -343,11 +344,12 @@ static enum authz_result review_token(struct authz_request *req, const char *tok
                 "{\"apiVersion\":\"authentication.k8s.io/v1\",\"kind\":\"TokenReview\",\"spec\":{\"token\":");
         buf_add_json(&body, token);
         buf_adds(&body, "}}");
-        return post_review(req, "/apis/authentication.k8s.io/v1/tokenreviews", "tokenreviews", &body, on_token_review);
+        return post_review(
+                req, "/apis/authentication.k8s.io/v1/tokenreviews", "tokenreviews", &body, on_token_review);
 }
 
-enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token, const char *verb,
-        const char *path, void (*done)(void *ctx, enum authz_result result), void *ctx)
+enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token,
+        const char *verb, const char *path, void (*done)(void *ctx, enum authz_result result), void *ctx)
 {
         CLEANUP(request_freep) struct authz_request *req = NULL;
         const struct authz_cache_entry *cached;

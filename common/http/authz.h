@@ -40,7 +40,8 @@ DEFINE_CLEANUP(struct authz, authz_free);
 /* Checks whether @token may use @verb (the HTTP method in lower case) on @path. If the result is
  * AUTHZ_PENDING, *ret identifies the check until @done or authz_cancel() is called. Any other result is
  * final, and @done is not called. */
-enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token, const char *verb,
-        const char *path, void (*done)(void *ctx, enum authz_result result), void *ctx) MUST_CHECK;
+enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token,
+        const char *verb, const char *path, void (*done)(void *ctx, enum authz_result result),
+        void *ctx) MUST_CHECK;
 /* Cancels the done callback, for example after the client has disconnected. */
 void authz_cancel(struct authz_request *req);

@@ -179,7 +179,8 @@ static void parse_authorization(struct http_head *h, struct http_span v)
         h->bearer = v.p + skip;
 }
 
-static int parse_value(struct http_head *h, struct http_seen_fields *seen, enum http_field f, struct http_span v)
+static int parse_value(
+        struct http_head *h, struct http_seen_fields *seen, enum http_field f, struct http_span v)
 {
         switch (f) {
         case FIELD_AUTHORIZATION:
@@ -267,7 +268,18 @@ int http_head_parse(struct http_head *ret, char *bytes, size_t len)
         return 0;
 }
 
-enum { CHUNK_SIZE, CHUNK_EXT, CHUNK_SIZE_LF, CHUNK_DATA, CHUNK_DATA_CR, CHUNK_DATA_LF, CHUNK_TRAILER, CHUNK_TRAILER_LF, CHUNK_END_LF, CHUNK_DONE };
+enum {
+        CHUNK_SIZE,
+        CHUNK_EXT,
+        CHUNK_SIZE_LF,
+        CHUNK_DATA,
+        CHUNK_DATA_CR,
+        CHUNK_DATA_LF,
+        CHUNK_TRAILER,
+        CHUNK_TRAILER_LF,
+        CHUNK_END_LF,
+        CHUNK_DONE
+};
 
 static int hex_value(char c)
 {
@@ -295,7 +307,8 @@ static bool read_size_byte(struct http_chunks *c, char b)
         }
         if (c->n == 0 || d >= 0)
                 return false;
-        return advance_if(c, b == '\r' || b == ';' || b == ' ' || b == '\t', b == '\r' ? CHUNK_SIZE_LF : CHUNK_EXT);
+        return advance_if(
+                c, b == '\r' || b == ';' || b == ' ' || b == '\t', b == '\r' ? CHUNK_SIZE_LF : CHUNK_EXT);
 }
 
 /* Processes one byte of chunk framing, that is, any byte other than chunk data. Returns false on a syntax
@@ -304,8 +317,12 @@ static bool read_framing_byte(struct http_chunks *c, char b)
 {
         switch (c->state) {
         case CHUNK_SIZE: return read_size_byte(c, b);
-        case CHUNK_EXT: return advance_if(c, b != '\n' && ++c->n < CHUNK_LINE_MAX, b == '\r' ? CHUNK_SIZE_LF : CHUNK_EXT);
-        case CHUNK_SIZE_LF: c->n = 0; return advance_if(c, b == '\n', c->left > 0 ? CHUNK_DATA : CHUNK_TRAILER);
+        case CHUNK_EXT:
+                return advance_if(
+                        c, b != '\n' && ++c->n < CHUNK_LINE_MAX, b == '\r' ? CHUNK_SIZE_LF : CHUNK_EXT);
+        case CHUNK_SIZE_LF:
+                c->n = 0;
+                return advance_if(c, b == '\n', c->left > 0 ? CHUNK_DATA : CHUNK_TRAILER);
         case CHUNK_DATA_CR: return advance_if(c, b == '\r', CHUNK_DATA_LF);
         case CHUNK_DATA_LF: return advance_if(c, b == '\n', CHUNK_SIZE);
         case CHUNK_TRAILER:

@@ -62,7 +62,8 @@ struct http_server_conf { /* Server settings. http_server_new() copies the struc
 
 /* Creates a server. Returns 0 once the server is listening. Otherwise returns a negative code with a message,
  * such as -EADDRINUSE, or -EINVAL if the address is not an IP address. */
-int http_server_new(struct http_server **ret, uv_loop_t *loop, const struct http_server_conf *conf, struct err *e) MUST_CHECK;
+int http_server_new(struct http_server **ret, uv_loop_t *loop, const struct http_server_conf *conf,
+        struct err *e) MUST_CHECK;
 /* Closes all connections, then frees @s and calls @closed (optional) once. Until then, repeated calls do
  * nothing. */
 void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *ctx);
@@ -83,7 +84,8 @@ enum http_server_cert_state http_server_cert_state(const struct http_server *s, 
 int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e) MUST_CHECK;
 
 const char *http_server_method(const struct http_server_request *r);
-const char *http_server_path(const struct http_server_request *r); /* Returns the request path without the query. */
+const char *http_server_path(
+        const struct http_server_request *r); /* Returns the request path without the query. */
 /* Returns the query string, or "" if there is none. */
 const char *http_server_query(const struct http_server_request *r);
 /* Returns the token from "Authorization: Bearer", or NULL if absent. */
@@ -93,7 +95,9 @@ void http_server_set_user_data(struct http_server_request *r, void *user);
 void *http_server_user_data(const struct http_server_request *r);
 /* Sends the response. @body is copied, and @content_type must be a static string. @r must not be used
  * afterwards. */
-void http_server_reply(struct http_server_request *r, int status, const char *content_type, const void *body, size_t len);
+void http_server_reply(
+        struct http_server_request *r, int status, const char *content_type, const void *body, size_t len);
 /* Like http_server_reply(), but takes over the memory of @body, which avoids copying megabytes. @body must
  * satisfy buf_ok() and is empty afterwards. */
-void http_server_reply_take(struct http_server_request *r, int status, const char *content_type, struct buf *body);
+void http_server_reply_take(
+        struct http_server_request *r, int status, const char *content_type, struct buf *body);

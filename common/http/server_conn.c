@@ -23,11 +23,11 @@
  * callback. A handler that closes the server inside on_request can therefore still read the request. The
  * close callback calls on_abort for a request that never got a reply. */
 
-#define STEPS_PER_RUN      16 /* Step budget per loop iteration. A step reads 4 KiB or writes 16 KiB. */
-#define WRITE_MAX  16384 /* The size of one TLS record. */
-#define IDLE_TIMEOUT_MS    120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
-#define LINGER_MS  2000
-#define SMALL_BODY ((size_t)64 * 1024) /* Bodies up to this size are accepted even above max_total_body. */
+#define STEPS_PER_RUN        16 /* Step budget per loop iteration. A step reads 4 KiB or writes 16 KiB. */
+#define WRITE_MAX            16384 /* The size of one TLS record. */
+#define IDLE_TIMEOUT_MS      120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
+#define LINGER_MS            2000
+#define SMALL_BODY           ((size_t)64 * 1024) /* Bodies up to this size are accepted even above max_total_body. */
 #define MIN_BYTES_PER_SECOND 262144 /* Slowest rate at which a client may read a response. */
 
 #define IN_SIZE (HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW)
@@ -199,14 +199,16 @@ static void queue_response(
         else
                 buf_add(&c->out, body, len);
         if (!buf_ok(&c->out)) {
-                c->state = HTTP_CONN_WRITING; /* Mark the request as replied to, so that on_abort is not called. */
+                c->state =
+                        HTTP_CONN_WRITING; /* Mark the request as replied to, so that on_abort is not called. */
                 http_server_conn_close(c, -1);
                 return;
         }
         c->out_pos = 0;
         c->state = HTTP_CONN_WRITING;
         c->wanted_events = UV_WRITABLE;
-        c->deadline_ms = uv_now(s->loop) + s->request_timeout_ms + (c->out.len + c->out_body.len) * 1000 / MIN_BYTES_PER_SECOND;
+        c->deadline_ms = uv_now(s->loop) + s->request_timeout_ms +
+                (c->out.len + c->out_body.len) * 1000 / MIN_BYTES_PER_SECOND;
         if (!c->running)
                 conn_poll(c);
 }
@@ -223,7 +225,8 @@ static void reject_request(struct http_server_request *c, int status)
         queue_response(c, status, "text/plain; charset=utf-8", text, (size_t)n);
 }
 
-void http_server_reply(struct http_server_request *r, int status, const char *content_type, const void *body, size_t len)
+void http_server_reply(
+        struct http_server_request *r, int status, const char *content_type, const void *body, size_t len)
 {
         assert(r->state == HTTP_CONN_HANDLING);
         if (r->closing) {
@@ -234,7 +237,8 @@ void http_server_reply(struct http_server_request *r, int status, const char *co
         queue_response(r, status, content_type, body, len);
 }
 
-void http_server_reply_take(struct http_server_request *r, int status, const char *content_type, struct buf *body)
+void http_server_reply_take(
+        struct http_server_request *r, int status, const char *content_type, struct buf *body)
 {
         assert(buf_ok(body));
         if (body->len > 0) {
@@ -329,8 +333,10 @@ static int head_complete(struct http_server_request *c)
         /* No other output is pending, so these few bytes fit into the socket buffer unless the connection is
          * dead. */
         if (c->head.expect_continue && c->in_len == c->head_len)
-                return conn_write(c, continue_line, sizeof(continue_line) - 1) == (ssize_t)sizeof(continue_line) - 1 ? 0
-                                                                                             : -ECONNRESET;
+                return conn_write(c, continue_line, sizeof(continue_line) - 1) ==
+                                (ssize_t)sizeof(continue_line) - 1
+                        ? 0
+                        : -ECONNRESET;
         return 0;
 }
 

@@ -10,7 +10,14 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 
-enum http_server_drop_reason { HTTP_DROP_EVICTED, HTTP_DROP_REFUSED, HTTP_DROP_TIMEOUT, HTTP_DROP_TLS, HTTP_DROP_MALFORMED, HTTP_N_DROPS };
+enum http_server_drop_reason {
+        HTTP_DROP_EVICTED,
+        HTTP_DROP_REFUSED,
+        HTTP_DROP_TIMEOUT,
+        HTTP_DROP_TLS,
+        HTTP_DROP_MALFORMED,
+        HTTP_N_DROPS
+};
 
 enum http_server_conn_state {
         HTTP_CONN_HANDSHAKE, /* The TLS handshake is in progress. */
@@ -95,5 +102,7 @@ struct http_server {
 int http_server_conn_new(struct http_server *s, int fd) MUST_CHECK;
 /* Closes a connection; idempotent. @drop is the HTTP_DROP_* reason to count, or -1 for none. */
 void http_server_conn_close(struct http_server_request *c, int drop);
-void http_server_conn_expire(struct http_server_request *c); /* Handles a connection whose deadline has passed. */
-void http_server_release_ref(struct http_server *s); /* Decrements n_open, and frees @s when the count reaches zero. */
+void http_server_conn_expire(
+        struct http_server_request *c); /* Handles a connection whose deadline has passed. */
+void http_server_release_ref(
+        struct http_server *s); /* Decrements n_open, and frees @s when the count reaches zero. */

@@ -16,11 +16,11 @@
  * its user data. on_abort cancels the check, so an authorization result never arrives for a request that no
  * longer exists. */
 
-#define DEFAULT_CERT_DIR "/tmp/k8s-metrics-server/serving-certs" /* The default of controller-runtime. */
-#define METRICS_BODY_MAX         ((size_t)32 * 1024 * 1024)
-#define MAX_CONNECTIONS      64 /* Generous, because there are only a few scrapers and probes. */
-#define CONTENT_TYPE_TEXT             "text/plain; charset=utf-8"
-#define CONTENT_TYPE_PROMETHEUS       "text/plain; version=0.0.4; charset=utf-8"
+#define DEFAULT_CERT_DIR        "/tmp/k8s-metrics-server/serving-certs" /* The default of controller-runtime. */
+#define METRICS_BODY_MAX        ((size_t)32 * 1024 * 1024)
+#define MAX_CONNECTIONS         64 /* Generous, because there are only a few scrapers and probes. */
+#define CONTENT_TYPE_TEXT       "text/plain; charset=utf-8"
+#define CONTENT_TYPE_PROMETHEUS "text/plain; version=0.0.4; charset=utf-8"
 
 struct telemetry {
         uv_loop_t *loop;
@@ -172,7 +172,8 @@ static void authorize_scrape(struct telemetry *t, struct http_server_request *r)
         if (p) {
                 *p = (struct telemetry_scrape){ .t = t, .r = r };
                 result = authz_check(t->authz, &p->authz_request, http_server_bearer(r),
-                        http_server_method(r)[0] == 'G' ? "get" : "head", http_server_path(r), on_authz_result, p);
+                        http_server_method(r)[0] == 'G' ? "get" : "head", http_server_path(r),
+                        on_authz_result, p);
         }
         if (result == AUTHZ_PENDING) {
                 http_server_set_user_data(r, p);
@@ -267,8 +268,8 @@ static int start_health(struct telemetry *t, const struct telemetry_conf *conf, 
         return r < 0 ? err_wrap(e, r, "health probes") : 0;
 }
 
-static int start_metrics_server(
-        struct telemetry *t, const struct telemetry_conf *conf, const struct http_server_tls *tls, struct err *e)
+static int start_metrics_server(struct telemetry *t, const struct telemetry_conf *conf,
+        const struct http_server_tls *tls, struct err *e)
 {
         const struct http_server_conf sc = { .port = (uint16_t)MAX(conf->metrics_port, 0),
                 .tls = tls,

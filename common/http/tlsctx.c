@@ -332,7 +332,8 @@ int tlsctx_self_signed(char **ret_cert, char **ret_key)
         CLEANUP(freep) char *cert = NULL;
         char *text;
 
-        if (!key || !x || !cert_bio || !key_bio || !fill_self_signed(x, key) || PEM_write_bio_X509(cert_bio, x) != 1 ||
+        if (!key || !x || !cert_bio || !key_bio || !fill_self_signed(x, key) ||
+                PEM_write_bio_X509(cert_bio, x) != 1 ||
                 PEM_write_bio_PrivateKey(key_bio, key, NULL, NULL, 0, NULL, NULL) != 1) {
                 ERR_clear_error();
                 return -ENOMEM;

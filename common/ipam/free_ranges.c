@@ -39,7 +39,8 @@ static bool is_buggy(const struct ipam_pool_spec *d, enum ip_family family, stru
 }
 
 /* Moves both ends inwards past buggy addresses. Returns false if the interval has no usable address. */
-static bool trim_buggy_ends(const struct ipam_pool_spec *d, enum ip_family family, struct u128 *first, struct u128 *last)
+static bool trim_buggy_ends(
+        const struct ipam_pool_spec *d, enum ip_family family, struct u128 *first, struct u128 *last)
 {
         while (is_buggy(d, family, *first)) {
                 if (ipam_u128_cmp(*first, *last) >= 0)
@@ -51,7 +52,8 @@ static bool trim_buggy_ends(const struct ipam_pool_spec *d, enum ip_family famil
         return true;
 }
 
-struct u128 ipam_count_usable(const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last)
+struct u128 ipam_count_usable(
+        const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last)
 {
         struct u128 n = ipam_u128_add_sat(ipam_u128_sub(last, first), ipam_u128_of(1));
         struct ip_range r = { ip_from_u128(family, first), ip_from_u128(family, last) };
@@ -126,7 +128,8 @@ static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
 {
         const struct ip *allocated = b->alloc ? &container_of(b->alloc, struct ipam_alloc, by_ip)->ip : NULL;
         const struct ip *node = b->i_node < b->n_nodes ? &b->nodes[b->i_node] : NULL;
-        const struct ip *reserved_ip = b->reserved_ip ? &container_of(b->reserved_ip, struct ipam_reserved_ip, by_ip)->ip : NULL;
+        const struct ip *reserved_ip =
+                b->reserved_ip ? &container_of(b->reserved_ip, struct ipam_reserved_ip, by_ip)->ip : NULL;
         const struct ip *lowest = allocated && allocated->family == b->family ? allocated : NULL;
 
         if (node && node->family == b->family && (!lowest || ip_cmp(node, lowest) < 0))
@@ -150,8 +153,8 @@ static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
         return true;
 }
 
-static int add_free_range(const struct ipam_pool_spec *d, const struct ipam_range *r, struct u128 first, struct u128 last,
-        struct tree *free_, struct u128 *n_free)
+static int add_free_range(const struct ipam_pool_spec *d, const struct ipam_range *r, struct u128 first,
+        struct u128 last, struct tree *free_, struct u128 *n_free)
 {
         union ipam_cell *c;
 
@@ -189,8 +192,8 @@ static int build_range(const struct ipam *m, const struct ipam_pool_spec *d, con
         return add_free_range(d, r, at, r->last, free_, n_free);
 }
 
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes, size_t n_nodes,
-        struct tree free_[2], struct u128 n_free[2])
+int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes,
+        size_t n_nodes, struct tree free_[2], struct u128 n_free[2])
 {
         for (size_t i = 0; i < d->n_ranges; i++) {
                 size_t f = ipam_family_index(d->ranges[i].family);
@@ -215,7 +218,8 @@ bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret)
 }
 
 /* Returns the free range that contains @ip, or NULL. */
-static struct ipam_free_range *free_range_at(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+static struct ipam_free_range *free_range_at(
+        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
         struct free_range_key k = { r && r->pool == p ? r->order : UINT32_MAX, ipam_ip_to_u128(ip) };
@@ -279,7 +283,8 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
 }
 
 /* True if there is no usable address between @low and @high. */
-static bool are_adjacent(const struct ipam_pool_spec *d, enum ip_family family, struct u128 low, struct u128 high)
+static bool are_adjacent(
+        const struct ipam_pool_spec *d, enum ip_family family, struct u128 low, struct u128 high)
 {
         do
                 low = ipam_u128_add(low, ipam_u128_of(1));
@@ -295,8 +300,8 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
         struct ipam_free_range *low, *high, *s = &cell->free_range;
         struct tree_node *n;
 
-        if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) || ipam_pool_check_reserved(m, p, ip) ||
-                ipam_reserved_hash(m, ip, "") > 0) {
+        if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) ||
+                ipam_pool_check_reserved(m, p, ip) || ipam_reserved_hash(m, ip, "") > 0) {
                 free(cell);
                 return;
         }

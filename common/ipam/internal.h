@@ -288,7 +288,8 @@ struct ipam_waitqueue {
         /* A Service that needs a queue of its own, because its current addresses or external IPs make its
          * request unique; otherwise NULL. */
         const struct ipam_svc *private_to;
-        uint64_t checked_seq; /* Value of ipam.event_seq when the request was last found to be unsatisfiable. */
+        uint64_t
+                checked_seq; /* Value of ipam.event_seq when the request was last found to be unsatisfiable. */
         struct ipam_need need;
         /* Hash of the Services that blocked the watched addresses when the request was rejected. */
         uint64_t blockers_hash;
@@ -304,7 +305,8 @@ struct ipam_waiter {
         struct tree_node by_age; /* Node in ipam_waitqueue.waiters. */
         struct ipam_svc *svc;
         struct ipam_waitqueue *queue;
-        uint64_t returned_seq; /* Value of ipam.event_seq when ipam_next_runnable() last returned the Service. */
+        uint64_t
+                returned_seq; /* Value of ipam.event_seq when ipam_next_runnable() last returned the Service. */
         bool request_is_stale; /* Set by ipam_invalidate_request(). */
 };
 
@@ -343,8 +345,10 @@ struct ipam {
         size_t n_pools;
         struct ip *nodes; /* Node addresses, ascending and unique. */
         size_t n_nodes;
-        struct tree reservations, reserved_ips; /* Reservations by (kind, Service key), and their addresses by address. */
-        struct ipam_alloc *reuse_queue, **reuse_queue_tail; /* Allocations in their reuse delay, oldest first. */
+        struct tree reservations,
+                reserved_ips; /* Reservations by (kind, Service key), and their addresses by address. */
+        struct ipam_alloc *reuse_queue,
+                **reuse_queue_tail; /* Allocations in their reuse delay, oldest first. */
         size_t n_reuse_delayed;
         struct ipam_orphan_pool *orphan_pools;
         struct tree dirty;
@@ -371,11 +375,12 @@ struct ipam {
 };
 
 /* ---- free_ranges.c ---- */
-struct u128 ipam_count_usable(const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last);
+struct u128 ipam_count_usable(
+        const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last);
 /* Builds the free ranges of the pool spec @d in @free and their address counts in @n_free; both must be
  * zeroed. Returns 0, or -ENOMEM with @free empty. */
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes, size_t n_nodes,
-        struct tree free[2], struct u128 n_free[2]);
+int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes,
+        size_t n_nodes, struct tree free[2], struct u128 n_free[2]);
 void ipam_free_ranges_clear(struct tree free[2]);
 /* Finds the first free address of the family with index @f. Returns false if there is none. */
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
@@ -403,7 +408,8 @@ bool ipam_spec_covers(const struct ipam_pool_spec *d, const struct ip *ip);
 void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be left. */
 
 /* ---- orphan.c ---- */
-struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms); /* Returns NULL if out of memory. */
+struct ipam_orphan_pool *ipam_orphan_new(
+        const char *name, uint64_t until_ms); /* Returns NULL if out of memory. */
 void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *f);
 /* True if @p belongs to a struct ipam_orphan_pool and is not a real pool. */
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p);
@@ -426,7 +432,8 @@ const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip);
  * IPAM_SERVICE_NOT_SELECTED. */
 enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q);
 /* Returns IPAM_NODE_IP or IPAM_RESERVED_BY_POOL if @ip is reserved for that reason, otherwise 0. */
-enum ipam_reason ipam_pool_check_reserved(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
+enum ipam_reason ipam_pool_check_reserved(
+        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
 void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p);
 
 /* ---- sharing.c ---- */
@@ -443,11 +450,12 @@ void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *h);
  * with its other owners. Returns 0 if so. Otherwise returns the reason and stores the conflicting Service in
  * @blocker. */
 enum ipam_reason ipam_share_check(const struct ipam_alloc *h, const struct ipam_svc *self,
-        const struct ipam_share_group *g, const uint32_t *ports, size_t n_ports, const struct ipam_svc **blocker,
-        uint32_t *port);
+        const struct ipam_share_group *g, const uint32_t *ports, size_t n_ports,
+        const struct ipam_svc **blocker, uint32_t *port);
 /* Like ipam_share_check(), for a request whose share group may not exist yet. */
 enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipam_alloc *h,
-        const struct ipam_svc *self, const struct request *q, const struct ipam_svc **blocker, uint32_t *port);
+        const struct ipam_svc *self, const struct request *q, const struct ipam_svc **blocker,
+        uint32_t *port);
 
 /* Returns a port that is in both ascending lists, or 0 if there is none (an encoded port is never 0). */
 uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size_t n_b);
@@ -473,8 +481,8 @@ struct ipam_target {
 /* Sets the addresses of the Service of @q to exactly @to, in that order. *@s is the result of
  * ipam_svc_find(); if it is NULL, the Service is created. The caller must have checked that the assignment is
  * allowed. Returns 0 or -ENOMEM. */
-int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q, const struct ipam_target *to,
-        size_t n, uint64_t now_ms);
+int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q,
+        const struct ipam_target *to, size_t n, uint64_t now_ms);
 struct ipam_swap_member {
         struct ipam_svc *svc;
         const struct ipam_need *need; /* The addresses that the Service receives. */
@@ -505,7 +513,8 @@ struct tree_node *ipam_reserved_search(const struct ipam *m, const struct ip *ip
 /* Returns a hash of the reservations of @ip by Services other than @except, or 0 if there are none. */
 uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const char *except);
 /* Returns a reservation of @ip by a Service other than @self, or NULL. */
-const struct ipam_reservation *ipam_reserved_by_other(const struct ipam *m, const struct ip *ip, const char *self);
+const struct ipam_reservation *ipam_reserved_by_other(
+        const struct ipam *m, const struct ip *ip, const char *self);
 /* Like ipam_reserved_by_other(), for a Service that requests @ip explicitly. A reservation from
  * spec.externalIPs then counts only if it has one of @ports. */
 const struct ipam_reservation *ipam_reserved_for_ports(
@@ -513,10 +522,12 @@ const struct ipam_reservation *ipam_reserved_for_ports(
 enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *u);
 /* Finds an address of the @missing families, in a marked pool, that a Service other than @self has
  * reserved. */
-bool ipam_hint_reserved_ip(const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret);
+bool ipam_hint_reserved_ip(
+        const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret);
 /* Finds an address of @p that only @s has in spec.externalIPs. Such an address may also be allocated to
  * @s. */
-bool ipam_own_external_ip(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret);
+bool ipam_own_external_ip(
+        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret);
 bool ipam_has_external_ips(const struct ipam *m, const char *key);
 void ipam_reservations_clear(struct ipam *m);
 
@@ -524,7 +535,8 @@ void ipam_reservations_clear(struct ipam *m);
 /* True if @s could get @ip by requesting it explicitly. */
 bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip);
 /* True if automatic selection may allocate @ip from @p to @s. */
-bool ipam_available_from_pool(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip);
+bool ipam_available_from_pool(
+        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip);
 /* Marks the oldest Service dirty in each queue that waits for @p. */
 void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p);
 void ipam_wait_remove(struct ipam *m, struct ipam_svc *s);

@@ -581,7 +581,8 @@ static void commit_sharing(struct ipam *m, struct svc_update *c, const struct re
         s->n_ports = s->group ? (uint32_t)q->n_ports : 0;
         c->has_group = false;
         for (size_t i = 0; i < 2 && s->slot[i].alloc; i++)
-                ipam_wait_notify_ip(m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip); /* A port may have become free. */
+                ipam_wait_notify_ip(
+                        m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip); /* A port may have become free. */
 }
 
 static void commit_update(struct ipam *m, struct svc_update *c, const struct request *q,
@@ -606,8 +607,8 @@ static void commit_update(struct ipam *m, struct svc_update *c, const struct req
         ipam_group_put(m, old);
 }
 
-int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q, const struct ipam_target *to,
-        size_t n, uint64_t now_ms)
+int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q,
+        const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
         struct svc_update c = { .svc = *s };
         int r = prepare_service(m, &c, q);
@@ -637,7 +638,8 @@ static int swap_prepare(struct ipam *m, struct swap_update *x, const struct ipam
                 const struct ip *ip = &v->need->ips[i];
                 const struct ipam_alloc *h = ipam_alloc_find(m, ip);
 
-                x->to[i] = (struct ipam_target){ .ip = *ip, .pool = h ? h->pool : ipam_range_at(m, ip)->pool };
+                x->to[i] =
+                        (struct ipam_target){ .ip = *ip, .pool = h ? h->pool : ipam_range_at(m, ip)->pool };
         }
         return prepare_cells(m, &x->update, x->to, v->need->n_ips);
 }
@@ -697,7 +699,9 @@ static struct ipam_pool *invalid_pool_for(
         for (size_t i = 0; i < m->n_pools; i++) {
                 struct ipam_pool *p = m->by_name[i];
 
-                if (p->error && ((p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)) || ipam_spec_covers(p->spec, ip)))
+                if (p->error &&
+                        ((p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)) ||
+                                ipam_spec_covers(p->spec, ip)))
                         return p;
                 if (p->error && !any)
                         any = p;
@@ -710,8 +714,8 @@ static struct ipam_pool *invalid_pool_for(
 }
 
 /* Checks whether the Service may keep @ip. Returns 0 with @to filled in, or the reason for the rejection. */
-static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const struct request *q, const struct ip *ip,
-        struct ipam_target *to, struct ipam_rejection *rejection)
+static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const struct request *q,
+        const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
         struct ipam_alloc *h = ipam_alloc_find(m, ip);
@@ -726,7 +730,8 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
                 return IPAM_NOT_COVERED;
         }
         rejection->pool = to->pool->spec->name;
-        if (!*q->current_pool && !q->current_is_confirmed && !ipam_svc_slot_for(s, h) && ipam_is_node_ip(m, ip))
+        if (!*q->current_pool && !q->current_is_confirmed && !ipam_svc_slot_for(s, h) &&
+                ipam_is_node_ip(m, ip))
                 return IPAM_NODE_IP;
         if (r && r->pool->spec->avoid_buggy && ip_is_buggy(ip))
                 return IPAM_BUGGY_IP;
@@ -775,8 +780,9 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
         for (size_t i = 0; i < MIN(n, ARRAY_LEN(to)); i++) {
                 assert(n_kept == 0 || to[0].ip.family != ips[i].family);
                 rejection.reason = check_claim(m, s, q, &ips[i], &to[n_kept], &rejection);
-                r = !s && rejection.reason == IPAM_NOT_COVERED ? claim_orphan(m, q, &ips[i], &to[n_kept], now_ms)
-                                                             : 0;
+                r = !s && rejection.reason == IPAM_NOT_COVERED
+                        ? claim_orphan(m, q, &ips[i], &to[n_kept], now_ms)
+                        : 0;
                 if (r < 0)
                         return r;
                 if (r > 0 || !rejection.reason)
@@ -808,7 +814,8 @@ bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip
         struct ipam_assignment assigned;
 
         (void)ipam_get_assignment(m, key, &assigned); /* An unknown Service has no addresses. */
-        return (assigned.n > 0 && ip_equal(ip, &assigned.ips[0])) || (assigned.n > 1 && ip_equal(ip, &assigned.ips[1]));
+        return (assigned.n > 0 && ip_equal(ip, &assigned.ips[0])) ||
+                (assigned.n > 1 && ip_equal(ip, &assigned.ips[1]));
 }
 
 const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self)

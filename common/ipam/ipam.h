@@ -218,7 +218,8 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
  * ERR_CONFLICT (another Service owns the address), ERR_MISSING (no such pool, or the address is in no pool),
  * ERR_REJECTED (not allowed) or -ENOMEM. A Service that did not get everything it requested is put into a
  * wait queue for the missing part. */
-int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections) MUST_CHECK;
+int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms,
+        struct ipam_rejection_list *rejections) MUST_CHECK;
 
 /* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
  * Call this function until NULL directly afterwards to get the keys of these Services: the addresses in their

@@ -14,7 +14,8 @@ struct pool_range_ref {
 
 static int range_ref_cmp(const void *a, const void *b)
 {
-        return ip_cmp(&((const struct pool_range_ref *)a)->range->first, &((const struct pool_range_ref *)b)->range->first);
+        return ip_cmp(&((const struct pool_range_ref *)a)->range->first,
+                &((const struct pool_range_ref *)b)->range->first);
 }
 
 static void add_range_refs(struct pool_range_ref *v, size_t *n, const struct pool *p, size_t pool_index)
@@ -42,7 +43,8 @@ static void union_overlapping(size_t *parent, struct pool_range_ref *v, size_t n
                 qsort(v, n, sizeof(*v), range_ref_cmp);
         for (size_t i = 1; i < n; i++) {
                 if (ip_range_overlaps(v[farthest].range, v[i].range))
-                        parent[find_root(parent, v[i].pool_index)] = find_root(parent, v[farthest].pool_index);
+                        parent[find_root(parent, v[i].pool_index)] =
+                                find_root(parent, v[farthest].pool_index);
                 if (ip_cmp(&v[i].range->last, &v[farthest].range->last) > 0)
                         farthest = i;
         }
@@ -51,8 +53,8 @@ static void union_overlapping(size_t *parent, struct pool_range_ref *v, size_t n
 /* Collects in @v the stored pools that overlap one of the (one or two) pools in @p, directly or transitively.
  * The validity of no other pool can depend on @p. @v must have room for all stored pools. The result may
  * include a stored pool with the same name as @p. */
-static int collect_related_pools(const struct pool **v, size_t *ret_n, const struct object *const *stored, size_t n,
-        const struct pool *const p[static 2])
+static int collect_related_pools(const struct pool **v, size_t *ret_n, const struct object *const *stored,
+        size_t n, const struct pool *const p[static 2])
 {
         CLEANUP(freep) size_t *parent = calloc(n + 1, sizeof(*parent));
         CLEANUP(freep) struct pool_range_ref *refs = NULL;
@@ -105,12 +107,13 @@ static int make_ipam(
         return 0;
 }
 
-int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n, const struct pool *old,
-        const struct pool *p)
+int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n,
+        const struct pool *old, const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = calloc(n + 1, sizeof(const struct pool *));
         size_t n_related = 0;
-        int r = v ? collect_related_pools(v, &n_related, stored, n, (const struct pool *const[2]){ old, p }) : -ENOMEM;
+        int r = v ? collect_related_pools(v, &n_related, stored, n, (const struct pool *const[2]){ old, p })
+                  : -ENOMEM;
 
         return r < 0 ? r : make_ipam(ret, v, n_related, (p ? p : old)->meta.name, p);
 }
@@ -149,8 +152,8 @@ static bool overlaps_only_single_ips(const struct ip_range *ranges, size_t n, co
                 const struct ip_range *r = &other->ranges[i];
                 size_t before = n_taken;
 
-                for (size_t k = search_ranges(ranges, n, &r->first); k < n && ip_range_overlaps(&ranges[k], r);
-                        k++) {
+                for (size_t k = search_ranges(ranges, n, &r->first);
+                        k < n && ip_range_overlaps(&ranges[k], r); k++) {
                         if (!ip_equal(&ranges[k].first, &ranges[k].last))
                                 return false;
                         n_taken++;
@@ -169,7 +172,8 @@ static int carves_out_single_ips(const struct pool *const *v, size_t n, const st
         memcpy(ranges, p->ranges, p->n_ranges * sizeof(*ranges));
         qsort(ranges, p->n_ranges, sizeof(*ranges), range_cmp);
         for (size_t i = 0; i < n; i++)
-                if (strcmp(v[i]->meta.name, p->meta.name) != 0 && !overlaps_only_single_ips(ranges, p->n_ranges, v[i]))
+                if (strcmp(v[i]->meta.name, p->meta.name) != 0 &&
+                        !overlaps_only_single_ips(ranges, p->n_ranges, v[i]))
                         return 0;
         return 1;
 }
@@ -223,7 +227,8 @@ int overlap_check(struct overlap *ret, const struct object *const *stored, size_
         if (r < 0)
                 return r;
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
-                (void)find_invalidated_pool(ret, p->meta.name); /* If there is no such pool, the change is fine. */
+                (void)find_invalidated_pool(
+                        ret, p->meta.name); /* If there is no such pool, the change is fine. */
                 return 0;
         }
         ret->error = info.error;

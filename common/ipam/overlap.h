@@ -11,7 +11,8 @@ struct overlap {
         /* Name of another pool that would become invalid; NULL if the error applies to the checked pool
          * itself. */
         const char *invalidated_pool;
-        const char *overlaps_with; /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
+        const char *
+                overlaps_with; /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
         /* The overlap is probably intended and temporary. The checked pool is new (or was already invalid),
          * and either it takes only single addresses from other pools and leaves them some, or it has exactly
          * the ranges of another pool. A user who moves an address to its own pool, or renames a pool, may
@@ -29,5 +30,5 @@ void overlap_fini(struct overlap *o);
 /* Creates an allocator with @p and the pools in @stored whose validity can depend on @p, that is, the pools
  * that overlap it directly or transitively. If @p is NULL, the allocator has the pools that can depend on
  * @old, without @old itself. Returns 0 or -ENOMEM. */
-int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n, const struct pool *old,
-        const struct pool *p) MUST_CHECK;
+int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n,
+        const struct pool *old, const struct pool *p) MUST_CHECK;

@@ -119,8 +119,8 @@ const char *plan_annotation_typo(struct arena *a, const struct service *s)
                            *suggestion = slash ? request_suggest_annotation(slash + 1) : NULL;
 
                 if (suggestion && !service_annotation(&s->meta, suggestion))
-                        return format_message(a, "annotation %s is not read: did you mean metallb.io/%s?", slash + 1,
-                                suggestion);
+                        return format_message(a, "annotation %s is not read: did you mean metallb.io/%s?",
+                                slash + 1, suggestion);
         }
         return NULL;
 }
@@ -247,13 +247,15 @@ static void report_lost_ips(struct plan_builder *b)
 
 /* Reports a rejection in the condition, an event and the log. If @message is NULL, no event is recorded, as
  * in MetalLB. */
-static void report_rejection(struct plan_builder *b, const char *reason, const char *message, const char *detail)
+static void report_rejection(
+        struct plan_builder *b, const char *reason, const char *message, const char *detail)
 {
         struct ip_list_text ips;
 
         if (b->assigned.n > 0)
-                set_condition(
-                        b, false, reason, format_message(b->a, "keeps IP %s, but %s", format_ip_list(&b->assigned, &ips), detail));
+                set_condition(b, false, reason,
+                        format_message(
+                                b->a, "keeps IP %s, but %s", format_ip_list(&b->assigned, &ips), detail));
         else
                 set_condition(b, false, reason, format_message(b->a, "%s", detail));
         if (message)
@@ -276,10 +278,14 @@ static void report_invalid_request(struct plan_builder *b)
                 report_rejection(b, "NoClusterIPs", NULL, detail);
         else if (b->q.error == REQUEST_NOT_ENOUGH_CLUSTER_IPS)
                 report_rejection(b, "NotEnoughClusterIPs",
-                        format_message(b->a, "Service requires dual stack but not enough clusterips: %s", detail), detail);
+                        format_message(
+                                b->a, "Service requires dual stack but not enough clusterips: %s", detail),
+                        detail);
         else if (b->q.error == REQUEST_BAD_CLUSTER_IPS && keeps)
                 report_rejection(b, "noclusterIPsIPFamily",
-                        format_message(b->a, "Failed to retrieve ClusterIPs IPFamily for \"%s\": %s", key, detail), detail);
+                        format_message(
+                                b->a, "Failed to retrieve ClusterIPs IPFamily for \"%s\": %s", key, detail),
+                        detail);
         else if (b->q.error == REQUEST_BAD_IPS && keeps)
                 report_rejection(b, "LoadBalancerFailed",
                         format_message(b->a, "invalid requested loadbalancer IPs: %s", detail), detail);
@@ -296,10 +302,12 @@ static void report_allocation_failure(struct plan_builder *b, int code)
         /* The Service would have accepted any address. */
         bool any = b->q.n_ips == 0 && (code == ERR_FULL || (has_pools && !*b->q.pool));
         char reasons[IPAM_MESSAGE_MAX];
-        const char *detail = format_message(b->a, "%s%s", any ? "no available IPs: " : "", ipam_format_rejections(&b->rejections, reasons));
+        const char *detail = format_message(b->a, "%s%s", any ? "no available IPs: " : "",
+                ipam_format_rejections(&b->rejections, reasons));
 
         report_rejection(b, "AllocationFailed",
-                format_message(b->a, "Failed to allocate IP for \"%s\": %s", b->q.key, has_pools ? detail : NO_POOLS),
+                format_message(b->a, "Failed to allocate IP for \"%s\": %s", b->q.key,
+                        has_pools ? detail : NO_POOLS),
                 detail);
         b->p->pending_reason = ipam_rejection_label(&b->rejections);
 }
@@ -322,18 +330,20 @@ static void report_assigned(struct plan_builder *b)
                         format_message(b->a, "Assigned additional IP \"%s\"", ip_format(new_ip, ip)));
                 add_log(b, PLAN_INFO, "ipAllocated", "", "", "Additional IP address assigned by controller");
         } else if (n_new > 0) {
-                add_event(b, false, "IPAllocated", format_message(b->a, "Assigned IP %s", format_ip_list(&b->assigned, &ips)));
+                add_event(b, false, "IPAllocated",
+                        format_message(b->a, "Assigned IP %s", format_ip_list(&b->assigned, &ips)));
                 add_log(b, PLAN_INFO, "ipAllocated", "", "", "IP address assigned by controller");
         }
         if (b->rejections.n == 0) {
                 set_condition(b, true, "IPAllocated",
-                        format_message(b->a, "Assigned IP %s from %s", format_ip_list(&b->assigned, &ips), format_pools(b)));
+                        format_message(b->a, "Assigned IP %s from %s", format_ip_list(&b->assigned, &ips),
+                                format_pools(b)));
                 return;
         }
         ipam_format_rejections(&b->rejections, reasons);
         set_condition(b, true, "IPAllocated",
-                format_message(b->a, "Assigned IP %s from %s, without the second family: %s", format_ip_list(&b->assigned, &ips),
-                        format_pools(b), reasons));
+                format_message(b->a, "Assigned IP %s from %s, without the second family: %s",
+                        format_ip_list(&b->assigned, &ips), format_pools(b), reasons));
         add_event(b, false, "AdditionalAssignFailed",
                 format_message(b->a, "cannot assign additional IP in PreferDualStack: %s", reasons));
         b->is_rejected = true;
@@ -356,7 +366,8 @@ static void report_swap(struct plan_builder *b)
         const char *detail;
 
         memcpy(old.ips, b->q.current, sizeof(old.ips));
-        detail = format_message(b->a, "Exchanging addresses with other Services: %s is given up first, %s comes next",
+        detail = format_message(b->a,
+                "Exchanging addresses with other Services: %s is given up first, %s comes next",
                 format_ip_list(&old, &was), format_ip_list(&b->assigned, &next));
         b->assigned.n = 0;
         b->p->state = PLAN_PENDING;
@@ -458,7 +469,8 @@ static void compare_condition(struct plan_builder *b)
 
         b->p->condition_differs = !existing != !c ||
                 (c &&
-                        (strcmp(existing->status, c->status) != 0 || strcmp(existing->reason, c->reason) != 0 ||
+                        (strcmp(existing->status, c->status) != 0 ||
+                                strcmp(existing->reason, c->reason) != 0 ||
                                 strcmp(existing->message, c->message) != 0));
 }
 
@@ -546,7 +558,8 @@ static bool has_foreign_status(const struct ipam *m, const struct service *s)
         const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
         struct ip ip;
 
-        if (s->lb_class || s->n_ingress == 0 || has_metallb_annotation(&s->meta) || (c && strcmp(c->status, "True") == 0))
+        if (s->lb_class || s->n_ingress == 0 || has_metallb_annotation(&s->meta) ||
+                (c && strcmp(c->status, "True") == 0))
                 return false;
         for (size_t i = 0; i < s->n_ingress; i++)
                 if (ip_parse(&ip, s->ingress[i].ip) == 0 && ipam_covers(m, &ip) &&
@@ -571,7 +584,8 @@ static void report_takeover(struct plan_builder *b)
                 format_message(b->a,
                         "current IP for \"%s\" not allowed by config, will attempt for new IP assignment: %s. If another load balancer serves this Service, let one of the two serve a loadBalancerClass of its own; ServiceLB of k3s heeds none, so turn it off (k3s server --disable servicelb)",
                         b->q.key, description));
-        add_log(b, PLAN_WARN, "clearAssignment", "foreignIP", description, "another program's address is replaced");
+        add_log(b, PLAN_WARN, "clearAssignment", "foreignIP", description,
+                "another program's address is replaced");
 }
 
 /* ---- planning ---- */
@@ -685,8 +699,8 @@ static bool is_other_class(const struct plan_conf *conf, const struct service *s
 
 /* Reserves the addresses that a Service uses independently of this allocator: its external IPs, which every
  * node intercepts, and the addresses that the load balancer of another class assigned. */
-static int update_reservations(struct ipam *m, const struct plan_conf *conf, struct arena *a, const struct request *q,
-        const struct service *s)
+static int update_reservations(struct ipam *m, const struct plan_conf *conf, struct arena *a,
+        const struct request *q, const struct service *s)
 {
         struct ip *foreign_ips = arena_calloc(a, s->n_ingress + 1, sizeof(*foreign_ips));
         size_t n = 0, n_foreign = 0;
@@ -761,7 +775,7 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
                                 "the Service is of another class");
         } else {
                 r = has_foreign_status(m, b.s) && has_no_ips(m, b.q.key) ? plan_foreign(&b, now_ms)
-                                                                    : plan_managed(&b, now_ms);
+                                                                         : plan_managed(&b, now_ms);
         }
         if (r == 0 && !arena_ok(a))
                 r = -ENOMEM;
@@ -773,7 +787,8 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
         return 0;
 }
 
-int plan_allocate_only(struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms)
+int plan_allocate_only(
+        struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct request q;
@@ -885,7 +900,8 @@ static int put_foreign_last(const struct ipam *m, struct plan_input *v, size_t n
         return 0;
 }
 
-int plan_claim_all(struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms)
+int plan_claim_all(
+        struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms)
 {
         int r = 0;
 

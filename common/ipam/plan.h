@@ -117,14 +117,16 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
 /* Performs only the allocation step of plan_service(). Use it when ipam_next_runnable() returns a Service
  * whose status update is still in flight: the Service then secures the released address, even if a newer
  * Service could be written sooner. A later plan_service() reports the result. */
-int plan_allocate_only(
-        struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms) MUST_CHECK;
+int plan_allocate_only(struct ipam *m, const struct plan_conf *conf, const struct plan_input *in,
+        uint64_t now_ms) MUST_CHECK;
 
 /* Describes the ingress entries of @s that this allocator did not assign, and their writer as far as it can
  * be identified: "10.0.0.5 was written by kube-vip". Returns "" if there are no such entries. The string is
  * allocated in @a. */
-const char *plan_describe_foreign_ips(struct arena *a, const struct ipam *m, const char *key, const struct service *s);
+const char *plan_describe_foreign_ips(
+        struct arena *a, const struct ipam *m, const char *key, const struct service *s);
 
 /* Plans the deletion of the Service @key ("namespace/name"). The rules of plan_service() apply; the plan
  * never needs a write. */
-int plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms) MUST_CHECK;
+int plan_deleted(
+        struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms) MUST_CHECK;

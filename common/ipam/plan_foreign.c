@@ -5,7 +5,8 @@
 
 #include "common/ipam/plan.h"
 
-const char *plan_describe_foreign_ips(struct arena *a, const struct ipam *m, const char *key, const struct service *s)
+const char *plan_describe_foreign_ips(
+        struct arena *a, const struct ipam *m, const char *key, const struct service *s)
 {
         const char *list = "", *implementation = kv_get(&s->meta.labels, "implementation");
         bool all_node_ips = true;

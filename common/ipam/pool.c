@@ -8,7 +8,8 @@
 
 static int range_key_cmp(const void *key, struct tree_node *node)
 {
-        return ipam_u128_cmp(*(const struct u128 *)key, container_of(node, struct ipam_range, by_addr)->first);
+        return ipam_u128_cmp(
+                *(const struct u128 *)key, container_of(node, struct ipam_range, by_addr)->first);
 }
 
 struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip)
@@ -29,7 +30,8 @@ const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip)
         const struct ipam_range *below = low ? container_of(low, struct ipam_range, by_addr) : NULL;
         const struct ipam_range *above = high ? container_of(high, struct ipam_range, by_addr) : NULL;
 
-        if (below && above && ipam_u128_cmp(ipam_u128_sub(above->first, at), ipam_u128_sub(at, below->last)) < 0)
+        if (below && above &&
+                ipam_u128_cmp(ipam_u128_sub(above->first, at), ipam_u128_sub(at, below->last)) < 0)
                 below = NULL;
         if (!below)
                 below = above;
@@ -67,14 +69,17 @@ bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
         return m->n_nodes > 0 && bsearch(ip, m->nodes, m->n_nodes, sizeof(*ip), ip_cmp_v);
 }
 
-enum ipam_reason ipam_pool_check_reserved(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+enum ipam_reason ipam_pool_check_reserved(
+        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_pool_spec *d = p->spec;
         size_t f = ipam_family_index(ip->family);
 
         if (ipam_is_node_ip(m, ip))
                 return IPAM_NODE_IP;
-        return ipam_bounds_contain(d->reserved[f], d->n_reserved[f], ipam_ip_to_u128(ip)) ? IPAM_RESERVED_BY_POOL : 0;
+        return ipam_bounds_contain(d->reserved[f], d->n_reserved[f], ipam_ip_to_u128(ip))
+                ? IPAM_RESERVED_BY_POOL
+                : 0;
 }
 
 void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p)
@@ -100,7 +105,8 @@ static void pool_info(const struct ipam_pool *p, struct ipam_pool_info *ret)
                 .version = p->version,
         };
         for (size_t f = 0; f < 2; f++) {
-                struct u128 all = (p->error && p->last_valid_spec ? p->last_valid_spec : p->spec)->capacity[f];
+                struct u128 all =
+                        (p->error && p->last_valid_spec ? p->last_valid_spec : p->spec)->capacity[f];
                 struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
                 ret->counts.capacity[f] = clamp_count(all);
@@ -123,7 +129,8 @@ bool ipam_covers(const struct ipam *m, const struct ip *ip)
         for (size_t i = 0; i < m->n_pools; i++) {
                 const struct ipam_pool *p = m->by_name[i];
 
-                if (ipam_spec_covers(p->spec, ip) || (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)))
+                if (ipam_spec_covers(p->spec, ip) ||
+                        (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)))
                         return true;
         }
         return false;

@@ -59,7 +59,8 @@ static struct ipam_bounds *copy_bounds(
 
         for (size_t i = 0; v && i < n_in; i++)
                 if (in[i].first.family == ipam_family_at(f))
-                        v[n++] = (struct ipam_bounds){ ipam_ip_to_u128(&in[i].first), ipam_ip_to_u128(&in[i].last) };
+                        v[n++] = (struct ipam_bounds){ ipam_ip_to_u128(&in[i].first),
+                                ipam_ip_to_u128(&in[i].last) };
         if (n > 1)
                 qsort(v, n, sizeof(*v), bounds_cmp);
         for (size_t i = 0; i < n; i++) {
@@ -109,7 +110,8 @@ static void copy_ranges(struct ipam_pool_spec *d, const struct pool *in)
                 r->order = (uint32_t)i;
                 d->n_ranges++;
                 d->has_family[f] = true;
-                d->capacity[f] = ipam_u128_add_sat(d->capacity[f], ipam_count_usable(d, ipam_family_at(f), r->first, r->last));
+                d->capacity[f] = ipam_u128_add_sat(
+                        d->capacity[f], ipam_count_usable(d, ipam_family_at(f), r->first, r->last));
         }
 }
 

@@ -79,7 +79,8 @@ static int age_cmp(const void *a, const void *b)
 
 static int name_cmp(const void *a, const void *b)
 {
-        int c = strcmp(((const struct staged_pool *)a)->in->meta.name, ((const struct staged_pool *)b)->in->meta.name);
+        int c = strcmp(((const struct staged_pool *)a)->in->meta.name,
+                ((const struct staged_pool *)b)->in->meta.name);
 
         return c ? c : age_cmp(a, b);
 }
@@ -136,7 +137,8 @@ static int stage_pools(struct pool_update *e, const struct pool *const *pools, s
 
 static int accepted_key_cmp(const void *key, struct tree_node *node)
 {
-        return ipam_u128_cmp(*(const struct u128 *)key, container_of(node, struct accepted_range, node)->first);
+        return ipam_u128_cmp(
+                *(const struct u128 *)key, container_of(node, struct accepted_range, node)->first);
 }
 
 static int accepted_cmp(struct tree_node *a, struct tree_node *b)
@@ -154,7 +156,8 @@ static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u
                 buf_addf(b, "-%s", ip_format(&y, text));
 }
 
-static int set_overlap_error(struct pool_update *e, size_t i, const struct ipam_range *r, const struct accepted_range *t)
+static int set_overlap_error(
+        struct pool_update *e, size_t i, const struct ipam_range *r, const struct accepted_range *t)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct staged_pool *x = &e->v[i];
@@ -176,7 +179,8 @@ static int set_overlap_error(struct pool_update *e, size_t i, const struct ipam_
 /* Returns the accepted range that overlaps @r, or NULL. */
 static struct accepted_range *find_overlap(const struct pool_update *e, const struct ipam_range *r)
 {
-        struct tree_node *n = tree_at_most(&e->tree[ipam_family_index(r->family)], &r->last, accepted_key_cmp);
+        struct tree_node *n =
+                tree_at_most(&e->tree[ipam_family_index(r->family)], &r->last, accepted_key_cmp);
         struct accepted_range *t = n ? container_of(n, struct accepted_range, node) : NULL;
 
         return t && ipam_u128_cmp(t->last, r->first) >= 0 ? t : NULL;
@@ -202,7 +206,9 @@ static int accept_ranges(struct pool_update *e, size_t i)
                         return err;
                 }
                 t = &e->accepted[e->n_accepted++];
-                *t = (struct accepted_range){ .first = r->first, .last = r->last, .family = r->family, .pool_index = i };
+                *t = (struct accepted_range){
+                        .first = r->first, .last = r->last, .family = r->family, .pool_index = i
+                };
                 (void)tree_insert(&e->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
         }
         e->v[i].is_valid = true;
@@ -231,14 +237,16 @@ static int accept_all(struct pool_update *e)
 
 static int by_name_cmp(const void *a, const void *b)
 {
-        const struct staged_pool *x = *(const struct staged_pool *const *)a, *y = *(const struct staged_pool *const *)b;
+        const struct staged_pool *x = *(const struct staged_pool *const *)a,
+                                 *y = *(const struct staged_pool *const *)b;
 
         return strcmp(x->spec->name, y->spec->name);
 }
 
 static int by_order_cmp(const void *a, const void *b)
 {
-        const struct staged_pool *x = *(const struct staged_pool *const *)a, *y = *(const struct staged_pool *const *)b;
+        const struct staged_pool *x = *(const struct staged_pool *const *)a,
+                                 *y = *(const struct staged_pool *const *)b;
 
         if (x->spec->pinned != y->spec->pinned)
                 return x->spec->pinned ? -1 : 1;
@@ -247,7 +255,8 @@ static int by_order_cmp(const void *a, const void *b)
         return by_name_cmp(a, b);
 }
 
-static int sort_pools(struct ipam_pool ***ret, const struct pool_update *e, int (*cmp)(const void *, const void *))
+static int sort_pools(
+        struct ipam_pool ***ret, const struct pool_update *e, int (*cmp)(const void *, const void *))
 {
         CLEANUP(freep) const struct staged_pool **v = calloc(e->n ? e->n : 1, sizeof(*v));
         struct ipam_pool **out = calloc(e->n ? e->n : 1, sizeof(*out));
@@ -279,7 +288,8 @@ static int prepare_orphan_pools(struct pool_update *e, uint64_t now_ms)
         for (size_t i = 0; m->conf.orphan_grace_ms > 0 && i < e->n_old; i++) {
                 if (m->by_name[i]->n_services == 0)
                         continue;
-                e->orphan_pools[i] = ipam_orphan_new(m->by_name[i]->spec->name, now_ms + m->conf.orphan_grace_ms);
+                e->orphan_pools[i] =
+                        ipam_orphan_new(m->by_name[i]->spec->name, now_ms + m->conf.orphan_grace_ms);
                 if (!e->orphan_pools[i])
                         return -ENOMEM;
         }
@@ -300,7 +310,8 @@ static int prepare(struct pool_update *e)
 
                 x->is_rebuilt = x->is_valid && (x->spec_is_new || x->pool->error);
                 if (x->is_rebuilt)
-                        r = ipam_free_ranges_build(e->m, x->spec, e->m->nodes, e->m->n_nodes, x->free, x->n_free);
+                        r = ipam_free_ranges_build(
+                                e->m, x->spec, e->m->nodes, e->m->n_nodes, x->free, x->n_free);
         }
         return r;
 }
@@ -406,7 +417,8 @@ static void commit(struct pool_update *e)
         size_t n_old = m->n_pools;
 
         for (size_t i = 0; i < n_old; i++) {
-                old[i]->marked = true; /* Assume that the pool was removed, until it is found in the new set. */
+                old[i]->marked =
+                        true; /* Assume that the pool was removed, until it is found in the new set. */
                 old[i]->orphan_pool = e->orphan_pools[i] ? &e->orphan_pools[i]->pool : NULL;
                 if (!old[i]->error)
                         unlink_ranges(m, old[i]->spec);
@@ -509,7 +521,8 @@ struct staged_free_ranges {
         struct u128 n_free[2];
 };
 
-static int build_marked_pools(const struct ipam *m, const struct ip *ips, size_t n, struct staged_free_ranges *v)
+static int build_marked_pools(
+        const struct ipam *m, const struct ip *ips, size_t n, struct staged_free_ranges *v)
 {
         for (size_t i = 0, k = 0; i < m->n_pools; i++) {
                 int r = 0;

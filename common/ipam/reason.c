@@ -31,7 +31,8 @@ static void PRINTF_LIKE(2, 3) append(struct message_item *l, const char *fmt, ..
 
 static bool is_restricted_pool(const struct ipam_rejection *r)
 {
-        return r->ip.family == IP_NONE && (r->reason == IPAM_NAMESPACE_NOT_ALLOWED || r->reason == IPAM_SERVICE_NOT_SELECTED);
+        return r->ip.family == IP_NONE &&
+                (r->reason == IPAM_NAMESPACE_NOT_ALLOWED || r->reason == IPAM_SERVICE_NOT_SELECTED);
 }
 
 /* Sort key of a rejection: 0 for an address or a pool without free addresses, 2 for a pool restricted to
@@ -117,7 +118,8 @@ static void add_address_reason(struct message_item *l, const struct ipam_rejecti
 {
         switch (r->reason) {
         case IPAM_OTHER_POOL:
-                append(l, "belongs to pool \"%.253s\", not to the requested pool \"%.253s\"", r->pool, r->other);
+                append(l, "belongs to pool \"%.253s\", not to the requested pool \"%.253s\"", r->pool,
+                        r->other);
                 break;
         case IPAM_NOT_COVERED:
                 append(l, "is in no pool");

@@ -34,7 +34,8 @@ static size_t match_score(const struct hint_search *k, const struct ipam_alloc *
 {
         if (r == IPAM_PORT_TAKEN)
                 return SIZE_MAX;
-        return r == IPAM_BACKEND_DIFFERS ? SIZE_MAX - 1 : 1 + common_prefix_len(k->q->share_key, h->group->share_key);
+        return r == IPAM_BACKEND_DIFFERS ? SIZE_MAX - 1
+                                         : 1 + common_prefix_len(k->q->share_key, h->group->share_key);
 }
 
 static void scan_group(struct hint_search *k, const struct ipam_share_group *g)
@@ -45,13 +46,15 @@ static void scan_group(struct hint_search *k, const struct ipam_share_group *g)
                 size_t score;
 
                 if (!h->pool->marked || !k->missing[ipam_family_index(h->ip.family)] ||
-                        ipam_pool_check_reserved(k->m, h->pool, &h->ip) || ipam_reserved_by_other(k->m, &h->ip, k->q->key))
+                        ipam_pool_check_reserved(k->m, h->pool, &h->ip) ||
+                        ipam_reserved_by_other(k->m, &h->ip, k->q->key))
                         continue;
                 r.reason = ipam_share_check_request(k->m, h, k->self, k->q, &blocker, &r.port);
                 if (!r.reason)
                         continue;
                 score = match_score(k, h, r.reason);
-                if (score < k->best_score || (score == k->best_score && ipam_ip_cmp(&h->ip, &k->best->ip) > 0))
+                if (score < k->best_score ||
+                        (score == k->best_score && ipam_ip_cmp(&h->ip, &k->best->ip) > 0))
                         continue;
                 r.pool = h->pool->spec->name;
                 r.other = blocker->key;
@@ -63,7 +66,9 @@ static void scan_group(struct hint_search *k, const struct ipam_share_group *g)
 bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
         const bool missing[2], struct ipam_rejection *ret)
 {
-        struct hint_search k = { .m = m, .q = q, .self = self, .missing = missing, .n_remaining = SCAN_MAX, .best = ret };
+        struct hint_search k = {
+                .m = m, .q = q, .self = self, .missing = missing, .n_remaining = SCAN_MAX, .best = ret
+        };
 
         if (!*q->share_key)
                 return false;
@@ -80,15 +85,19 @@ bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const st
         return k.best_score > 0;
 }
 
-bool ipam_hint_node_ip(const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret)
+bool ipam_hint_node_ip(
+        const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret)
 {
         for (size_t i = 0; i < MIN(m->n_nodes, (size_t)SCAN_MAX); i++) {
                 const struct ip *ip = &m->nodes[i];
-                const struct ipam_range *r = missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
+                const struct ipam_range *r =
+                        missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
 
                 if (!r || !r->pool->marked || (!*q->share_key && ipam_alloc_find(m, ip)))
                         continue;
-                *ret = (struct ipam_rejection){ .reason = IPAM_NODE_IP, .ip = *ip, .pool = r->pool->spec->name };
+                *ret = (struct ipam_rejection){
+                        .reason = IPAM_NODE_IP, .ip = *ip, .pool = r->pool->spec->name
+                };
                 return true;
         }
         return false;

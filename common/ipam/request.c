@@ -10,7 +10,7 @@
 #include "common/base/buf.h"
 
 #define FROM_POOL_SUFFIX "ip-allocated-from-pool"
-#define QUOTED_MAX        64 /* Maximum bytes of user input that an error message quotes. */
+#define QUOTED_MAX       64 /* Maximum bytes of user input that an error message quotes. */
 
 /* Converts @text to lower case and removes hyphens, underscores and a final "s". */
 static void normalize_name(char out[static 20], const char *text)

@@ -49,7 +49,9 @@ static int reserved_ip_cmp(struct tree_node *a, struct tree_node *b)
         const struct ipam_reserved_ip *x = reserved_ip_of(a), *y = reserved_ip_of(b);
         int c = ipam_ip_cmp(&x->ip, &y->ip);
 
-        return c ? c : ((uintptr_t)x->reservation > (uintptr_t)y->reservation) - ((uintptr_t)x->reservation < (uintptr_t)y->reservation);
+        return c ? c
+                 : ((uintptr_t)x->reservation > (uintptr_t)y->reservation) -
+                        ((uintptr_t)x->reservation < (uintptr_t)y->reservation);
 }
 
 struct tree_node *ipam_reserved_search(const struct ipam *m, const struct ip *ip)
@@ -61,7 +63,8 @@ uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const cha
 {
         uint64_t sum = 0;
 
-        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip); n = tree_next(n))
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip);
+                n = tree_next(n))
                 if (strcmp(reserved_ip_of(n)->reservation->key, except) != 0)
                         sum += reserved_ip_of(n)->reservation->serial;
         return sum;
@@ -86,7 +89,8 @@ static const struct ipam_reservation *next_blocking_reservation(
         return NULL;
 }
 
-const struct ipam_reservation *ipam_reserved_by_other(const struct ipam *m, const struct ip *ip, const char *self)
+const struct ipam_reservation *ipam_reserved_by_other(
+        const struct ipam *m, const struct ip *ip, const char *self)
 {
         struct tree_node *at = ipam_reserved_search(m, ip);
 
@@ -100,7 +104,8 @@ const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam_reservation *u;
 
         while ((u = next_blocking_reservation(m, &at, ip, self)))
-                if (u->kind != IPAM_KIND_EXTERNAL_IP || ipam_common_port(u->ports, u->n_ports, ports, n_ports))
+                if (u->kind != IPAM_KIND_EXTERNAL_IP ||
+                        ipam_common_port(u->ports, u->n_ports, ports, n_ports))
                         return u;
         return NULL;
 }
@@ -109,32 +114,40 @@ enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *u)
 {
         if (u->kind == IPAM_KIND_EXTERNAL_IP)
                 return IPAM_EXTERNAL_IP;
-        return u->kind == IPAM_KIND_PENDING_RELEASE && !u->is_stuck ? IPAM_PENDING_RELEASE : IPAM_IN_OTHER_STATUS;
+        return u->kind == IPAM_KIND_PENDING_RELEASE && !u->is_stuck ? IPAM_PENDING_RELEASE
+                                                                    : IPAM_IN_OTHER_STATUS;
 }
 
-bool ipam_hint_reserved_ip(const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret)
+bool ipam_hint_reserved_ip(
+        const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret)
 {
         size_t n_remaining = SCAN_MAX;
 
-        for (struct tree_node *n = tree_first(&m->reserved_ips); n && n_remaining > 0; n = tree_next(n), n_remaining--) {
+        for (struct tree_node *n = tree_first(&m->reserved_ips); n && n_remaining > 0;
+                n = tree_next(n), n_remaining--) {
                 const struct ip *ip = &reserved_ip_of(n)->ip;
-                const struct ipam_range *r = missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
-                const struct ipam_reservation *u =
-                        r && r->pool->marked && !ipam_alloc_find(m, ip) ? ipam_reserved_by_other(m, ip, self) : NULL;
+                const struct ipam_range *r =
+                        missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
+                const struct ipam_reservation *u = r && r->pool->marked && !ipam_alloc_find(m, ip)
+                        ? ipam_reserved_by_other(m, ip, self)
+                        : NULL;
 
                 if (!u || ipam_pool_check_reserved(m, r->pool, ip))
                         continue;
-                *ret = (struct ipam_rejection){
-                        .reason = ipam_reservation_reason(u), .ip = *ip, .pool = r->pool->spec->name, .other = u->key
-                };
+                *ret = (struct ipam_rejection){ .reason = ipam_reservation_reason(u),
+                        .ip = *ip,
+                        .pool = r->pool->spec->name,
+                        .other = u->key };
                 return true;
         }
         return false;
 }
 
-static struct ipam_reservation *reservation_find(const struct ipam *m, enum ipam_reservation_kind kind, const char *key)
+static struct ipam_reservation *reservation_find(
+        const struct ipam *m, enum ipam_reservation_kind kind, const char *key)
 {
-        struct tree_node *n = tree_find(&m->reservations, &(struct reservation_key){ kind, key }, reservation_key_cmp);
+        struct tree_node *n =
+                tree_find(&m->reservations, &(struct reservation_key){ kind, key }, reservation_key_cmp);
 
         return n ? container_of(n, struct ipam_reservation, by_key) : NULL;
 }
@@ -144,7 +157,8 @@ bool ipam_has_external_ips(const struct ipam *m, const char *key)
         return reservation_find(m, IPAM_KIND_EXTERNAL_IP, key) != NULL;
 }
 
-bool ipam_own_external_ip(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret)
+bool ipam_own_external_ip(
+        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret)
 {
         const struct ipam_reservation *u = reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
 
@@ -170,12 +184,13 @@ static void reservation_free(struct ipam_reservation *u)
         free(u);
 }
 
-static int reservation_new(struct ipam_reservation **ret, const struct reservation_key *k, const struct ip *ips, size_t n,
-        const struct request *q)
+static int reservation_new(struct ipam_reservation **ret, const struct reservation_key *k,
+        const struct ip *ips, size_t n, const struct request *q)
 {
         size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
         CLEANUP(freep) struct ip *sorted = calloc(n, sizeof(*sorted));
-        struct ipam_reservation *u = sorted ? calloc(1, sizeof(*u) + n_ports * sizeof(*u->ports) + len) : NULL;
+        struct ipam_reservation *u =
+                sorted ? calloc(1, sizeof(*u) + n_ports * sizeof(*u->ports) + len) : NULL;
 
         if (!u)
                 return -ENOMEM;
@@ -199,7 +214,9 @@ static int reservation_new(struct ipam_reservation **ret, const struct reservati
                         reservation_free(u);
                         return -ENOMEM;
                 }
-                c->reserved_ip = (struct ipam_reserved_ip){ .ip = sorted[i], .reservation = u, .next = u->ips, .spare = spare };
+                c->reserved_ip = (struct ipam_reserved_ip){
+                        .ip = sorted[i], .reservation = u, .next = u->ips, .spare = spare
+                };
                 u->ips = &c->reserved_ip;
         }
         *ret = u;
@@ -260,8 +277,8 @@ static void reservation_unlink(struct ipam *m, struct ipam_reservation *u)
 
 /* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
  * ones. */
-static int set_reservation(
-        struct ipam *m, const struct reservation_key *k, const struct ip *ips, size_t n, const struct request *q)
+static int set_reservation(struct ipam *m, const struct reservation_key *k, const struct ip *ips, size_t n,
+        const struct request *q)
 {
         struct ipam_reservation *old = reservation_find(m, k->kind, k->key), *new = NULL;
 
@@ -335,7 +352,8 @@ void ipam_set_release_stuck(struct ipam *m, const char *key)
 
 const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip, const char *self)
 {
-        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip); n = tree_next(n)) {
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip);
+                n = tree_next(n)) {
                 const struct ipam_reservation *u = reserved_ip_of(n)->reservation;
 
                 if (u->kind == IPAM_KIND_PENDING_RELEASE && strcmp(u->key, self) != 0)

@@ -56,7 +56,8 @@ struct candidate {
 
 /* Finds the lowest address of @p that is allocated under the Service's sharing key and has no conflicting
  * port. */
-static bool find_shared_candidate(const struct selection *k, struct ipam_pool *p, size_t f, struct candidate *o)
+static bool find_shared_candidate(
+        const struct selection *k, struct ipam_pool *p, size_t f, struct candidate *o)
 {
         const struct ipam_alloc *best = NULL;
         const struct ipam_svc *blocker;
@@ -65,7 +66,8 @@ static bool find_shared_candidate(const struct selection *k, struct ipam_pool *p
         for (struct ipam_alloc *h = k->group ? k->group->allocs : NULL; h; h = h->next)
                 if (h->pool == p && ipam_family_index(h->ip.family) == f &&
                         (!best || ipam_ip_cmp(&h->ip, &best->ip) < 0) && !ipam_svc_slot_for(k->svc, h) &&
-                        !ipam_pool_check_reserved(k->m, p, &h->ip) && !ipam_reserved_by_other(k->m, &h->ip, k->q->key) &&
+                        !ipam_pool_check_reserved(k->m, p, &h->ip) &&
+                        !ipam_reserved_by_other(k->m, &h->ip, k->q->key) &&
                         !ipam_share_check(h, k->svc, k->group, k->q->ports, k->q->n_ports, &blocker, &port))
                         best = h;
         if (!best)
@@ -86,8 +88,10 @@ static bool find_candidate(const struct selection *k, struct ipam_pool *p, size_
 {
         struct ip previous;
 
-        if (k->svc && ipam_svc_previous_ip(k->svc, f, &previous) && ipam_available_from_pool(k->m, k->svc, p, &previous)) {
-                *o = (struct candidate){ { .ip = previous, .pool = p }, ipam_alloc_find(k->m, &previous) != NULL };
+        if (k->svc && ipam_svc_previous_ip(k->svc, f, &previous) &&
+                ipam_available_from_pool(k->m, k->svc, p, &previous)) {
+                *o = (struct candidate){ { .ip = previous, .pool = p },
+                        ipam_alloc_find(k->m, &previous) != NULL };
                 return true;
         }
         if (find_shared_candidate(k, p, f, o))
@@ -106,7 +110,8 @@ static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
 }
 
 /* Returns the first shareable address in any pool of @tier, or else the first free address. */
-static bool best_single(const struct selection *k, size_t f, enum pool_tier tier, bool shared_only, struct candidate *ret)
+static bool best_single(
+        const struct selection *k, size_t f, enum pool_tier tier, bool shared_only, struct candidate *ret)
 {
         struct candidate o;
         bool found = false;
@@ -135,8 +140,8 @@ static bool best_pair(const struct selection *k, enum pool_tier tier, int min_sh
         for (size_t i = 0; i < k->m->n_pools; i++) {
                 struct ipam_pool *p = k->m->by_order[i];
 
-                if (!is_in_tier(p, tier) || !find_candidate(k, p, 0, &o[0]) || !find_candidate(k, p, 1, &o[1]) ||
-                        o[0].is_shared + o[1].is_shared <= best)
+                if (!is_in_tier(p, tier) || !find_candidate(k, p, 0, &o[0]) ||
+                        !find_candidate(k, p, 1, &o[1]) || o[0].is_shared + o[1].is_shared <= best)
                         continue;
                 memcpy(ret, o, sizeof(o));
                 best = o[0].is_shared + o[1].is_shared;
@@ -304,7 +309,9 @@ static struct ipam_pool *invalid_pool_at(const struct ipam *m, const struct ip *
         for (size_t i = 0; i < m->n_pools; i++) {
                 struct ipam_pool *p = m->by_name[i];
 
-                if (p->error && (ipam_spec_covers(p->spec, ip) || (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip))))
+                if (p->error &&
+                        (ipam_spec_covers(p->spec, ip) ||
+                                (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip))))
                         return p;
         }
         return NULL;
@@ -317,12 +324,16 @@ static enum ipam_reason check_address(
         struct ipam_alloc *h = ipam_alloc_find(k->m, ip);
         struct ipam_svc *s = k->svc;
         const struct ipam_svc *blocker = NULL;
-        const struct ipam_reservation *reservation = ipam_reserved_for_ports(k->m, ip, k->q->key, k->q->ports, k->q->n_ports);
+        const struct ipam_reservation *reservation =
+                ipam_reserved_for_ports(k->m, ip, k->q->key, k->q->ports, k->q->n_ports);
         enum ipam_reason reason;
         bool is_owner = ipam_svc_slot_for(s, h) != NULL;
 
         *rejection = (struct ipam_rejection){ .ip = *ip };
-        *to = (struct ipam_target){ .ip = *ip, .pool = is_owner ? h->pool : r ? r->pool : invalid_pool_at(k->m, ip) };
+        *to = (struct ipam_target){ .ip = *ip,
+                .pool = is_owner ? h->pool
+                        : r      ? r->pool
+                                 : invalid_pool_at(k->m, ip) };
         if (!to->pool) {
                 rejection->pool = ipam_pool_nearest(k->m, ip);
                 return IPAM_NOT_COVERED;
@@ -357,8 +368,8 @@ static enum ipam_reason check_address(
  * configuration change. */
 static bool may_clear_on_release(enum ipam_reason r)
 {
-        return r == IPAM_IN_USE || r == IPAM_KEY_DIFFERS || r == IPAM_BACKEND_DIFFERS || r == IPAM_PORT_TAKEN ||
-                (r >= IPAM_NODE_IP && r <= IPAM_IN_OTHER_STATUS);
+        return r == IPAM_IN_USE || r == IPAM_KEY_DIFFERS || r == IPAM_BACKEND_DIFFERS ||
+                r == IPAM_PORT_TAKEN || (r >= IPAM_NODE_IP && r <= IPAM_IN_OTHER_STATUS);
 }
 
 static int allocate_addresses(struct selection *k, struct ipam_need *need, struct ipam_target *to, size_t *n)
@@ -368,7 +379,8 @@ static int allocate_addresses(struct selection *k, struct ipam_need *need, struc
         struct ipam_rejection rejection;
 
         if (*k->q->pool && !ipam_pool_find(k->m, k->q->pool)) {
-                ipam_rejections_add(k->rejections, &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
+                ipam_rejections_add(k->rejections,
+                        &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
                 return ERR_MISSING;
         }
         for (size_t i = 0; i < k->q->n_ips; i++) {
@@ -466,7 +478,8 @@ static int allocate_any(struct selection *k, struct ipam_need *need, struct ipam
         if (!k->missing[0] && !k->missing[1])
                 return 0;
         if (k->q->want4 && k->q->want6 && k->q->policy == SERVICE_SINGLE_STACK) {
-                ipam_rejections_add(k->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
+                ipam_rejections_add(
+                        k->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
                 return ERR_REJECTED;
         }
         mark_candidate_pools(k);
@@ -505,20 +518,24 @@ static int allocate_any(struct selection *k, struct ipam_need *need, struct ipam
         return enough ? 0 : error_code_of(k->rejections);
 }
 
-int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections)
+int ipam_allocate(
+        struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections)
 {
         CLEANUP(ipam_waiter_freep) struct ipam_waiter *waiter = NULL;
         struct ipam_rejection_list local;
         struct ipam_need need = { .n_ips = 0 };
-        struct selection k = {
-                .m = m, .q = q, .svc = ipam_svc_find(m, q->key), .group = ipam_group_find(m, q), .rejections = &local
-        };
+        struct selection k = { .m = m,
+                .q = q,
+                .svc = ipam_svc_find(m, q->key),
+                .group = ipam_group_find(m, q),
+                .rejections = &local };
         struct ipam_target to[2];
         size_t n = 0;
         int r, set = 0;
 
         assert(q->error == REQUEST_OK);
-        local.n = local.n_omitted = 0; /* Leave the array uninitialized: it is large and usually not needed. */
+        local.n = local.n_omitted =
+                0; /* Leave the array uninitialized: it is large and usually not needed. */
         r = q->n_ips > 0 ? allocate_addresses(&k, &need, to, &n) : allocate_any(&k, &need, to, &n);
         if (local.n > 0)
                 set = ipam_waiter_new(&waiter, m, &need);

@@ -109,12 +109,13 @@ uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size
 
 bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b)
 {
-        return a->group && a->group == b->group && !ipam_common_port(a->ports, a->n_ports, b->ports, b->n_ports);
+        return a->group && a->group == b->group &&
+                !ipam_common_port(a->ports, a->n_ports, b->ports, b->n_ports);
 }
 
 enum ipam_reason ipam_share_check(const struct ipam_alloc *h, const struct ipam_svc *self,
-        const struct ipam_share_group *g, const uint32_t *ports, size_t n_ports, const struct ipam_svc **blocker,
-        uint32_t *port)
+        const struct ipam_share_group *g, const uint32_t *ports, size_t n_ports,
+        const struct ipam_svc **blocker, uint32_t *port)
 {
         bool keys_fit = g && h->group == g;
 
@@ -139,7 +140,8 @@ enum ipam_reason ipam_share_check(const struct ipam_alloc *h, const struct ipam_
 enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipam_alloc *h,
         const struct ipam_svc *self, const struct request *q, const struct ipam_svc **blocker, uint32_t *port)
 {
-        enum ipam_reason r = ipam_share_check(h, self, ipam_group_find(m, q), q->ports, q->n_ports, blocker, port);
+        enum ipam_reason r =
+                ipam_share_check(h, self, ipam_group_find(m, q), q->ports, q->n_ports, blocker, port);
 
         if (r != IPAM_IN_USE || !*q->share_key || !h->group)
                 return r;

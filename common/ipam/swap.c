@@ -27,8 +27,8 @@ static bool requests_ip(const struct ipam_need *need, const struct ip *ip)
  * request may have changed, and it will be planned soon anyway. */
 static bool would_release(const struct ipam_svc *s, const struct ip *ip)
 {
-        return s->waiter && s->waiter->queue->need.n_ips > 0 && !s->waiter->request_is_stale && !s->is_dirty &&
-                !requests_ip(&s->waiter->queue->need, ip);
+        return s->waiter && s->waiter->queue->need.n_ips > 0 && !s->waiter->request_is_stale &&
+                !s->is_dirty && !requests_ip(&s->waiter->queue->need, ip);
 }
 
 static bool is_member(const struct swap_cycle *r, const struct ipam_svc *s)

@@ -81,7 +81,8 @@ static int awake_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_waitqueue *x = awake_queue_of(a), *y = awake_queue_of(b);
 
-        return x->wake_state != y->wake_state ? (int)y->wake_state - (int)x->wake_state : ipam_svc_cmp_age(x->oldest, y->oldest);
+        return x->wake_state != y->wake_state ? (int)y->wake_state - (int)x->wake_state
+                                              : ipam_svc_cmp_age(x->oldest, y->oldest);
 }
 
 static int watch_key_cmp(const void *key, struct tree_node *node)
@@ -111,7 +112,8 @@ static int need_cmp(struct tree_node *x, struct tree_node *y)
         int c = group_key_cmp(s->group, y);
 
         if (c == 0)
-                c = bytes_cmp(&a->blockers_hash, sizeof(a->blockers_hash), &b->blockers_hash, sizeof(b->blockers_hash));
+                c = bytes_cmp(&a->blockers_hash, sizeof(a->blockers_hash), &b->blockers_hash,
+                        sizeof(b->blockers_hash));
         if (c == 0)
                 c = bytes_cmp(&a->private_to, sizeof(a->private_to), &b->private_to, sizeof(b->private_to));
         if (c == 0)
@@ -349,7 +351,8 @@ void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct
 
                 if (!ip_equal(w->ip, ip))
                         break;
-                wake_queue(m, w->queue, w->ip == &w->queue->need.hint_ip ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_RUNNABLE);
+                wake_queue(m, w->queue,
+                        w->ip == &w->queue->need.hint_ip ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_RUNNABLE);
         }
         h = ipam_alloc_find(m, ip);
         if (h && h->group)
@@ -412,12 +415,13 @@ bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const s
         return h ? can_join(m, s, h) : r && !ipam_pool_check_reserved(m, r->pool, ip);
 }
 
-bool ipam_available_from_pool(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip)
+bool ipam_available_from_pool(
+        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
 
-        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) && !ipam_reserved_by_other(m, ip, s->key) &&
-                ipam_available_on_request(m, s, ip);
+        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) &&
+                !ipam_reserved_by_other(m, ip, s->key) && ipam_available_on_request(m, s, ip);
 }
 
 static bool family_available(const struct ipam *m, const struct ipam_waitqueue *l, size_t f)
@@ -431,7 +435,8 @@ static bool family_available(const struct ipam *m, const struct ipam_waitqueue *
                         return true;
         }
         for (const struct ipam_alloc *h = l->oldest->group ? l->oldest->group->allocs : NULL; h; h = h->next)
-                if (ipam_family_index(h->ip.family) == f && waits_for(m, l, h->pool) && !ipam_svc_slot_for(l->oldest, h) &&
+                if (ipam_family_index(h->ip.family) == f && waits_for(m, l, h->pool) &&
+                        !ipam_svc_slot_for(l->oldest, h) &&
                         !ipam_reserved_by_other(m, &h->ip, l->oldest->key) && can_join(m, l->oldest, h))
                         return true;
         return false;
@@ -487,7 +492,8 @@ static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_w
  * the last event is not checked again. */
 static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *l)
 {
-        struct ipam_waiter *w = l->checked_seq != m->event_seq && may_succeed(m, l) ? next_waiter(m, l) : NULL;
+        struct ipam_waiter *w =
+                l->checked_seq != m->event_seq && may_succeed(m, l) ? next_waiter(m, l) : NULL;
 
         if (!w)
                 l->checked_seq = m->event_seq;
@@ -508,7 +514,9 @@ static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
                 if (!is_runnable && m->n_blocker_updates >= BLOCKER_UPDATES_MAX)
                         return NULL;
                 if (l->epoch == m->epoch)
-                        w = is_runnable ? check_queue(m, l) : blockers_changed(m, l) ? next_waiter(m, l) : NULL;
+                        w = is_runnable                  ? check_queue(m, l)
+                                : blockers_changed(m, l) ? next_waiter(m, l)
+                                                         : NULL;
                 if (w)
                         return w;
                 set_wake_state(m, l, is_runnable ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_IDLE);

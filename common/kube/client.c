@@ -27,17 +27,17 @@
 #define SILENCE_MS 5000
 /* Extra time for the loop to read once more before the server is declared dead, because this process may have
  * been stalled instead of the server. */
-#define LIVENESS_GRACE_MS   100
-#define STREAM_HEADERS_TIMEOUT_MS  60000 /* Default timeout for the response headers of a stream. */
-#define DISPATCH_BATCH 256 /* Maximum number of on_done calls per loop iteration. */
+#define LIVENESS_GRACE_MS         100
+#define STREAM_HEADERS_TIMEOUT_MS 60000 /* Default timeout for the response headers of a stream. */
+#define DISPATCH_BATCH            256 /* Maximum number of on_done calls per loop iteration. */
 /* This exact path bypasses the queues in which an overloaded API server holds all other requests. */
-#define PROBE_PATH   "/livez"
-#define READ_BATCH_MS    40
-#define IN_FLIGHT_DEFAULT    16
-#define QUEUE_MAX    20000
-#define REQUEST_MS   10000
-#define CONNECT_MS   5000
-#define RESPONSE_MAX ((size_t)1 << 20)
+#define PROBE_PATH        "/livez"
+#define READ_BATCH_MS     40
+#define IN_FLIGHT_DEFAULT 16
+#define QUEUE_MAX         20000
+#define REQUEST_MS        10000
+#define CONNECT_MS        5000
+#define RESPONSE_MAX      ((size_t)1 << 20)
 
 struct kube {
         uv_loop_t *loop;
@@ -57,7 +57,8 @@ struct kube {
         uint64_t token_gen;
 
         uv_timer_t dispatch_timer, timeout_timer;
-        uint64_t last_activity_ms; /* Time of the last byte received, or of the first request after an idle period. */
+        uint64_t
+                last_activity_ms; /* Time of the last byte received, or of the first request after an idle period. */
         uint64_t probe_sent_ms; /* Time at which the last liveness probe was sent. */
         uint64_t grace_start_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
         /* The liveness probe, from its start until its on_done call; otherwise NULL. */
@@ -125,8 +126,8 @@ static void count_request(const struct kube_request *r)
         series_add(metrics_with(r->k->requests, r->call.verb ? r->call.verb : "",
                            r->call.resource ? r->call.resource : "", code),
                 1);
-        series_add(metrics_with(r->k->rest_client_requests, r->code == 0 ? code : "<error>", r->k->transport.host,
-                           r->call.method),
+        series_add(metrics_with(r->k->rest_client_requests, r->code == 0 ? code : "<error>",
+                           r->k->transport.host, r->call.method),
                 1);
 }
 
@@ -168,7 +169,8 @@ static bool is_concurrency_limited(const struct kube_request *r)
         return !r->call.stream && !r->is_probe;
 }
 
-static struct kube_request_list *list_for_state(struct kube *k, const struct kube_request *r, enum kube_request_state state)
+static struct kube_request_list *list_for_state(
+        struct kube *k, const struct kube_request *r, enum kube_request_state state)
 {
         switch (state) {
         case KUBE_REQUEST_WAITING: return is_concurrency_limited(r) ? &k->waiting : &k->waiting_streams;
@@ -259,8 +261,8 @@ static void use_next_fallback(struct kube *k)
         const struct ip *ip = &k->fallback_ips[k->next_fallback++ % k->n_fallback_ips];
         char text[IP_TEXT_MAX];
 
-        (void)snprintf(k->transport.fallback_addr, sizeof(k->transport.fallback_addr), ip->family == IP_V6 ? "[%s]:%u" : "%s:%u",
-                ip_format(ip, text), (unsigned)k->fallback_port);
+        (void)snprintf(k->transport.fallback_addr, sizeof(k->transport.fallback_addr),
+                ip->family == IP_V6 ? "[%s]:%u" : "%s:%u", ip_format(ip, text), (unsigned)k->fallback_port);
         k->fallback_logged = false;
 }
 
@@ -279,7 +281,8 @@ static bool retry_via_fallback(struct kube_request *r, CURLcode code)
         /* CURLE_WRITE_ERROR means that this client aborted the transfer, so the server is not at fault. */
         if (r->used_fallback && code != CURLE_OK && code != CURLE_WRITE_ERROR)
                 use_service_address(k);
-        if (r->used_fallback || code != CURLE_COULDNT_CONNECT || k->n_fallback_ips == 0 || r->fallback_retried || r->cancelled)
+        if (r->used_fallback || code != CURLE_COULDNT_CONNECT || k->n_fallback_ips == 0 ||
+                r->fallback_retried || r->cancelled)
                 return false;
         if (k->transport.fallback_addr[0] == '\0')
                 use_next_fallback(k);
@@ -414,7 +417,8 @@ static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
         if (r->code < 0 && r->code != -ECANCELED && !r->headers_received && !r->cancelled)
                 k->reachable = false;
         if (r->code == 0 && r->status == 401 && !r->token_retried && creds_has_files(k->creds)) {
-                r->token_retried = true; /* The token file may have been replaced since the request was sent. */
+                r->token_retried =
+                        true; /* The token file may have been replaced since the request was sent. */
                 set_state(r, KUBE_REQUEST_AWAITING_TOKEN);
                 if (r->token_gen == k->token_gen)
                         creds_refresh(k->creds, uv_now(k->loop), true);
@@ -434,7 +438,9 @@ static void on_creds_checked(void *ctx, bool changed)
         if (changed)
                 kube_transport_invalidate_handles(&k->transport);
         while ((r = TAILQ_FIRST(&k->awaiting_token)))
-                set_state(r, r->token_gen != k->token_gen && !k->closing ? KUBE_REQUEST_WAITING : KUBE_REQUEST_ENDED);
+                set_state(r,
+                        r->token_gen != k->token_gen && !k->closing ? KUBE_REQUEST_WAITING
+                                                                    : KUBE_REQUEST_ENDED);
 }
 
 static void complete_request(struct kube_request *r)

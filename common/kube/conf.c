@@ -78,7 +78,8 @@ static int load_file(cJSON **ret, const char *path, struct err *e)
 
 /* If @is_required is true, @list is one file name and the file must exist. Otherwise @list is a
  * colon-separated list of files, some of which may be missing. */
-static int load_files(struct kube_conf *ret, const char *list, bool is_required, const char *context, struct err *e)
+static int load_files(
+        struct kube_conf *ret, const char *list, bool is_required, const char *context, struct err *e)
 {
         CLEANUP(freep) char *copy = strdup(list);
         struct kubeconfig_file files[FILES_MAX];

@@ -30,12 +30,19 @@
 #define GROUP        "metallb.io"
 #define VERSION_NAME "v1beta1"
 #define RESOURCE     "configurationstates"
-#define OBSERVE_WRITE_TIMEOUT_MS      10000 /* How long to wait for the watch to deliver this process's own write. */
+#define OBSERVE_WRITE_TIMEOUT_MS \
+        10000 /* How long to wait for the watch to deliver this process's own write. */
 /* Maximum size of the error text in bytes. A condition's message is limited to 32,768. */
-#define ERRORS_MAX 30000
-#define ERROR_PREFIX     "configuration error: "
+#define ERRORS_MAX   30000
+#define ERROR_PREFIX "configuration error: "
 
-enum confstate_phase { PHASE_IDLE, PHASE_WRITING, PHASE_AWAITING_WATCH, PHASE_BACKOFF_FAILED, PHASE_BACKOFF_REVERTED };
+enum confstate_phase {
+        PHASE_IDLE,
+        PHASE_WRITING,
+        PHASE_AWAITING_WATCH,
+        PHASE_BACKOFF_FAILED,
+        PHASE_BACKOFF_REVERTED
+};
 enum confstate_action { ACTION_NONE, ACTION_CREATE, ACTION_PATCH_METADATA, ACTION_PATCH_STATUS };
 
 struct confstate {
@@ -108,7 +115,8 @@ static int fill_object(struct object *o, const cJSON *json)
 
 static int decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct confstate_cached), .fill = fill_object };
+        static const struct object_kind kind = { .size = sizeof(struct confstate_cached),
+                .fill = fill_object };
 
         return object_build(ret, &kind, json);
 }
@@ -291,7 +299,8 @@ static void log_failure_once(struct confstate *c, int code, const char *message)
                 return;
         c->failure_logged = true;
         log_warn("the ConfigurationState cannot be kept up to date; nothing else depends on it",
-                F_STR("name", c->name), F_STR("reason", message), F_STR("mend", kube_error_hint(code)), F_ERR(code));
+                F_STR("name", c->name), F_STR("reason", message), F_STR("mend", kube_error_hint(code)),
+                F_ERR(code));
 }
 
 /* Stores the response's resourceVersion in c->written_rv, or "" if the response cannot be parsed. */
@@ -301,8 +310,8 @@ static void save_written_rv(struct confstate *c, const struct kube_response *res
 
         c->written_rv[0] = '\0';
         if (json_parse(&tree, res->body, res->len) == 0)
-                (void)snprintf(
-                        c->written_rv, sizeof(c->written_rv), "%s", json_str_at(tree, "metadata.resourceVersion", ""));
+                (void)snprintf(c->written_rv, sizeof(c->written_rv), "%s",
+                        json_str_at(tree, "metadata.resourceVersion", ""));
 }
 
 static bool is_written_version(const struct confstate *c, const struct object *o)
@@ -319,11 +328,15 @@ static void on_done(void *ctx, const struct kube_response *res)
         if (!c->closing && code == 0) {
                 c->failure_logged = false;
                 save_written_rv(c, res);
-                wait_in_phase(c, PHASE_AWAITING_WATCH, is_written_version(c, informer_get(c->informer, c->ns, c->name)) ? 0 : OBSERVE_WRITE_TIMEOUT_MS);
+                wait_in_phase(c, PHASE_AWAITING_WATCH,
+                        is_written_version(c, informer_get(c->informer, c->ns, c->name))
+                                ? 0
+                                : OBSERVE_WRITE_TIMEOUT_MS);
         } else if (!c->closing) {
                 log_failure_once(c, code, res->error);
                 c->last_action = ACTION_NONE;
-                wait_in_phase(c, PHASE_BACKOFF_FAILED, backoff_next_after(&c->backoff, &c->rng, res->retry_after_s));
+                wait_in_phase(c, PHASE_BACKOFF_FAILED,
+                        backoff_next_after(&c->backoff, &c->rng, res->retry_after_s));
         }
         release_ref(c);
 }

@@ -31,9 +31,10 @@
 #define KEEPALIVE_IDLE_S     5
 #define KEEPALIVE_INTERVAL_S 3
 #define KEEPALIVE_COUNT      3
-#define USER_TIMEOUT_MS 10000
+#define USER_TIMEOUT_MS      10000
 
-#define BATCH_RESET_MS 50 /* After this long without data, a burst is over and the next data is read immediately. */
+#define BATCH_RESET_MS \
+        50 /* After this long without data, a burst is over and the next data is read immediately. */
 
 struct curl_uv_socket {
         uv_poll_t poll; /* Must finish closing before the struct is freed. */
@@ -144,8 +145,9 @@ static bool defer_read(struct curl_uv_socket *s)
                 return true;
         }
         if (!joins_batch)
-                cu->batch_ms =
-                        now - cu->last_read_ms >= cu->batch_ms + BATCH_RESET_MS ? 1 : MIN(2 * cu->batch_ms, cu->max_batch_ms);
+                cu->batch_ms = now - cu->last_read_ms >= cu->batch_ms + BATCH_RESET_MS
+                        ? 1
+                        : MIN(2 * cu->batch_ms, cu->max_batch_ms);
         s->last_read_ms = cu->last_read_ms = now;
         return false;
 }
@@ -163,7 +165,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
                 flags |= CURL_CSELECT_IN;
         if (events & UV_WRITABLE)
                 flags |= CURL_CSELECT_OUT;
-        run_socket_action(s->cu, s->fd, flags); /* May close @s, but @s is only freed in a later loop iteration. */
+        run_socket_action(
+                s->cu, s->fd, flags); /* May close @s, but @s is only freed in a later loop iteration. */
 }
 
 static void on_batch_timer(uv_timer_t *t)

@@ -10,8 +10,9 @@ int denied_classify(struct kube *k, struct permission_state *permission, int cod
         uint64_t now_ms = uv_now(kube_loop(k));
 
         if (code == ERR_DENIED) {
-                bool is_missing =
-                        kube_has_authorized_stream(k) ? permission_note_denied(permission, now_ms) : permission_note_all_denied(permission, now_ms);
+                bool is_missing = kube_has_authorized_stream(k)
+                        ? permission_note_denied(permission, now_ms)
+                        : permission_note_all_denied(permission, now_ms);
 
                 return is_missing ? code : -EAGAIN;
         }
@@ -22,7 +23,8 @@ int denied_classify(struct kube *k, struct permission_state *permission, int cod
         return code;
 }
 
-int denied_classify_write(struct kube *k, struct permission_state *permission, const struct kube_response *res)
+int denied_classify_write(
+        struct kube *k, struct permission_state *permission, const struct kube_response *res)
 {
         bool is_admission_denial = res->status == 403 && !permission_is_rbac_denial(res->error);
 

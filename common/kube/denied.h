@@ -11,4 +11,5 @@
 int denied_classify(struct kube *k, struct permission_state *permission, int code);
 /* Like denied_classify(), for the response to a write. A 403 from an admission webhook, an admission policy
  * or a quota is returned as ERR_REJECTED. */
-int denied_classify_write(struct kube *k, struct permission_state *permission, const struct kube_response *res);
+int denied_classify_write(
+        struct kube *k, struct permission_state *permission, const struct kube_response *res);

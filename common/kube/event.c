@@ -21,7 +21,7 @@
 #define OUTAGE_RETRY_MS 5000
 /* While the rate limit applies, writes are sent in batches this far apart, because each wake-up costs CPU
  * time. */
-#define BATCH_MS 35
+#define BATCH_MS     35
 #define DEFER_MAX_MS 30000
 /* Maximum number of concurrent writes. The client's other request slots are left for more important
  * requests. */
@@ -166,7 +166,8 @@ static void on_written(void *ctx, const struct kube_response *res)
         struct events *ev = w->ev;
 
         w->request = NULL;
-        finish_write(ev, TAKE(w->entry), denied_classify_write(ev->k, &ev->permission, res), res->retry_after_s);
+        finish_write(
+                ev, TAKE(w->entry), denied_classify_write(ev->k, &ev->permission, res), res->retry_after_s);
         if (!ev->closing)
                 arm_timer(ev);
         release_ref(ev);
@@ -329,11 +330,13 @@ void events_defer(struct events *ev, unsigned ms)
         arm_timer(ev);
 }
 
-void events_record(struct events *ev, const struct event_object *object, enum event_type type, const char *reason,
-        const char *fmt, ...)
+void events_record(struct events *ev, const struct event_object *object, enum event_type type,
+        const char *reason, const char *fmt, ...)
 {
         char message[EVENT_MESSAGE_MAX];
-        const struct event_spec text = { .object = object, .type = type, .reason = reason, .message = message };
+        const struct event_spec text = {
+                .object = object, .type = type, .reason = reason, .message = message
+        };
         struct timespec wall;
         va_list ap;
         int r;
@@ -345,8 +348,8 @@ void events_record(struct events *ev, const struct event_object *object, enum ev
         (void)vsnprintf(message, sizeof(message), fmt, ap);
         va_end(ap);
         (void)clock_gettime(CLOCK_REALTIME, &wall); /* Cannot fail. */
-        r = event_correlator_record(
-                ev->correlator, now_ms(ev), (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &text);
+        r = event_correlator_record(ev->correlator, now_ms(ev),
+                (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &text);
         if (r < 0)
                 report_lost(ev, ev->counters.dropped, r == ERR_FULL ? "too many" : err_name(r));
         else

@@ -34,5 +34,5 @@ void events_defer(struct events *ev, unsigned ms);
 
 /* Records an event on @object and copies all arguments. The caller gets no result: a failed write is retried
  * a few times and then counted as failed. */
-void events_record(struct events *ev, const struct event_object *object, enum event_type type, const char *reason,
-        const char *fmt, ...) PRINTF_LIKE(5, 6);
+void events_record(struct events *ev, const struct event_object *object, enum event_type type,
+        const char *reason, const char *fmt, ...) PRINTF_LIKE(5, 6);

@@ -31,8 +31,8 @@
 #define RETRY_BASE_MS 1000
 #define RETRY_CAP_MS  32000
 /* Upper limit on Retry-After, so that a server cannot suppress events for longer. */
-#define RETRY_AFTER_MAX_S  300
-#define NAME_MAX_BYTES 253 /* Maximum length of a Kubernetes object name (RFC 1123 subdomain). */
+#define RETRY_AFTER_MAX_S 300
+#define NAME_MAX_BYTES    253 /* Maximum length of a Kubernetes object name (RFC 1123 subdomain). */
 
 enum event_entry_state { ENTRY_CACHED, ENTRY_NEW, ENTRY_DELAYED, ENTRY_IN_FLIGHT };
 
@@ -50,7 +50,15 @@ struct event_window {
         unsigned n;
 };
 
-enum event_field { FIELD_KIND, FIELD_NS, FIELD_NAME, FIELD_UID, FIELD_API_VERSION, FIELD_REASON, FIELD_MESSAGE };
+enum event_field {
+        FIELD_KIND,
+        FIELD_NS,
+        FIELD_NAME,
+        FIELD_UID,
+        FIELD_API_VERSION,
+        FIELD_REASON,
+        FIELD_MESSAGE
+};
 
 struct event_entry {
         struct event_digest key;
@@ -271,7 +279,8 @@ static void schedule_repeat(struct event_correlator *c, struct event_entry *e)
 {
         uint64_t burst_ms = EVENT_REPEAT_BURST * (uint64_t)REPEAT_MS;
 
-        schedule_entry(c, e, MAX(e->written_ms + COALESCE_MS, e->bucket_empty_ms - MIN(burst_ms, e->bucket_empty_ms)));
+        schedule_entry(c, e,
+                MAX(e->written_ms + COALESCE_MS, e->bucket_empty_ms - MIN(burst_ms, e->bucket_empty_ms)));
 }
 
 static void charge_writes(struct event_entry *e, uint64_t now_ms, uint64_t writes)
@@ -280,8 +289,8 @@ static void charge_writes(struct event_entry *e, uint64_t now_ms, uint64_t write
         e->bucket_empty_ms = MAX(e->bucket_empty_ms, now_ms) + writes * REPEAT_MS;
 }
 
-static int count_repeat(
-        struct event_correlator *c, struct event_entry *e, uint64_t now_ms, uint64_t wall_ns, const struct buf *key)
+static int count_repeat(struct event_correlator *c, struct event_entry *e, uint64_t now_ms, uint64_t wall_ns,
+        const struct buf *key)
 {
         if (e->state == ENTRY_CACHED && copy_fields(e, key) < 0)
                 return -ENOMEM;
@@ -295,8 +304,8 @@ static int count_repeat(
         return 0;
 }
 
-static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *t,
-        const struct buf *key, uint64_t digest)
+static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
+        const struct event_spec *t, const struct buf *key, uint64_t digest)
 {
         struct event_entry *e = calloc(1, sizeof(*e));
 
@@ -318,7 +327,8 @@ static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_
         return 0;
 }
 
-int event_correlator_record(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *t)
+int event_correlator_record(
+        struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *t)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         struct event_entry *e;
@@ -373,7 +383,8 @@ struct event_entry *event_correlator_next(struct event_correlator *c, uint64_t n
         return e;
 }
 
-static bool schedule_retry(struct event_correlator *c, struct event_entry *e, uint64_t now_ms, unsigned retry_after_s)
+static bool schedule_retry(
+        struct event_correlator *c, struct event_entry *e, uint64_t now_ms, unsigned retry_after_s)
 {
         uint64_t pause = RETRY_BASE_MS;
 
@@ -381,12 +392,13 @@ static bool schedule_retry(struct event_correlator *c, struct event_entry *e, ui
                 return false;
         for (unsigned i = 1; i < e->tries && pause < RETRY_CAP_MS; i++)
                 pause *= 2;
-        schedule_entry(c, e, now_ms + MAX(pause, (uint64_t)MIN(retry_after_s, (unsigned)RETRY_AFTER_MAX_S) * 1000));
+        schedule_entry(
+                c, e, now_ms + MAX(pause, (uint64_t)MIN(retry_after_s, (unsigned)RETRY_AFTER_MAX_S) * 1000));
         return true;
 }
 
-bool event_correlator_done(struct event_correlator *c, struct event_entry *e, uint64_t now_ms, enum event_outcome outcome,
-        unsigned retry_after_s)
+bool event_correlator_done(struct event_correlator *c, struct event_entry *e, uint64_t now_ms,
+        enum event_outcome outcome, unsigned retry_after_s)
 {
         switch (outcome) {
         case EVENT_WRITTEN:

@@ -19,13 +19,13 @@
  *   counted. */
 #include "common/base/buf.h"
 
-#define EVENT_MAX_ENTRIES     65536 /* Limit on all entries. Each entry takes a few hundred bytes. */
-#define EVENT_MAX_CACHED    4096
-#define EVENT_MAX_OBJECTS 16384
-#define EVENT_REPEAT_BURST      4
+#define EVENT_MAX_ENTRIES  65536 /* Limit on all entries. Each entry takes a few hundred bytes. */
+#define EVENT_MAX_CACHED   4096
+#define EVENT_MAX_OBJECTS  16384
+#define EVENT_REPEAT_BURST 4
 /* Longer messages are truncated to this many bytes, which is the limit for notes in events.k8s.io. */
-#define EVENT_MESSAGE_MAX  1024
-#define EVENT_TRIES_MAX 8 /* Write attempts for one update, spread over about two minutes. */
+#define EVENT_MESSAGE_MAX 1024
+#define EVENT_TRIES_MAX   8 /* Write attempts for one update, spread over about two minutes. */
 
 enum event_type { EVENT_NORMAL, EVENT_WARNING };
 

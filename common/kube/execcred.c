@@ -63,7 +63,8 @@ static int read_env(
         return 0;
 }
 
-static int read_interactive_mode(struct execcred *x, const cJSON *tree, const struct kube_conf *conf, struct err *e)
+static int read_interactive_mode(
+        struct execcred *x, const cJSON *tree, const struct kube_conf *conf, struct err *e)
 {
         static const char *const modes[] = { "IfAvailable", "Never", "Always" };
         const char *mode = json_str_at(tree, "interactiveMode", modes[EXECCRED_IF_AVAILABLE]);
@@ -106,8 +107,8 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
                         x.version = versions[i];
         if (!x.version)
                 return err_set(e, -ENOTSUP,
-                        "%s: exec: %s speaks \"%s\", which is not supported: %s or v1beta1", conf->exec_kubeconfig,
-                        command, version, versions[0]);
+                        "%s: exec: %s speaks \"%s\", which is not supported: %s or v1beta1",
+                        conf->exec_kubeconfig, command, version, versions[0]);
         x.command = resolve_command(a, command, conf->exec_kubeconfig);
         x.install_hint = arena_dup(a, json_str_at(tree, "installHint", ""));
         /* Stays false if the field is absent. */
@@ -144,8 +145,8 @@ static void add_ca_data(struct buf *out, struct arena *a, const char *ca)
         add_optional_string(out, "certificate-authority-data", text);
 }
 
-void execcred_format_request(struct buf *out, struct arena *a, const struct execcred *x, const struct kube_conf *conf,
-        const char *ca, bool is_interactive)
+void execcred_format_request(struct buf *out, struct arena *a, const struct execcred *x,
+        const struct kube_conf *conf, const char *ca, bool is_interactive)
 {
         buf_addf(out, "{\"kind\":\"ExecCredential\",\"apiVersion\":\"%s\",\"spec\":{", x->version);
         if (x->provide_cluster_info) {
@@ -181,8 +182,8 @@ static int dup_status_field(char **ret, const cJSON *status, const char *key)
         return *ret ? 0 : -ENOMEM;
 }
 
-int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x, const char *response,
-        size_t len, struct err *e)
+int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x,
+        const char *response, size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *status = NULL;
@@ -196,8 +197,8 @@ int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const
                 return set_invalid(conf, e, "no JSON comes from ", x->command);
         if (strcmp(json_str_at(tree, "kind", ""), "ExecCredential") != 0 ||
                 strcmp(json_str_at(tree, "apiVersion", ""), x->version) != 0)
-                return err_set(e, -EINVAL, "%s: exec: %s answers no ExecCredential of %s", conf->exec_kubeconfig,
-                        x->command, x->version);
+                return err_set(e, -EINVAL, "%s: exec: %s answers no ExecCredential of %s",
+                        conf->exec_kubeconfig, x->command, x->version);
         if (json_obj(tree, "status", &status) < 0)
                 return set_invalid(conf, e, "no status comes from ", x->command);
         if (json_time(json_str_at(status, "expirationTimestamp", ""), &expiry_s) < 0)
@@ -208,14 +209,16 @@ int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const
         if (r == 0)
                 r = dup_status_field(&key, status, "clientKeyData");
         if (r == 0 && !cert != !key)
-                r = set_invalid(conf, e, "a client certificate or a key, but not both, comes from ", x->command);
+                r = set_invalid(
+                        conf, e, "a client certificate or a key, but not both, comes from ", x->command);
         if (r == 0 && !token && !cert)
                 r = set_invalid(conf, e, "neither token nor certificate comes from ", x->command);
         if (r < 0) {
                 (void)wipe_and_free(token), (void)wipe_and_free(cert), (void)wipe_and_free(key);
                 return r;
         }
-        (void)wipe_and_free(conf->token), (void)wipe_and_free(conf->cert_data), (void)wipe_and_free(conf->key_data);
+        (void)wipe_and_free(conf->token), (void)wipe_and_free(conf->cert_data),
+                (void)wipe_and_free(conf->key_data);
         conf->token = token;
         conf->cert_data = cert;
         conf->key_data = key;

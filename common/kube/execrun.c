@@ -124,8 +124,8 @@ static int read_output(struct buf *ret, int in, int64_t deadline_ms)
         }
 }
 
-static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const struct execcred *x, char **env,
-        bool is_interactive, unsigned timeout_s, struct err *e)
+static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const struct execcred *x,
+        char **env, bool is_interactive, unsigned timeout_s, struct err *e)
 {
         int pipes[2], status = 0, r;
         pid_t pid = 0;
@@ -148,8 +148,8 @@ static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const 
         while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
                 ;
         if (r == -ETIMEDOUT)
-                return err_set(
-                        e, r, "%s: exec: %s did not end within %u s", conf->exec_kubeconfig, x->command, timeout_s);
+                return err_set(e, r, "%s: exec: %s did not end within %u s", conf->exec_kubeconfig,
+                        x->command, timeout_s);
         if (r < 0)
                 return err_set(e, r, "%s: exec: %s: %s", conf->exec_kubeconfig, x->command, err_name(r));
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
@@ -159,8 +159,8 @@ static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const 
                 WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x, struct arena *a,
-        unsigned timeout_s, struct err *e)
+static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x,
+        struct arena *a, unsigned timeout_s, struct err *e)
 {
         bool is_interactive = x->interactive_mode != EXECCRED_NEVER && isatty(STDIN_FILENO);
         CLEANUP(freep) char *ca = NULL;
@@ -178,8 +178,9 @@ static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, cons
                 return r;
         execcred_format_request(&info, a, x, conf, ca ? ca : conf->ca_data, is_interactive);
         env = build_env(a, x, buf_str(&info));
-        r = env && arena_ok(a) && buf_ok(&info) ? run_and_capture(&response, conf, x, env, is_interactive, timeout_s, e)
-                                                : -ENOMEM;
+        r = env && arena_ok(a) && buf_ok(&info)
+                ? run_and_capture(&response, conf, x, env, is_interactive, timeout_s, e)
+                : -ENOMEM;
         if (r == 0)
                 r = execcred_apply_response(conf, ret_expiry_s, x, buf_str(&response), response.len, e);
         buf_fini(&info);

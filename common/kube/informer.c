@@ -44,21 +44,21 @@
 #include "common/kube/store.h"
 #include "common/kube/stream.h"
 
-#define DEFAULT_PAGE_SIZE            500
-#define PAGES_MAX       20000 /* Stops a list that the server never ends. */
-#define OBJECT_MAX      ((size_t)2 << 20)
-#define CONTINUE_MAX    (16u * 1024)
-#define BACKOFF_BASE_MS 100
-#define BACKOFF_CAP_MS  4000
-#define WATCH_MIN_S     300 /* A watch is renewed after 5 to 10 minutes, as in client-go. */
-#define WATCH_JITTER_S  300
+#define DEFAULT_PAGE_SIZE 500
+#define PAGES_MAX         20000 /* Stops a list that the server never ends. */
+#define OBJECT_MAX        ((size_t)2 << 20)
+#define CONTINUE_MAX      (16u * 1024)
+#define BACKOFF_BASE_MS   100
+#define BACKOFF_CAP_MS    4000
+#define WATCH_MIN_S       300 /* A watch is renewed after 5 to 10 minutes, as in client-go. */
+#define WATCH_JITTER_S    300
 /* If the server has not ended a watch this long after timeoutSeconds, the informer ends the watch. */
-#define WATCH_GRACE_S 30
-#define STALL_TIMEOUT_MS      15000
+#define WATCH_GRACE_S    30
+#define STALL_TIMEOUT_MS 15000
 /* API servers that send bookmarks do so once a minute (defaultBookmarkFrequency). */
-#define IDLE_TIMEOUT_MS   90000
+#define IDLE_TIMEOUT_MS  90000
 #define HEALTHY_WATCH_MS 1000 /* A watch that lasted this long counts as successful and resets the backoff. */
-#define RELIST_MS  (5 * 60 * 1000) /* Relist interval while watches keep failing. */
+#define RELIST_MS        (5 * 60 * 1000) /* Relist interval while watches keep failing. */
 /* Number of reported bad objects that are remembered, to avoid duplicate reports. */
 #define BAD_OBJECTS_MAX 256
 
@@ -114,7 +114,8 @@ struct informer {
         unsigned n_reported_bad;
         struct informer_stats stats;
         struct informer_metrics metrics;
-        struct permission_state permission; /* Denial history for list and watch; see conf.debounce_denials. */
+        struct permission_state
+                permission; /* Denial history for list and watch; see conf.debounce_denials. */
         bool synced, notified_failing;
         /* Severity of the last failure passed to on_state(): 2 for denied or missing, 1 for -EAGAIN,
          * otherwise 0. */
@@ -141,7 +142,8 @@ static void notify_state(struct informer *inf, bool ok, int code, const char *me
          * list must learn that none will come. After the first sync, only a confirmed denial is reported,
          * because a server that has just started denies requests temporarily. */
         if (inf->notified_failing == !ok &&
-                (severity <= inf->notified_severity || (inf->synced && (severity < 2 || !inf->conf.debounce_denials))))
+                (severity <= inf->notified_severity ||
+                        (inf->synced && (severity < 2 || !inf->conf.debounce_denials))))
                 return;
         inf->notified_failing = !ok;
         inf->notified_severity = severity;
@@ -160,7 +162,8 @@ static void notify_change(struct informer *inf, struct object *old, const struct
 
 /* Handles an object that is too big or cannot be decoded. The previous version stays cached, and a list in
  * progress must not treat the object as deleted. */
-static void report_bad_object(struct informer *inf, const char *ns, const char *name, const char *rv, const char *message)
+static void report_bad_object(
+        struct informer *inf, const char *ns, const char *name, const char *rv, const char *message)
 {
         uint64_t h = fnv_text(fnv_text(fnv_text(FNV_BASIS, ns), name), rv);
 
@@ -211,7 +214,7 @@ static int upsert(struct informer *inf, const cJSON *json)
         return 0;
 }
 
-static void remove_object (struct informer *inf, const char *ns, const char *name)
+static void remove_object(struct informer *inf, const char *ns, const char *name)
 {
         struct object *old = store_remove(inf->store, ns, name);
 
@@ -259,7 +262,7 @@ static void on_unreadable_event(struct informer *inf, const char *bytes, size_t 
         save_rv(inf, p.rv);
         inf->watch_had_changes = true;
         if (strcmp(p.type, "DELETED") == 0 && p.name[0] != '\0')
-                remove_object (inf, p.ns, p.name);
+                remove_object(inf, p.ns, p.name);
         else
                 report_bad_object(inf, p.ns, p.name, p.rv, err_name(error));
 }
@@ -293,7 +296,7 @@ static int on_event(struct informer *inf, const cJSON *event)
         if (strcmp(type, "ADDED") == 0 || strcmp(type, "MODIFIED") == 0)
                 r = upsert(inf, obj);
         else if (strcmp(type, "DELETED") == 0)
-                remove_object (inf, json_str_at(obj, "metadata.namespace", ""),
+                remove_object(inf, json_str_at(obj, "metadata.namespace", ""),
                         json_str_at(obj, "metadata.name", ""));
         else if (strcmp(type, "BOOKMARK") != 0)
                 return 0;
@@ -446,7 +449,8 @@ static void run_watchdog(struct informer *inf)
         }
         inf->watchdog_result = inf->is_partial ? -ETIMEDOUT : 1;
         if (!inf->is_partial && now < inf->watch_deadline_ms)
-                inf->idle_timeout_ms = MIN(2 * inf->idle_timeout_ms, (uint64_t)(WATCH_MIN_S + WATCH_JITTER_S) * 1000);
+                inf->idle_timeout_ms =
+                        MIN(2 * inf->idle_timeout_ms, (uint64_t)(WATCH_MIN_S + WATCH_JITTER_S) * 1000);
         kube_cancel(inf->request);
 }
 
@@ -479,7 +483,8 @@ static void retry_after_failure(struct informer *inf, int code, const char *mess
         inf->stats.errors++;
         series_add(inf->metrics.errors, 1);
         retry_in(inf, backoff_next_after(&inf->backoff, &inf->rng, retry_after_s));
-        kube_wait_reachable(inf->k, &inf->waiter); /* Has no effect while the server responds to other requests. */
+        kube_wait_reachable(
+                inf->k, &inf->waiter); /* Has no effect while the server responds to other requests. */
         if (message[0] == '\0')
                 message = err_name(code);
         if (inf->conf.debounce_denials)

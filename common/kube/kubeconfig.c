@@ -22,9 +22,9 @@ struct kubeconfig_entry { /* A context, cluster or user entry, and the path of t
 /* Fills @ret with pointers to all string fields of @c. */
 static void string_fields(struct kube_conf *c, char **ret[static N_STRING_FIELDS])
 {
-        char **all[N_STRING_FIELDS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token, &c->token_file,
-                &c->cert_file, &c->key_file, &c->cert_data, &c->key_data, &c->tls_server_name, &c->proxy_url,
-                &c->exec, &c->exec_kubeconfig, &c->impersonate_headers };
+        char **all[N_STRING_FIELDS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token,
+                &c->token_file, &c->cert_file, &c->key_file, &c->cert_data, &c->key_data, &c->tls_server_name,
+                &c->proxy_url, &c->exec, &c->exec_kubeconfig, &c->impersonate_headers };
 
         memcpy(ret, all, sizeof(all));
 }
@@ -206,7 +206,8 @@ static bool add_header(struct buf *b, const char *name, const cJSON *value)
 }
 
 /* Builds the Impersonate-* headers. As in client-go, the other as-* fields are ignored unless `as` is set. */
-static int copy_impersonation(struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
+static int copy_impersonation(
+        struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const cJSON *extra, *v;
@@ -270,8 +271,8 @@ static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, con
         return r;
 }
 
-int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n, const char *context,
-        struct err *e)
+int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
+        const char *context, struct err *e)
 {
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
         const char *current = context, *cluster_name, *user_name;

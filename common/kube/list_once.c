@@ -121,8 +121,8 @@ static int start_informer(struct list_once_collection *s, const struct list_once
         return r;
 }
 
-int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n, unsigned timeout_ms,
-        void (*done)(void *ctx, bool ok), void *ctx)
+int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n,
+        unsigned timeout_ms, void (*done)(void *ctx, bool ok), void *ctx)
 {
         struct list_once *l = calloc(1, sizeof(*l));
         int r;

@@ -286,7 +286,8 @@ static bool build_headers(struct kube_request *r, const struct kube_transport *s
         return add_header(r, "Accept: ", "application/json") && add_header(r, "Expect:", "") &&
                 (!r->call.body || add_header(r, "Content-Type: ", r->call.content_type)) &&
                 (!s->host_header || add_header(r, s->host_header, "")) &&
-                (!token || add_header(r, "Authorization: Bearer ", token)) && add_header_lines(r, s->conf->impersonate_headers) &&
+                (!token || add_header(r, "Authorization: Bearer ", token)) &&
+                add_header_lines(r, s->conf->impersonate_headers) &&
                 curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
 }
 
@@ -407,7 +408,8 @@ static void recycle_handle(struct kube_request *r)
 {
         struct kube_transport *s = r->transport;
 
-        if (r->handle_gen == s->creds_gen && s->n_idle < KUBE_TRANSPORT_IDLE_MAX && clear_request_options(r->easy))
+        if (r->handle_gen == s->creds_gen && s->n_idle < KUBE_TRANSPORT_IDLE_MAX &&
+                clear_request_options(r->easy))
                 s->idle[s->n_idle++] = TAKE(r->easy);
 }
 
@@ -444,7 +446,8 @@ static int error_from_curl(CURLcode code, CURL *easy)
         case CURLE_COULDNT_RESOLVE_HOST:
         case CURLE_COULDNT_RESOLVE_PROXY: return -EHOSTUNREACH;
         case CURLE_COULDNT_CONNECT:
-                (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os_errno); /* On failure, os_errno stays 0. */
+                (void)curl_easy_getinfo(
+                        easy, CURLINFO_OS_ERRNO, &os_errno); /* On failure, os_errno stays 0. */
                 return os_errno > 0 && os_errno < 2000 ? -(int)os_errno : -ECONNREFUSED;
         case CURLE_GOT_NOTHING:
         case CURLE_SEND_ERROR:

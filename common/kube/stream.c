@@ -182,7 +182,8 @@ static char *skip_brackets(char *p, const char *end)
  * wrote the Service's ingress IPs. */
 static bool has_foreign_ingress(const char *p, const char *end)
 {
-        static const char ingress[] = "\"f:ingress\"", entry[] = "{\"manager\":", own_manager[] = "\"controller\"";
+        static const char ingress[] = "\"f:ingress\"",
+                          entry[] = "{\"manager\":", own_manager[] = "\"controller\"";
         const char *field = memmem(p, (size_t)(end - p), ingress, strlen(ingress)), *manager = NULL;
 
         while (field && (p = memmem(p, (size_t)(field - p), entry, strlen(entry))))

@@ -127,8 +127,8 @@ static struct metrics_family *family_insert(struct metrics *m, struct metrics_fa
         return f;
 }
 
-struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
-        const char *const *labels, const double *bounds, size_t n_bounds)
+struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name,
+        const char *help, const char *const *labels, const double *bounds, size_t n_bounds)
 {
         CLEANUP(family_freep) struct metrics_family *f = NULL;
         struct metrics_family *registered;
@@ -254,7 +254,8 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
 
 struct series *metrics_series(struct metrics_family *f, const char *const *values)
 {
-        struct series *s = f ? series_new(f, values) : NULL, *registered = s ? table_get_or_insert(f, s) : NULL;
+        struct series *s = f ? series_new(f, values) : NULL,
+                      *registered = s ? table_get_or_insert(f, s) : NULL;
 
         if (registered != s)
                 free(s);
@@ -446,7 +447,8 @@ static void print_series(struct buf *out, const struct series *s)
                         (double)cumulative);
         }
         print_sample(out, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
-        print_sample(out, s, "_count", NULL, (double)cumulative); /* The count always equals the +Inf bucket. */
+        print_sample(
+                out, s, "_count", NULL, (double)cumulative); /* The count always equals the +Inf bucket. */
 }
 
 static void print_family_header(struct buf *out, const struct metrics_family *f)

@@ -23,8 +23,8 @@ DEFINE_CLEANUP(struct metrics, metrics_free);
  * of label names in output order, or NULL for no labels. @bounds holds the ascending bucket upper bounds of a
  * histogram, without +Inf. All strings must be static. Returns NULL if out of memory or if the name is
  * already registered with another type. */
-struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
-        const char *const *labels, const double *bounds, size_t n_bounds);
+struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name,
+        const char *help, const char *const *labels, const double *bounds, size_t n_bounds);
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
  * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family

@@ -58,7 +58,8 @@ static double clock_seconds(clockid_t clock)
         return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static struct series *register_series(struct metrics *reg, enum metric_type type, const char *name, const char *help)
+static struct series *register_series(
+        struct metrics *reg, enum metric_type type, const char *name, const char *help)
 {
         struct metrics_family *f = metrics_family(reg, type, name, help, NULL, NULL, 0);
 
@@ -69,11 +70,14 @@ void procstat_init(struct procstat *p, struct metrics *reg)
 {
         char text[1024];
 
-        p->resident =
-                register_series(reg, METRIC_GAUGE, "process_resident_memory_bytes", "Resident memory size in bytes.");
-        p->virtual = register_series(reg, METRIC_GAUGE, "process_virtual_memory_bytes", "Virtual memory size in bytes.");
-        p->open_fds = register_series(reg, METRIC_GAUGE, "process_open_fds", "Number of open file descriptors.");
-        p->max_fds = register_series(reg, METRIC_GAUGE, "process_max_fds", "Maximum number of open file descriptors.");
+        p->resident = register_series(
+                reg, METRIC_GAUGE, "process_resident_memory_bytes", "Resident memory size in bytes.");
+        p->virtual = register_series(
+                reg, METRIC_GAUGE, "process_virtual_memory_bytes", "Virtual memory size in bytes.");
+        p->open_fds =
+                register_series(reg, METRIC_GAUGE, "process_open_fds", "Number of open file descriptors.");
+        p->max_fds = register_series(
+                reg, METRIC_GAUGE, "process_max_fds", "Maximum number of open file descriptors.");
         p->cpu = register_series(reg, METRIC_COUNTER, "process_cpu_seconds_total",
                 "Total user and system CPU time spent in seconds.");
         p->start = register_series(reg, METRIC_GAUGE, "process_start_time_seconds",

@@ -14,5 +14,6 @@ struct signals {
 
 /* Installs the handlers. Returns 0 or a libuv error code. In both cases the caller must call signals_close()
  * and then run the loop once more. */
-int signals_start(struct signals *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int signum), void *ctx) MUST_CHECK;
+int signals_start(
+        struct signals *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int signum), void *ctx) MUST_CHECK;
 void signals_close(struct signals *s);

@@ -20,8 +20,8 @@
  * by the next read. */
 #define WRITE_TIMEOUT_MS   4500
 #define RELEASE_TIMEOUT_MS 1500
-#define RETRY_MS   1000 /* Delay before retrying a request that could not be sent at all. */
-#define LOG_INTERVAL_MS     60000
+#define RETRY_MS           1000 /* Delay before retrying a request that could not be sent at all. */
+#define LOG_INTERVAL_MS    60000
 
 struct elector {
         struct kube *k;
@@ -80,7 +80,9 @@ static void on_timer(uv_timer_t *t)
 static void notify_if_changed(struct elector *l)
 {
         bool leading = leader_lock_may_write(&l->lock, now(l), 0);
-        const char *lock = l->lock.lockless ? "none" : l->lock.uses_annotation ? LEADER_LOCK_ANNOTATION : LEADER_LOCK_LEASE_NAME;
+        const char *lock = l->lock.lockless ? "none"
+                : l->lock.uses_annotation   ? LEADER_LOCK_ANNOTATION
+                                            : LEADER_LOCK_LEASE_NAME;
 
         if (l->notified_leading == leading || l->lock.releasing)
                 return;
@@ -92,7 +94,8 @@ static void notify_if_changed(struct elector *l)
                         F_STR("lease", lock), F_STR("identity", l->identity));
         else
                 log_warn("not leading any more: this controller assigns nothing", F_STR("event", "leader"),
-                        F_STR("identity", l->identity), F_STR("holder", leader_lock_holder(&l->lock, now(l))));
+                        F_STR("identity", l->identity),
+                        F_STR("holder", leader_lock_holder(&l->lock, now(l))));
         l->on_change(l->ctx, leading);
 }
 
@@ -100,7 +103,7 @@ static void log_fallback_once(struct elector *l)
 {
         bool is_new_fallback = l->lock.uses_annotation && !l->annotation_logged;
         const char *instead = is_new_fallback ? "an annotation of the ConfigurationState says who leads"
-                                        : "it leads without a lock: never run two of these controllers";
+                                              : "it leads without a lock: never run two of these controllers";
 
         if (!is_new_fallback && (!l->lock.lockless || l->lockless_logged))
                 return;
@@ -120,7 +123,8 @@ static void log_failure(struct elector *l, const struct kube_response *res)
 
         if (log_limit_ok(&l->log_limit, now(l), LOG_INTERVAL_MS, &suppressed))
                 log_warn("the API server does not serve the lease, retrying",
-                        F_STR("server", kube_server(l->k)), F_STR("error", res->error), F_UINT("more", suppressed));
+                        F_STR("server", kube_server(l->k)), F_STR("error", res->error),
+                        F_UINT("more", suppressed));
 }
 
 static enum lease_result classify_response(const struct elector *l, const struct kube_response *res)
@@ -153,8 +157,9 @@ static void on_done(void *ctx, const struct kube_response *res)
         }
         l->healthy = res->status > 0 && code != ERR_BUSY;
         if (l->current_op.target == LEADER_LOCK_ON_LEASE)
-                l->denied_status =
-                        code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED ? res->status : 0;
+                l->denied_status = code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED
+                        ? res->status
+                        : 0;
         if (l->current_op.target == LEADER_LOCK_ON_LEASE && result == LEASE_DENIED)
                 (void)err_set(&l->denial, 0, "%s", res->error);
         if (result == LEASE_DONE)
@@ -172,8 +177,8 @@ static void build_path(const struct elector *l, struct leader_lock_op op, struct
         bool create = op.action == LEASE_CREATE;
 
         if (op.target == LEADER_LOCK_ON_LEASE) {
-                kube_path(path, "coordination.k8s.io", "v1", l->ns, "leases", create ? NULL : LEADER_LOCK_LEASE_NAME,
-                        NULL);
+                kube_path(path, "coordination.k8s.io", "v1", l->ns, "leases",
+                        create ? NULL : LEADER_LOCK_LEASE_NAME, NULL);
         } else if (op.target == LEADER_LOCK_ON_POOLS) {
                 kube_path(path, "metallb.io", "v1beta1", l->ns, "ipaddresspools", NULL, NULL);
                 buf_adds(path, "?limit=1");
@@ -205,7 +210,8 @@ static int send_op(struct elector *l, struct leader_lock_op op)
                 call.verb = op.action == LEASE_CREATE ? "create" : on_lease ? "update" : "patch";
                 call.content_type = op.action == LEASE_UPDATE && !on_lease ? KUBE_MERGE_PATCH : NULL;
                 call.timeout_ms = l->lock.releasing ? RELEASE_TIMEOUT_MS : WRITE_TIMEOUT_MS;
-                leader_lock_format_body(&l->lock, op, &body, l->ns, now(l), wall.tv_sec * 1000000 + wall.tv_usec);
+                leader_lock_format_body(
+                        &l->lock, op, &body, l->ns, now(l), wall.tv_sec * 1000000 + wall.tv_usec);
                 call.body = buf_str(&body);
         }
         if (!buf_ok(&path) || !buf_ok(&body))
@@ -313,8 +319,8 @@ const char *elector_status_text(struct elector *l)
         if (elector_is_leading(l))
                 return "leading";
         if (l->denied_status && !l->lock.uses_annotation) {
-                (void)snprintf(
-                        l->status_text, sizeof(l->status_text), "the API server refuses the lease (%d)", l->denied_status);
+                (void)snprintf(l->status_text, sizeof(l->status_text),
+                        "the API server refuses the lease (%d)", l->denied_status);
                 return l->status_text;
         }
         if (holder[0] == '\0')

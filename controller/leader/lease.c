@@ -10,7 +10,7 @@
 /* Upper limit on another holder's leaseDurationSeconds. A longer duration than this process's own is honored,
  * but a duration of hours (from an edited object) must not block a takeover. */
 #define DURATION_MAX_S 60
-#define UNKNOWN_HOLDER       "another" /* Placeholder identity for a process that may still hold a deleted lease. */
+#define UNKNOWN_HOLDER "another" /* Placeholder identity for a process that may still hold a deleted lease. */
 
 static void copy_text(char *out, size_t cap, const char *text)
 {
@@ -151,10 +151,12 @@ void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms)
         /* Also compare renewTime and the holder, because a record stored in another object has no
          * resourceVersion of its own. */
         changed = !l->has_observed || exists != l->exists || strcmp(record.rv, l->observed.rv) != 0 ||
-                strcmp(record.renew_time, l->observed.renew_time) != 0 || strcmp(record.holder, l->observed.holder) != 0;
+                strcmp(record.renew_time, l->observed.renew_time) != 0 ||
+                strcmp(record.holder, l->observed.holder) != 0;
         if (changed)
                 l->observed_ms = now_ms;
-        l->is_inherited = strcmp(record.holder, l->identity) == 0 && (!l->has_observed || (l->is_inherited && !changed));
+        l->is_inherited = strcmp(record.holder, l->identity) == 0 &&
+                (!l->has_observed || (l->is_inherited && !changed));
         l->has_observed = true;
         l->exists = exists;
         l->observed = record;
@@ -164,7 +166,8 @@ void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms)
 void lease_observe_deleted(struct lease *l, uint64_t now_ms)
 {
         if (!lease_is_held(l, now_ms) && strcmp(l->observed.holder, UNKNOWN_HOLDER) != 0) {
-                l->observed = (struct lease_record){ .holder = UNKNOWN_HOLDER, .transitions = l->observed.transitions };
+                l->observed = (struct lease_record){ .holder = UNKNOWN_HOLDER,
+                        .transitions = l->observed.transitions };
                 l->observed_ms = now_ms;
                 l->is_inherited = false;
                 l->own_acquire_time[0] = '\0';
@@ -208,7 +211,8 @@ void lease_format_spec(struct lease *l, struct buf *out, uint64_t now_ms, int64_
         buf_adds(out, "{\"holderIdentity\":");
         buf_add_json(out, release ? "" : l->identity);
         buf_addf(out, ",\"leaseDurationSeconds\":%" PRIu64, release ? 1 : l->duration_ms / 1000);
-        buf_addf(out, ",\"leaseTransitions\":%" PRId64, l->observed.transitions + (is_renewal || !l->exists ? 0 : 1));
+        buf_addf(out, ",\"leaseTransitions\":%" PRId64,
+                l->observed.transitions + (is_renewal || !l->exists ? 0 : 1));
         buf_adds(out, ",\"acquireTime\":");
         buf_add_json(out, l->own_acquire_time);
         buf_adds(out, ",\"renewTime\":");

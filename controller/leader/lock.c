@@ -11,7 +11,7 @@
 #define LEASE_RECHECK_MS 60000
 /* Until a fallback is chosen, a denied request is retried after as long as the denial has lasted, within
  * these two bounds. */
-#define DENIED_RETRY_MIN_MS     1000
+#define DENIED_RETRY_MIN_MS 1000
 #define DENIED_RETRY_MAX_MS 4000
 /* Denial time after which a process falls back if there is no Lease marker; see note_denial(). */
 #define FAST_FALLBACK_MS 5000
@@ -70,7 +70,8 @@ static void mark_denials_inconclusive(struct leader_lock *l)
 /* Returns the time at which to retry a denied request. */
 static uint64_t denied_retry_at(const struct permission_state *r, uint64_t now_ms)
 {
-        return now_ms + MIN(MAX(r->denied_for_ms, (uint64_t)DENIED_RETRY_MIN_MS), (uint64_t)DENIED_RETRY_MAX_MS);
+        return now_ms +
+                MIN(MAX(r->denied_for_ms, (uint64_t)DENIED_RETRY_MIN_MS), (uint64_t)DENIED_RETRY_MAX_MS);
 }
 
 /* Records that @r was denied while other requests of the same role were granted, and returns true if the
@@ -79,7 +80,8 @@ static uint64_t denied_retry_at(const struct permission_state *r, uint64_t now_m
  * roles assign IPs soon. */
 static bool note_denial(const struct leader_lock *l, struct permission_state *r, uint64_t now_ms)
 {
-        return permission_note_denied(r, now_ms) || (!l->has_lease_marker && !r->was_granted && r->denied_for_ms >= FAST_FALLBACK_MS);
+        return permission_note_denied(r, now_ms) ||
+                (!l->has_lease_marker && !r->was_granted && r->denied_for_ms >= FAST_FALLBACK_MS);
 }
 
 /* ---- Lease ---- */
@@ -89,17 +91,19 @@ static void on_lease_denied(struct leader_lock *l, struct permission_state *perm
         bool uses_fallback = l->uses_annotation || l->lockless;
 
         l->last_denied = permission;
-        lease_schedule_read(&l->lease, uses_fallback ? now_ms + LEASE_RECHECK_MS : denied_retry_at(permission, now_ms));
+        lease_schedule_read(
+                &l->lease, uses_fallback ? now_ms + LEASE_RECHECK_MS : denied_retry_at(permission, now_ms));
         /* Check the annotation next, unless it is already the lock or this process holds the Lease. A holder
          * needs its remaining time for retrying the renewal. */
         if (!l->uses_annotation && !lease_is_held(&l->lease, now_ms))
                 l->pending_check = LEADER_LOCK_ON_CONFSTATE;
 }
 
-static void on_lease_result(
-        struct leader_lock *l, enum lease_action action, enum lease_result result, const cJSON *json, uint64_t now_ms)
+static void on_lease_result(struct leader_lock *l, enum lease_action action, enum lease_result result,
+        const cJSON *json, uint64_t now_ms)
 {
-        struct permission_state *permission = action == LEASE_READ ? &l->lease_read_perm : &l->lease_write_perm;
+        struct permission_state *permission =
+                action == LEASE_READ ? &l->lease_read_perm : &l->lease_write_perm;
 
         if (result == LEASE_DENIED) {
                 on_lease_denied(l, permission, now_ms);
@@ -139,7 +143,8 @@ static const cJSON *find_confstate(const cJSON *list)
 static int parse_annotation(cJSON **ret, const cJSON *confstate, bool *ret_has_marker)
 {
         const cJSON *all = json_at(confstate, "metadata.annotations");
-        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(all, LEADER_LOCK_ANNOTATION));
+        const char *text =
+                cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(all, LEADER_LOCK_ANNOTATION));
         CLEANUP(json_deletep) cJSON *lease = NULL;
         cJSON *spec = NULL;
 
@@ -167,7 +172,8 @@ static void lead_without_lease(struct leader_lock *l, bool use_annotation, uint6
         if (!l->uses_annotation && !l->lockless)
                 lease_schedule_read(&l->lease, now_ms + LEASE_RECHECK_MS);
         l->uses_annotation = use_annotation;
-        l->lockless |= !use_annotation; /* Stays set until this or another process holds the annotation lock. */
+        l->lockless |=
+                !use_annotation; /* Stays set until this or another process holds the annotation lock. */
 }
 
 static void observe_annotation(struct leader_lock *l, const cJSON *record, uint64_t now_ms)
@@ -197,8 +203,8 @@ static void on_read_while_releasing(struct leader_lock *l, const cJSON *confstat
 
 /* Handles the result of reading the ConfigurationState. @lease_was_denied is true if this read follows a
  * denied request for the Lease. */
-static void on_confstate_read(
-        struct leader_lock *l, bool lease_was_denied, enum lease_result result, const cJSON *json, uint64_t now_ms)
+static void on_confstate_read(struct leader_lock *l, bool lease_was_denied, enum lease_result result,
+        const cJSON *json, uint64_t now_ms)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
         bool is_served = result != LEASE_MISSING, has_marker = false;
@@ -211,7 +217,8 @@ static void on_confstate_read(
                 lease_schedule_read(&l->annotation, denied_retry_at(&l->confstate_perm, now_ms));
                 return;
         }
-        if ((is_served && (result != LEASE_DONE || !json)) || parse_annotation(&record, confstate, &has_marker) < 0) {
+        if ((is_served && (result != LEASE_DONE || !json)) ||
+                parse_annotation(&record, confstate, &has_marker) < 0) {
                 mark_denials_inconclusive(l);
                 lease_read_failed(&l->annotation, now_ms);
                 return;
@@ -231,7 +238,8 @@ static void on_confstate_read(
         }
 }
 
-static void on_confstate_written(struct leader_lock *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
+static void on_confstate_written(
+        struct leader_lock *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
         bool has_marker;
@@ -288,11 +296,13 @@ static struct leader_lock_op confstate_write_op(const struct leader_lock *l)
 }
 
 /* Returns the next request for the annotation lock. */
-static struct leader_lock_op next_annotation_op(const struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms)
+static struct leader_lock_op next_annotation_op(
+        const struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
         enum lease_action action = lease_next(&l->annotation, now_ms, ret_at_ms);
 
-        return action == LEASE_WAIT || action == LEASE_READ ? make_op(LEADER_LOCK_ON_CONFSTATE, action) : confstate_write_op(l);
+        return action == LEASE_WAIT || action == LEASE_READ ? make_op(LEADER_LOCK_ON_CONFSTATE, action)
+                                                            : confstate_write_op(l);
 }
 
 struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms)
@@ -307,7 +317,8 @@ struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, u
         if (l->annotation.held && (l->releasing || (!l->uses_annotation && !held)))
                 return confstate_write_op(l); /* Release the annotation lock. */
         if (l->releasing)
-                return l->release_conflicted ? make_op(LEADER_LOCK_ON_CONFSTATE, LEASE_READ) : make_op(LEADER_LOCK_ON_LEASE, LEASE_WAIT);
+                return l->release_conflicted ? make_op(LEADER_LOCK_ON_CONFSTATE, LEASE_READ)
+                                             : make_op(LEADER_LOCK_ON_LEASE, LEASE_WAIT);
         if (l->pending_check != LEADER_LOCK_ON_LEASE)
                 return next;
         l->leads_by_lease &= held;
@@ -333,20 +344,22 @@ struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, u
         return next;
 }
 
-void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns, uint64_t now_ms,
-        int64_t wall_us)
+void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns,
+        uint64_t now_ms, int64_t wall_us)
 {
         CLEANUP(buf_fini) struct buf record = BUF_INIT;
 
         if (op.target == LEADER_LOCK_ON_LEASE) {
-                lease_format_object(&l->lease, out, ns, LEADER_LOCK_LEASE_NAME, now_ms, wall_us, l->releasing);
+                lease_format_object(
+                        &l->lease, out, ns, LEADER_LOCK_LEASE_NAME, now_ms, wall_us, l->releasing);
                 return;
         }
         l->writes_marker = !l->releasing && lease_is_held(&l->lease, now_ms);
         if (l->writes_marker)
                 buf_adds(&record, LEADER_LOCK_LEASE_MARKER);
         else
-                lease_format_spec(&l->annotation, &record, now_ms, wall_us, l->releasing || !l->uses_annotation);
+                lease_format_spec(
+                        &l->annotation, &record, now_ms, wall_us, l->releasing || !l->uses_annotation);
         buf_adds(
                 out, "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"ConfigurationState\",\"metadata\":{");
         if (op.action == LEASE_UPDATE) {
@@ -362,8 +375,8 @@ void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, st
         out->failed |= record.failed;
 }
 
-void leader_lock_handle_result(
-        struct leader_lock *l, struct leader_lock_op op, enum lease_result result, const cJSON *json, uint64_t now_ms)
+void leader_lock_handle_result(struct leader_lock *l, struct leader_lock_op op, enum lease_result result,
+        const cJSON *json, uint64_t now_ms)
 {
         bool is_pending_check = op.target == l->pending_check;
 
@@ -390,7 +403,8 @@ bool leader_lock_may_write(const struct leader_lock *l, uint64_t now_ms, unsigne
 
 const char *leader_lock_holder(const struct leader_lock *l, uint64_t now_ms)
 {
-        const struct lease *lock = l->uses_annotation || lease_is_held(&l->lease, now_ms) ? &l->annotation : &l->lease;
+        const struct lease *lock =
+                l->uses_annotation || lease_is_held(&l->lease, now_ms) ? &l->annotation : &l->lease;
 
         return lock->has_observed && lock->exists && strcmp(lock->observed.holder, lock->identity) != 0
                 ? lock->observed.holder

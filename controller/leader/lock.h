@@ -25,8 +25,9 @@
 #include "common/kube/permission.h"
 #include "controller/leader/lease.h"
 
-#define LEADER_LOCK_LEASE_NAME      "metallb-controller"
-#define LEADER_LOCK_CONFSTATE_NAME      "controller" /* Name of the ConfigurationState that carries the annotation. */
+#define LEADER_LOCK_LEASE_NAME "metallb-controller"
+#define LEADER_LOCK_CONFSTATE_NAME \
+        "controller" /* Name of the ConfigurationState that carries the annotation. */
 #define LEADER_LOCK_ANNOTATION "metallb.io/leader"
 /* Annotation value that says that the Lease is the lock in use. Any other value is a leader record: a Lease
  * spec in JSON. */
@@ -47,8 +48,10 @@ struct leader_lock_op {
 
 struct leader_lock { /* Callers may read the fields but must not change them. */
         struct lease lease, annotation;
-        struct permission_state lease_read_perm, lease_write_perm; /* Denial history for reading and for writing the Lease. */
-        struct permission_state *last_denied; /* Whichever of those two permissions was denied most recently. */
+        struct permission_state lease_read_perm,
+                lease_write_perm; /* Denial history for reading and for writing the Lease. */
+        struct permission_state
+                *last_denied; /* Whichever of those two permissions was denied most recently. */
         struct permission_state confstate_perm;
         char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
         /* Resource to read next in order to diagnose a denial; LEADER_LOCK_ON_LEASE if there is none. */
@@ -69,12 +72,12 @@ int leader_lock_init(struct leader_lock *l, const char *identity, uint64_t now_m
  * *ret_at_ms. */
 struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms);
 /* Appends the body for the write @op. @now_ms and @wall_us are as for lease_format_object(). */
-void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns, uint64_t now_ms,
-        int64_t wall_us);
+void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns,
+        uint64_t now_ms, int64_t wall_us);
 /* Processes the response to @op. @json is the response body, or NULL if there is none or it cannot be
  * parsed. */
-void leader_lock_handle_result(
-        struct leader_lock *l, struct leader_lock_op op, enum lease_result result, const cJSON *json, uint64_t now_ms);
+void leader_lock_handle_result(struct leader_lock *l, struct leader_lock_op op, enum lease_result result,
+        const cJSON *json, uint64_t now_ms);
 
 /* True if this process leads now and will still lead after @for_ms. */
 bool leader_lock_may_write(const struct leader_lock *l, uint64_t now_ms, unsigned for_ms);

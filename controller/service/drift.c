@@ -6,9 +6,9 @@
 
 #include "common/base/fnv.h"
 
-#define REVERTS_ALLOWED   3 /* Number of times that the same content is rewritten without delay. */
+#define REVERTS_ALLOWED 3 /* Number of times that the same content is rewritten without delay. */
 #define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
-#define WINDOW_MS      60000 /* A status that stays unchanged for this long is no longer in conflict. */
+#define WINDOW_MS       60000 /* A status that stays unchanged for this long is no longer in conflict. */
 
 static uint64_t hash_text(uint64_t h, const char *text)
 {
@@ -62,15 +62,16 @@ uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n)
         return h;
 }
 
-bool drift_is_late_write(const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key)
+bool drift_is_late_write(
+        const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key)
 {
         struct ip ip;
 
         if (replaced_hash == 0 || replaced_hash == drift_hash_ingress(v->ingress, v->n_ingress))
                 return false;
         for (size_t i = 0; i < v->n_ingress; i++)
-                if (ip_parse(&ip, v->ingress[i].ip) == 0 && !ipam_is_assigned(m, key, &ip) && ipam_covers(m, &ip) &&
-                        !ipam_is_node_ip(m, &ip))
+                if (ip_parse(&ip, v->ingress[i].ip) == 0 && !ipam_is_assigned(m, key, &ip) &&
+                        ipam_covers(m, &ip) && !ipam_is_node_ip(m, &ip))
                         return true;
         return false;
 }

@@ -16,7 +16,8 @@ uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n);
  * choice. @replaced_hash is the drift_hash_ingress() of the status that the pending update was planned from,
  * or 0 if no update is pending. This happens if a controller sent an update just before it was killed, and
  * its successor planned the Service before the update was stored. */
-bool drift_is_late_write(const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key);
+bool drift_is_late_write(
+        const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key);
 
 struct drift_tracker { /* Write history of one Service. Initialize it to zero. */
         uint8_t n_reverts; /* Consecutive writes that repeated reverted content. */

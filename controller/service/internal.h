@@ -52,7 +52,8 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         enum reconciler_wait_reason wait_reason;
         uint64_t due_ms;
         uint64_t since_ms; /* When the item last left the idle state. */
-        uint64_t rejection_event_ms; /* If n_rejections > 0: when to record an event about the rejected writes. */
+        uint64_t
+                rejection_event_ms; /* If n_rejections > 0: when to record an event about the rejected writes. */
         struct drift_tracker drift;
         uint64_t inputs_hash; /* reconciler_hash_user_inputs() at the last attempt to write. */
         uint64_t base_rv_hash; /* Hash of the resourceVersion that the last write was based on. */
@@ -83,7 +84,8 @@ struct reconciler {
         struct tree waiting_for_release, waiting;
         size_t n_queued, n_writing;
         uint64_t second; /* The current second, by reconciler_now(). */
-        unsigned n_plans, n_plans_previous; /* Number of plans in the current second and in the previous second. */
+        unsigned n_plans,
+                n_plans_previous; /* Number of plans in the current second and in the previous second. */
         bool started, check_runnable, in_batch, closing;
         struct rng rng;
         struct reconciler_metrics metrics;
@@ -96,7 +98,8 @@ static inline uint64_t reconciler_now(const struct reconciler *s)
         return uv_now(kube_loop(s->conf.kube));
 }
 
-static inline bool reconciler_item_waits_for(const struct reconciler_item *item, enum reconciler_wait_reason reason)
+static inline bool reconciler_item_waits_for(
+        const struct reconciler_item *item, enum reconciler_wait_reason reason)
 {
         return item->state == RECONCILER_WAITING && item->wait_reason == reason;
 }
@@ -113,7 +116,8 @@ void reconciler_wake_release_waiters(struct reconciler *s);
 void reconciler_run_batch(struct reconciler *s);
 
 /* ---- update.c ---- */
-int reconciler_apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
+int reconciler_apply_plan(
+        struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
 /* True if the cached Service is deleted or newer than the version that the last write was based on. */
 bool reconciler_cache_is_newer(const struct reconciler_item *item);
 /* Hashes the fields that the Service's owner controls. */
@@ -121,7 +125,9 @@ uint64_t reconciler_hash_user_inputs(const struct service *service);
 
 /* ---- release.c; functions that return int return 0 or -ENOMEM ---- */
 int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n);
-int reconciler_release_track(struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
+int reconciler_release_track(
+        struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
 int reconciler_release_track_swapped(struct reconciler *s) MUST_CHECK;
 void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *a);
-bool reconciler_release_blocks_write(struct reconciler_item *item, const struct service *service, const struct plan *p);
+bool reconciler_release_blocks_write(
+        struct reconciler_item *item, const struct service *service, const struct plan *p);

@@ -45,7 +45,8 @@ void reconciler_metrics_count_plan(struct reconciler_metrics *t, uint64_t waited
         series_observe(t->queue_duration, (double)waited_ms / 1000);
 }
 
-void reconciler_metrics_count_result(struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms)
+void reconciler_metrics_count_result(
+        struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms)
 {
         series_add(t->results[result], 1);
         if (result == RECONCILER_SUCCESS) {
@@ -58,28 +59,32 @@ void reconciler_metrics_count_result(struct reconciler_metrics *t, enum reconcil
         series_add(t->plan_errors, result == RECONCILER_ERROR);
 }
 
-static struct series *unlabeled_series(struct metrics *m, enum metric_type type, const char *name, const char *help)
+static struct series *unlabeled_series(
+        struct metrics *m, enum metric_type type, const char *name, const char *help)
 {
         return metrics_series(metrics_family(m, type, name, help, NULL, NULL, 0), NULL);
 }
 
 /* controller-runtime names a controller and its work queue after the reconciled kind, so both labels are
  * "service". */
-static struct series *service_series(struct metrics *m, enum metric_type type, const char *name, const char *help)
+static struct series *service_series(
+        struct metrics *m, enum metric_type type, const char *name, const char *help)
 {
         static const char *const controller_labels[] = { "controller", NULL };
         static const char *const queue_labels[] = { "controller", "name", NULL };
         bool is_queue = strncmp(name, "workqueue", strlen("workqueue")) == 0;
-        struct metrics_family *f = metrics_family(m, type, name, help, is_queue ? queue_labels : controller_labels,
-                reconcile_bounds, ARRAY_LEN(reconcile_bounds));
+        struct metrics_family *f = metrics_family(m, type, name, help,
+                is_queue ? queue_labels : controller_labels, reconcile_bounds, ARRAY_LEN(reconcile_bounds));
 
         return metrics_with(f, "service", is_queue ? "service" : NULL);
 }
 
-static void init_controller_runtime_metrics(struct reconciler_metrics *t, struct metrics *m, unsigned max_writing)
+static void init_controller_runtime_metrics(
+        struct reconciler_metrics *t, struct metrics *m, unsigned max_writing)
 {
         static const char *const labels[] = { "controller", "result", NULL };
-        static const char *const results[RECONCILER_N_RESULTS] = { "success", "error", "requeue", "requeue_after" };
+        static const char *const results[RECONCILER_N_RESULTS] = { "success", "error", "requeue",
+                "requeue_after" };
         struct metrics_family *f = metrics_family(m, METRIC_COUNTER, "controller_runtime_reconcile_total",
                 "Looks at Services by how they ended.", labels, NULL, 0);
 
@@ -110,8 +115,8 @@ void reconciler_metrics_init(struct reconciler_metrics *t, struct metrics *m, un
         t->pending = metrics_family(m, METRIC_GAUGE, "metallb_controller_services_pending",
                 "Services of type LoadBalancer without (all) their addresses, by reason.", reason_label, NULL,
                 0);
-        t->depth =
-                unlabeled_series(m, METRIC_GAUGE, "metallb_controller_queue_depth", "Services that wait to be looked at.");
+        t->depth = unlabeled_series(
+                m, METRIC_GAUGE, "metallb_controller_queue_depth", "Services that wait to be looked at.");
         t->plans = unlabeled_series(m, METRIC_COUNTER, "metallb_k8s_client_updates_total",
                 "Number of k8s object updates that have been processed.");
         t->plan_errors = unlabeled_series(m, METRIC_COUNTER, "metallb_k8s_client_update_errors_total",

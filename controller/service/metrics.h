@@ -5,7 +5,13 @@
 
 #define RECONCILER_PENDING_LABELS_MAX 16
 
-enum reconciler_result { RECONCILER_SUCCESS, RECONCILER_ERROR, RECONCILER_REQUEUE, RECONCILER_REQUEUE_AFTER, RECONCILER_N_RESULTS };
+enum reconciler_result {
+        RECONCILER_SUCCESS,
+        RECONCILER_ERROR,
+        RECONCILER_REQUEUE,
+        RECONCILER_REQUEUE_AFTER,
+        RECONCILER_N_RESULTS
+};
 
 struct reconciler_metrics { /* A zeroed struct is valid and exports nothing. */
         struct {
@@ -18,14 +24,18 @@ struct reconciler_metrics { /* A zeroed struct is valid and exports nothing. */
         struct series *depth, *plans, *plan_errors, *writes_throttled, *reconcile;
         /* Metrics with the names of controller-runtime and client-go, which existing MetalLB dashboards
          * query. */
-        struct series *results[RECONCILER_N_RESULTS], *errors, *time, *workers, *queued, *adds, *queue_duration, *retries;
+        struct series *results[RECONCILER_N_RESULTS], *errors, *time, *workers, *queued, *adds,
+                *queue_duration, *retries;
 };
 
-void reconciler_metrics_init(struct reconciler_metrics *t, struct metrics *m, unsigned max_writing); /* @m may be NULL. */
+void reconciler_metrics_init(
+        struct reconciler_metrics *t, struct metrics *m, unsigned max_writing); /* @m may be NULL. */
 void reconciler_metrics_set_load(struct reconciler_metrics *t, size_t queued, size_t writing);
-void reconciler_metrics_count_plan(struct reconciler_metrics *t, uint64_t waited_ms); /* Call when a Service is taken from the queue. */
+void reconciler_metrics_count_plan(
+        struct reconciler_metrics *t, uint64_t waited_ms); /* Call when a Service is taken from the queue. */
 /* @took_ms is recorded only for a success. */
-void reconciler_metrics_count_result(struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms);
+void reconciler_metrics_count_result(
+        struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms);
 /* Moves a Service to the pending gauge with the reason @label; "" means that the Service is not pending.
  * *@label_index is per-Service state for this function and must start at -1. */
 void reconciler_metrics_set_pending(struct reconciler_metrics *t, int8_t *label_index, const char *label);

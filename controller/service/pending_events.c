@@ -28,8 +28,8 @@ static const struct plan_event *find_clear_event(const struct plan_event *v, siz
         return NULL;
 }
 
-int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns, const char *name, const char *uid,
-        const struct plan *p)
+int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns,
+        const char *name, const char *uid, const struct plan *p)
 {
         const struct plan_event *lost =
                 old && strcmp(old->object.uid, uid) == 0 && !find_clear_event(p->events, p->n_events)
@@ -46,7 +46,8 @@ int pending_events_new(struct pending_events **ret, const struct pending_events 
                 v[kept + i] = copy_event(a, &p->events[i]);
         if (s)
                 *s = (struct pending_events){ .arena = a,
-                        .object = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name), arena_dup(a, uid) },
+                        .object = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name),
+                                arena_dup(a, uid) },
                         .v = v,
                         .n = kept + p->n_events };
         if (!a || !arena_ok(a)) {
@@ -67,8 +68,8 @@ struct pending_events *pending_events_free(struct pending_events *s)
 void pending_events_record(const struct pending_events *s, struct events *events)
 {
         for (size_t i = 0; s && i < s->n; i++)
-                events_record(events, &s->object, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL, s->v[i].reason,
-                        "%s", s->v[i].message);
+                events_record(events, &s->object, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL,
+                        s->v[i].reason, "%s", s->v[i].message);
 }
 
 void pending_events_log_plan(const char *service, const struct plan *p)

@@ -10,12 +10,13 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define BATCH_PLANS   64 /* Maximum number of plans per event loop iteration. */
-#define HIGH_RATE_PLANS  64 /* Plans per second from which watch reads are batched. */
+#define BATCH_PLANS        64 /* Maximum number of plans per event loop iteration. */
+#define HIGH_RATE_PLANS    64 /* Plans per second from which watch reads are batched. */
 #define NO_MEMORY_RETRY_MS 200
 #define EVENT_PAUSE_MS     300 /* Time for which Kubernetes events are postponed when the writer is full. */
-#define NAMESPACE_WAIT_MS 3000 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
-#define CHANGED_RETRY_MS   1000 /* Retry delay for a rejected write once the Service has changed. */
+#define NAMESPACE_WAIT_MS \
+        3000 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
+#define CHANGED_RETRY_MS 1000 /* Retry delay for a rejected write once the Service has changed. */
 
 /* ---- work items and their queues ---- */
 
@@ -44,7 +45,8 @@ static void arm_timer(struct reconciler *s)
 
         if (s->closing || s->in_batch)
                 return;
-        if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) && writer_has_capacity(s->conf.writer))
+        if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) &&
+                writer_has_capacity(s->conf.writer))
                 at_ms = reconciler_now(s);
         if (at_ms != UINT64_MAX)
                 timer_at(&s->timer, on_timer, at_ms);
@@ -52,13 +54,15 @@ static void arm_timer(struct reconciler *s)
 
 static struct tree *wait_list_of(const struct reconciler_item *item)
 {
-        return item->wait_reason == RECONCILER_WAIT_RELEASE ? &item->reconciler->waiting_for_release : &item->reconciler->waiting;
+        return item->wait_reason == RECONCILER_WAIT_RELEASE ? &item->reconciler->waiting_for_release
+                                                            : &item->reconciler->waiting;
 }
 
 /* Never returns 0, so that a new item sorts after existing items with the same due time. */
 static int due_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return container_of(a, struct reconciler_item, by_due)->due_ms < container_of(b, struct reconciler_item, by_due)->due_ms
+        return container_of(a, struct reconciler_item, by_due)->due_ms <
+                        container_of(b, struct reconciler_item, by_due)->due_ms
                 ? -1
                 : 1;
 }
@@ -174,8 +178,10 @@ const struct service *reconciler_item_service(const struct reconciler_item *item
  * by label. Without the labels, the Service could permanently get an address from a different pool. */
 static bool wait_for_namespace(struct reconciler_item *item, const struct service *service)
 {
-        if ((item->wait_reason == RECONCILER_WAIT_NAMESPACE && reconciler_now(item->reconciler) >= item->due_ms) || !service ||
-                !service->is_load_balancer || informer_get(item->reconciler->conf.namespaces, "", item->ns) ||
+        if ((item->wait_reason == RECONCILER_WAIT_NAMESPACE &&
+                    reconciler_now(item->reconciler) >= item->due_ms) ||
+                !service || !service->is_load_balancer ||
+                informer_get(item->reconciler->conf.namespaces, "", item->ns) ||
                 !ipam_uses_namespace_selectors(item->reconciler->conf.ipam))
                 return false;
         reconciler_item_wait(item, RECONCILER_WAIT_NAMESPACE, NAMESPACE_WAIT_MS);
@@ -204,7 +210,8 @@ static void plan_one(struct reconciler_item *item)
         else if (a)
                 code = plan_deleted(&p, a, s->conf.ipam, item->key, reconciler_now(s));
         s->check_runnable = true;
-        if (reconciler_release_track_swapped(s) < 0) /* A swap may have happened even if planning failed afterwards. */
+        if (reconciler_release_track_swapped(s) <
+                0) /* A swap may have happened even if planning failed afterwards. */
                 code = -ENOMEM;
         if (code == 0)
                 code = reconciler_apply_plan(item, service, &p);
@@ -225,11 +232,13 @@ static void allocate_only(struct reconciler_item *item)
         struct reconciler *s = item->reconciler;
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
         const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
-        const struct plan_input in = { .service = reconciler_item_service(item), .ns_labels = ns ? &ns->labels : NULL };
+        const struct plan_input in = { .service = reconciler_item_service(item),
+                .ns_labels = ns ? &ns->labels : NULL };
 
         /* Out of memory: the Service has to wait for the next released address. */
         if (in.service &&
-                (plan_allocate_only(s->conf.ipam, &conf, &in, reconciler_now(s)) < 0 || reconciler_release_track_swapped(s) < 0 ||
+                (plan_allocate_only(s->conf.ipam, &conf, &in, reconciler_now(s)) < 0 ||
+                        reconciler_release_track_swapped(s) < 0 ||
                         reconciler_release_track(item, in.service, NULL) < 0))
                 series_add(s->metrics.plan_errors, 1);
 }
@@ -244,7 +253,9 @@ static struct reconciler_item *next_item(struct reconciler *s)
 
                 if (!key)
                         s->check_runnable = false;
-                else if (item && (item->state == RECONCILER_IDLE || item->state == RECONCILER_QUEUED || reconciler_item_waits_for(item, RECONCILER_WAIT_RELEASE)))
+                else if (item &&
+                        (item->state == RECONCILER_IDLE || item->state == RECONCILER_QUEUED ||
+                                reconciler_item_waits_for(item, RECONCILER_WAIT_RELEASE)))
                         return item;
                 else if (item)
                         allocate_only(item);
@@ -266,7 +277,8 @@ static void update_watch_batching(struct reconciler *s, unsigned n_planned)
         }
         s->n_plans += n_planned;
         kube_set_read_batching(s->conf.kube,
-                MAX(s->n_plans, s->n_plans_previous) >= HIGH_RATE_PLANS && writer_has_capacity(s->conf.writer));
+                MAX(s->n_plans, s->n_plans_previous) >= HIGH_RATE_PLANS &&
+                        writer_has_capacity(s->conf.writer));
 }
 
 void reconciler_run_batch(struct reconciler *s)
@@ -280,7 +292,8 @@ void reconciler_run_batch(struct reconciler *s)
         enqueue_due(&s->waiting_for_release, reconciler_now(s));
         s->in_batch = true;
         s->conf.before_batch(s->conf.ctx);
-        while (s->started && n < BATCH_PLANS && writer_has_capacity(s->conf.writer) && (item = next_item(s))) {
+        while (s->started && n < BATCH_PLANS && writer_has_capacity(s->conf.writer) &&
+                (item = next_item(s))) {
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
                 plan_one(item);
                 n++;
@@ -306,7 +319,8 @@ static bool is_wait_over(const struct reconciler_item *item)
                 return true;
         switch (item->wait_reason) {
         case RECONCILER_WAIT_OBSERVED: return reconciler_cache_is_newer(item);
-        case RECONCILER_WAIT_NAMESPACE: return informer_get(item->reconciler->conf.namespaces, "", item->ns) != NULL;
+        case RECONCILER_WAIT_NAMESPACE:
+                return informer_get(item->reconciler->conf.namespaces, "", item->ns) != NULL;
         case RECONCILER_WAIT_RELEASE: return true;
         case RECONCILER_WAIT_USER_EDIT: return item->inputs_hash != reconciler_hash_user_inputs(service);
         case RECONCILER_WAIT_CHANGE:
@@ -329,9 +343,11 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
         }
         ipam_invalidate_request(s->conf.ipam, item->key);
         if (item->state == RECONCILER_IDLE || (item->state == RECONCILER_WAITING && is_wait_over(item)) ||
-                (item->state == RECONCILER_WRITING && reconciler_cache_is_newer(item) && writer_drop(s->conf.writer, item->job)))
+                (item->state == RECONCILER_WRITING && reconciler_cache_is_newer(item) &&
+                        writer_drop(s->conf.writer, item->job)))
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
-        else if (reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE) && item->due_ms > reconciler_now(s) + CHANGED_RETRY_MS)
+        else if (reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE) &&
+                item->due_ms > reconciler_now(s) + CHANGED_RETRY_MS)
                 reconciler_item_wait(item, RECONCILER_WAIT_CHANGE, CHANGED_RETRY_MS);
         arm_timer(s);
 }
@@ -350,7 +366,8 @@ void reconciler_enqueue_namespace(struct reconciler *s, const char *ns)
         struct reconciler_item probe = { .reconciler = s, .ns = ns }, *at = &probe;
 
         if (s->started)
-                (void)informer_each(s->conf.services, enqueue_if_in_namespace, &at); /* The callback always returns 0. */
+                (void)informer_each(
+                        s->conf.services, enqueue_if_in_namespace, &at); /* The callback always returns 0. */
 }
 
 void reconciler_resume(struct reconciler *s)

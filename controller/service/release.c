@@ -6,7 +6,8 @@
 
 #include "controller/service/internal.h"
 
-#define RELEASE_WAIT_MS   10000 /* Time to wait for another Service's status update before reporting the delay. */
+#define RELEASE_WAIT_MS \
+        10000 /* Time to wait for another Service's status update before reporting the delay. */
 #define EVENT_REPEAT_MS 600000
 /* Maximum number of addresses tracked per status. The controller itself writes at most two. */
 #define TRACKED_IPS_MAX 4
@@ -30,19 +31,22 @@ static bool stays_in_status(const struct reconciler_item *item, const struct pla
 /* Marks as pending release the addresses that are in the Service's status but will not stay there. With a
  * plan, these are the addresses that the plan removes. Without a plan (@p is NULL), they are the addresses
  * that the Service no longer owns, whether they are already in the status or are just being written. */
-int reconciler_release_track(struct reconciler_item *item, const struct service *service, const struct plan *p)
+int reconciler_release_track(
+        struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         const struct service_ingress *v = service ? service->ingress : NULL;
         size_t n = 0, n_ingress = service && !(p && !p->ingress_differs) ? service->n_ingress : 0;
         /* The cache does not show the last write yet. */
-        bool write_not_observed = item->state == RECONCILER_WRITING || reconciler_item_waits_for(item, RECONCILER_WAIT_OBSERVED);
+        bool write_not_observed = item->state == RECONCILER_WRITING ||
+                reconciler_item_waits_for(item, RECONCILER_WAIT_OBSERVED);
         struct ip ips[TRACKED_IPS_MAX];
 
         for (size_t i = 0; i < n_ingress && n < TRACKED_IPS_MAX; i++)
                 if (ip_parse(&ips[n], v[i].ip) == 0 && !stays_in_status(item, p, &ips[n]))
                         n++;
         for (size_t i = 0; !p && write_not_observed && i < item->n_written_ips && n < TRACKED_IPS_MAX; i++)
-                if (!stays_in_status(item, p, &item->written_ips[i]) && !service_find_ingress(v, n_ingress, &item->written_ips[i]))
+                if (!stays_in_status(item, p, &item->written_ips[i]) &&
+                        !service_find_ingress(v, n_ingress, &item->written_ips[i]))
                         ips[n++] = item->written_ips[i];
         return reconciler_release_set(item, ips, n);
 }
@@ -78,8 +82,8 @@ void reconciler_release_on_written(struct reconciler_item *item, const struct wr
 }
 
 /* Records a warning event, because the wait has become long enough for the user to notice. */
-static void record_blocked_event(
-        struct reconciler_item *item, const struct service *service, const struct ip *ip, const char *blocker_key)
+static void record_blocked_event(struct reconciler_item *item, const struct service *service,
+        const struct ip *ip, const char *blocker_key)
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
         char text[IP_TEXT_MAX];
@@ -106,10 +110,13 @@ static void wait_for_release(struct reconciler_item *item, struct reconciler_ite
 
 /* Postpones the write and returns true if an address that the plan adds, or that the Service requests, is
  * still in another Service's status. */
-bool reconciler_release_blocks_write(struct reconciler_item *item, const struct service *service, const struct plan *p)
+bool reconciler_release_blocks_write(
+        struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         struct reconciler *s = item->reconciler;
-        uint64_t now_ms = reconciler_now(s), due_ms = item->wait_reason == RECONCILER_WAIT_RELEASE ? item->due_ms : now_ms + RELEASE_WAIT_MS;
+        uint64_t now_ms = reconciler_now(s),
+                 due_ms = item->wait_reason == RECONCILER_WAIT_RELEASE ? item->due_ms
+                                                                       : now_ms + RELEASE_WAIT_MS;
         uint64_t left_ms = due_ms - MIN(due_ms, now_ms);
         struct reconciler_item *blocker = p->blocked_by ? reconciler_item_find(s, p->blocked_by) : NULL;
         struct ip ip;
@@ -117,7 +124,8 @@ bool reconciler_release_blocks_write(struct reconciler_item *item, const struct 
         item->wait_reason = RECONCILER_WAIT_TIMEOUT;
         if (blocker && left_ms > 0)
                 wait_for_release(item, blocker, left_ms);
-        else if (blocker) /* The wait has expired. The next plan runs immediately and reports the rejection. */
+        else if (
+                blocker) /* The wait has expired. The next plan runs immediately and reports the rejection. */
                 ipam_set_release_stuck(s->conf.ipam, blocker->key);
         if (blocker)
                 return true;

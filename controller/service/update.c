@@ -8,13 +8,14 @@
 #include "controller/service/internal.h"
 
 /* Time to wait for a write to come back through the watch. Afterwards the Service is planned anyway. */
-#define OBSERVE_TIMEOUT_MS       30000
-#define CONFLICT_WAIT_MS      2000 /* Time to wait for the newer version of the Service after a conflict. */
-#define CONFLICTS_MAX 3 /* Consecutive conflicts allowed before backing off. */
-#define REJECTION_EVENT_DELAY_MS    30000 /* Writes must be rejected for this long before an event is recorded. */
-#define REJECTION_EVENT_REPEAT_MS      3600000 /* The API server keeps events for an hour. */
-#define REVERT_BACKOFF_MAX_MS      60000 /* Maximum interval between writes that another client keeps reverting. */
-#define THROTTLE_MS    2000 /* Interval between other writes, once there are too many. */
+#define OBSERVE_TIMEOUT_MS 30000
+#define CONFLICT_WAIT_MS   2000 /* Time to wait for the newer version of the Service after a conflict. */
+#define CONFLICTS_MAX      3 /* Consecutive conflicts allowed before backing off. */
+#define REJECTION_EVENT_DELAY_MS \
+        30000 /* Writes must be rejected for this long before an event is recorded. */
+#define REJECTION_EVENT_REPEAT_MS 3600000 /* The API server keeps events for an hour. */
+#define REVERT_BACKOFF_MAX_MS     60000 /* Maximum interval between writes that another client keeps reverting. */
+#define THROTTLE_MS               2000 /* Interval between other writes, once there are too many. */
 
 /* ---- handling the response ---- */
 
@@ -38,7 +39,8 @@ static void wait_for_newer_version(struct reconciler_item *item, uint64_t for_ms
                 reconciler_item_wait(item, RECONCILER_WAIT_OBSERVED, for_ms);
 }
 
-static void back_off(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t base_ms, unsigned step, uint64_t cap_ms)
+static void back_off(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t base_ms,
+        unsigned step, uint64_t cap_ms)
 {
         uint64_t ms = base_ms << MIN(step, 16U);
 
@@ -49,7 +51,8 @@ static void back_off(struct reconciler_item *item, enum reconciler_wait_reason r
 static void finish_successfully(struct reconciler_item *item)
 {
         item->n_rejections = 0;
-        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_SUCCESS, reconciler_now(item->reconciler) - item->since_ms);
+        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_SUCCESS,
+                reconciler_now(item->reconciler) - item->since_ms);
         pending_events_record(item->pending_events, item->reconciler->conf.events);
         item->pending_events = pending_events_free(item->pending_events);
 }
@@ -66,7 +69,8 @@ static void on_conflict(struct reconciler_item *item)
 }
 
 /* Reports the rejection as an event on the Service, where its owner will see it. */
-static void record_rejection_event(struct reconciler_item *item, const struct service *service, const char *message)
+static void record_rejection_event(
+        struct reconciler_item *item, const struct service *service, const char *message)
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
 
@@ -83,8 +87,8 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
                 item->rejection_event_ms = reconciler_now(item->reconciler) + REJECTION_EVENT_DELAY_MS;
         else if (service && reconciler_now(item->reconciler) >= item->rejection_event_ms)
                 record_rejection_event(item, service, message);
-        log_warn("the API server refused the status of a service, retrying later", F_STR("service", item->key),
-                F_INT("code", status), F_STR("error", message));
+        log_warn("the API server refused the status of a service, retrying later",
+                F_STR("service", item->key), F_INT("code", status), F_STR("error", message));
         reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_ERROR, 0);
         back_off(item, RECONCILER_WAIT_CHANGE, 1000, item->n_rejections, 300000);
         if (item->n_rejections < UINT16_MAX)
@@ -138,8 +142,8 @@ uint64_t reconciler_hash_user_inputs(const struct service *service)
 
 /* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
  * clients keep changing the request. */
-static bool throttle_write(
-        struct reconciler_item *item, const struct service *service, const struct patch_announced *w, uint64_t hash)
+static bool throttle_write(struct reconciler_item *item, const struct service *service,
+        const struct patch_announced *w, uint64_t hash)
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
         struct reconciler *s = item->reconciler;
@@ -161,7 +165,8 @@ static bool throttle_write(
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
                 /* Without a write conflict, the status may just be the controller's own earlier write. */
                 bool is_foreign = a && drift_is_conflict(&item->drift);
-                const char *description = is_foreign ? plan_describe_foreign_ips(a, s->conf.ipam, item->key, service) : "";
+                const char *description =
+                        is_foreign ? plan_describe_foreign_ips(a, s->conf.ipam, item->key, service) : "";
 
                 log_warn("somebody else keeps changing a service or its status back, writing it less often",
                         F_STR("service", item->key));
@@ -209,7 +214,8 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
         item->may_remove_ip = p->ingress_differs && service->n_ingress > 0;
         item->n_written_ips = 0;
         for (size_t i = 0; i < p->n_ingress && item->n_written_ips < ARRAY_LEN(item->written_ips); i++)
-                item->n_written_ips += ip_parse(&item->written_ips[item->n_written_ips], p->ingress[i].ip) == 0;
+                item->n_written_ips +=
+                        ip_parse(&item->written_ips[item->n_written_ips], p->ingress[i].ip) == 0;
         item->base_rv_hash = fnv_text(FNV_BASIS, call.rv);
         return 0;
 }
@@ -225,7 +231,8 @@ static struct patch_announced desired_announced_condition(
                 !service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
 
         if (s->conf.announced_condition && (has_no_managed_ip || !p->ingress_differs))
-                w = s->conf.announced_condition(s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
+                w = s->conf.announced_condition(
+                        s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
         if (service && service->is_load_balancer && p->state == PLAN_UNMANAGED)
                 w.action = PATCH_KEEP;
         return w;
@@ -244,14 +251,17 @@ int reconciler_apply_plan(struct reconciler_item *item, const struct service *se
         reconciler_metrics_set_pending(&s->metrics, &item->pending_label, p->pending_reason);
         pending_events_log_plan(item->key, p);
         /* The pending events describe a write that will never happen. */
-        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || (p->n_events == 0 && item->planned_ingress_hash != ingress_hash))
+        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN ||
+                (p->n_events == 0 && item->planned_ingress_hash != ingress_hash))
                 item->pending_events = pending_events_free(item->pending_events);
-        item->replaced_ingress_hash = service && p->ingress_differs && (item->replaced_ingress_hash != 0 || item->planned_ingress_hash != ingress_hash)
+        item->replaced_ingress_hash = service && p->ingress_differs &&
+                        (item->replaced_ingress_hash != 0 || item->planned_ingress_hash != ingress_hash)
                 ? drift_hash_ingress(service->ingress, service->n_ingress)
                 : 0;
         item->planned_ingress_hash = ingress_hash;
         if (p->n_events > 0) {
-                code = pending_events_new(&events, item->pending_events, item->ns, item->name, service ? service->meta.uid : "", p);
+                code = pending_events_new(&events, item->pending_events, item->ns, item->name,
+                        service ? service->meta.uid : "", p);
                 if (code < 0)
                         return code;
                 item->pending_events = pending_events_free(item->pending_events);

@@ -25,26 +25,28 @@
 
 /* How long a Service must be unannounced before the cause is diagnosed. */
 #define UNANNOUNCED_GRACE_MS 1500
-#define ELECTED_GRACE_MS 2000 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
+#define ELECTED_GRACE_MS \
+        2000 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
 /* More ServiceL2Status objects are expected for this long after one has arrived. A node that takes over
  * thousands of Services needs a while to write them all. */
 #define BURST_GAP_MS 1000
 /* Upper limit of the grace period while ServiceL2Status objects keep arriving. */
 #define BURST_GRACE_MAX_MS (2 * 60 * 1000)
 /* A speaker DaemonSet that was installed together with this controller has its Pods after this time. */
-#define POD_CREATION_GRACE_MS     5000
+#define POD_CREATION_GRACE_MS  5000
 #define SPEAKER_START_GRACE_MS 60000
-#define RESYNC_MIN_MS      5000
-#define RESYNC_MAX_MS     (5 * 60 * 1000)
+#define RESYNC_MIN_MS          5000
+#define RESYNC_MAX_MS          (5 * 60 * 1000)
 #define RATE_LIMIT_MIN_MS      200
 /* Delay before reporting a second announcing node. Usually this is a handover, and the first node is about to
  * withdraw. */
-#define HANDOVER_GRACE_MS   3000
+#define HANDOVER_GRACE_MS 3000
 #define LIST_TIMEOUT_MS   15000
-#define DENIED_RETRY_MS (60 * 1000)
-#define UNCONFIRMED_RETRY_MS   4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define BATCH_CPU_MS   50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
-#define NODES_MAX 16 /* Maximum number of nodes named in a condition. */
+#define DENIED_RETRY_MS   (60 * 1000)
+#define UNCONFIRMED_RETRY_MS \
+        4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define BATCH_CPU_MS 50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
+#define NODES_MAX    16 /* Maximum number of nodes named in a condition. */
 
 struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
         struct announced_ref *next;
@@ -110,7 +112,8 @@ struct announced_status {
         struct list_once *eps_list;
         bool is_diagnosing; /* The list is complete and batches of diagnoses are still running. */
         bool diagnosis_changed; /* At least one diagnosis changed in the current round. */
-        struct announced_result last_condition; /* Storage for the strings that announced_status_desired() returns. */
+        struct announced_result
+                last_condition; /* Storage for the strings that announced_status_desired() returns. */
         bool stopped, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
@@ -149,7 +152,8 @@ static struct announced_entry *entry_find(struct announced_status *a, const char
         return n ? container_of(n, struct announced_entry, node) : NULL;
 }
 
-static struct announced_entry *entry_get_or_create(struct announced_status *a, const char *ns, const char *name)
+static struct announced_entry *entry_get_or_create(
+        struct announced_status *a, const char *ns, const char *name)
 {
         struct announced_entry *r = entry_find(a, ns, name);
         size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
@@ -183,13 +187,16 @@ static uint64_t grace_deadline(const struct announced_status *a, const struct an
         uint64_t elected_due_ms;
 
         const struct announced_speakers *summary = speaker_summary(a);
-        bool is_startup = !r->diagnosis && summary && !summary->any_reported && a->inf && informer_count(a->inf) == 0;
+        bool is_startup =
+                !r->diagnosis && summary && !summary->any_reported && a->inf && informer_count(a->inf) == 0;
         uint64_t since_ms = MAX(r->unannounced_since_ms, a->synced_ms);
 
         if (is_startup && !summary->no_pods)
                 return since_ms + SPEAKER_START_GRACE_MS;
-        elected_due_ms = MAX(since_ms + ELECTED_GRACE_MS, MIN(a->last_l2status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
-        return MAX(r->is_transient ? elected_due_ms : since_ms + UNANNOUNCED_GRACE_MS, is_startup ? a->synced_ms + POD_CREATION_GRACE_MS : 0);
+        elected_due_ms = MAX(since_ms + ELECTED_GRACE_MS,
+                MIN(a->last_l2status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
+        return MAX(r->is_transient ? elected_due_ms : since_ms + UNANNOUNCED_GRACE_MS,
+                is_startup ? a->synced_ms + POD_CREATION_GRACE_MS : 0);
 }
 
 static void mark_stale(struct announced_status *a, struct announced_entry *r)
@@ -350,14 +357,17 @@ static size_t collect_announcing_nodes(const struct announced_entry *r, const ch
         return kept;
 }
 
-static bool detect_lan_mismatch(struct announced_status *a, const struct announced_speakers *summary, const struct announced_entry *r)
+static bool detect_lan_mismatch(
+        struct announced_status *a, const struct announced_speakers *summary, const struct announced_entry *r)
 {
         const struct object *o = r->has_address && r->refs && (summary->n_failures > 0 || r->refs->next)
                 ? informer_get(a->conf.services, r->ns, r->name)
                 : NULL;
         const char *nodes[NODES_MAX];
 
-        return o && announced_check_network(&a->last_condition, service_of(o), summary, nodes, collect_announcing_nodes(r, nodes));
+        return o &&
+                announced_check_network(&a->last_condition, service_of(o), summary, nodes,
+                        collect_announcing_nodes(r, nodes));
 }
 
 /* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
@@ -398,7 +408,8 @@ static void notify_multi_ip_services(struct announced_status *a)
 
 /* ---- diagnosing unannounced Services ---- */
 
-static int collect_unannounced(const struct announced_status *a, struct announced_list *l, struct arena *arena)
+static int collect_unannounced(
+        const struct announced_status *a, struct announced_list *l, struct arena *arena)
 {
         const struct announced_entry *r;
         size_t n = 1;
@@ -421,7 +432,8 @@ static int collect_unannounced(const struct announced_status *a, struct announce
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
  * true. */
-static bool diagnose_entry(struct announced_status *a, struct announced_context *model, struct announced_entry *r)
+static bool diagnose_entry(
+        struct announced_status *a, struct announced_context *model, struct announced_entry *r)
 {
         const struct object *o = informer_get(a->conf.services, r->ns, r->name);
         struct announced_result diagnosis;
@@ -430,7 +442,8 @@ static bool diagnose_entry(struct announced_status *a, struct announced_context 
                 /* The cached Service differs from the version last passed to announced_status_desired(). Skip
                  * it, because its status may be about to be corrected. */
                 r->is_stale = false;
-                r->service_hash = 0; /* Makes the next announced_status_desired() call mark the entry as stale. */
+                r->service_hash =
+                        0; /* Makes the next announced_status_desired() call mark the entry as stale. */
                 return false;
         }
         /* Too early, or out of memory. The next round tries again. */
@@ -441,7 +454,8 @@ static bool diagnose_entry(struct announced_status *a, struct announced_context 
         if (now(a) < grace_deadline(a, r))
                 return false;
         r->is_stale = false;
-        if (r->diagnosis && strcmp(r->diagnosis->reason, diagnosis.reason) == 0 && strcmp(r->diagnosis->message, diagnosis.message) == 0)
+        if (r->diagnosis && strcmp(r->diagnosis->reason, diagnosis.reason) == 0 &&
+                strcmp(r->diagnosis->message, diagnosis.message) == 0)
                 return false;
         if (!r->diagnosis)
                 r->diagnosis = malloc(sizeof(*r->diagnosis));
@@ -449,8 +463,8 @@ static bool diagnose_entry(struct announced_status *a, struct announced_context 
                 return false;
         *r->diagnosis = diagnosis;
         if (!diagnosis.is_unknown)
-                log_info("nobody announces a service", F_STR("service", r->key), F_STR("reason", diagnosis.reason),
-                        F_STR("error", diagnosis.message));
+                log_info("nobody announces a service", F_STR("service", r->key),
+                        F_STR("reason", diagnosis.reason), F_STR("error", diagnosis.message));
         notify_changed(a, r);
         return true;
 }
@@ -502,7 +516,8 @@ static int diagnose_from_caches(struct announced_status *a)
         if (r == 0)
                 r = speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx));
         if (r == 0)
-                r = speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
+                r = speaker_health_collect_informer(
+                        &l.endpointslices, arena, list_once_informer(a->eps_list, 0));
         if (r == 0)
                 r = announced_new(&model, &l);
         return r < 0 ? r : diagnose_batch(a, model);
@@ -516,16 +531,20 @@ static void finish_list(struct announced_status *a)
         uv_update_time(kube_loop(a->conf.kube));
         took_ms = now(a) - a->list_started_ms;
         a->resync_due_ms = now(a) + a->resync_interval_ms;
-        a->not_before_ms = now(a) + MIN(MAX(10 * took_ms, (uint64_t)RATE_LIMIT_MIN_MS), (uint64_t)RESYNC_MIN_MS);
+        a->not_before_ms =
+                now(a) + MIN(MAX(10 * took_ms, (uint64_t)RATE_LIMIT_MIN_MS), (uint64_t)RESYNC_MIN_MS);
 }
 
 static void continue_diagnosis(struct announced_status *a)
 {
-        a->is_diagnosing = diagnose_from_caches(a) > 0; /* If out of memory, end this round. The next round tries again. */
+        a->is_diagnosing = diagnose_from_caches(a) >
+                0; /* If out of memory, end this round. The next round tries again. */
         if (a->is_diagnosing)
                 return;
         update_stale_deadline(a);
-        a->resync_interval_ms = a->diagnosis_changed ? RESYNC_MIN_MS : MIN(2 * a->resync_interval_ms, (uint64_t)RESYNC_MAX_MS);
+        a->resync_interval_ms = a->diagnosis_changed
+                ? RESYNC_MIN_MS
+                : MIN(2 * a->resync_interval_ms, (uint64_t)RESYNC_MAX_MS);
         finish_list(a);
 }
 
@@ -556,9 +575,11 @@ static void on_endpointslices_listed(void *ctx, bool ok)
  * namespace, or the whole cluster. */
 static int list_endpointslices(struct announced_status *a)
 {
-        const struct announced_entry *first = TAILQ_FIRST(&a->unannounced), *r = TAILQ_NEXT(first, unannounced_link);
+        const struct announced_entry *first = TAILQ_FIRST(&a->unannounced),
+                                     *r = TAILQ_NEXT(first, unannounced_link);
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct list_once_spec target = { "discovery.k8s.io", "v1", first->ns, "endpointslices", endpointslice_decode, NULL };
+        struct list_once_spec target = { "discovery.k8s.io", "v1", first->ns, "endpointslices",
+                endpointslice_decode, NULL };
 
         if (!r) {
                 buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");
@@ -571,7 +592,8 @@ static int list_endpointslices(struct announced_status *a)
                 if (strcmp(r->ns, first->ns) != 0)
                         target.ns = NULL;
         a->list_started_ms = now(a);
-        return list_once_new(&a->eps_list, a->conf.kube, &target, 1, LIST_TIMEOUT_MS, on_endpointslices_listed, a);
+        return list_once_new(
+                &a->eps_list, a->conf.kube, &target, 1, LIST_TIMEOUT_MS, on_endpointslices_listed, a);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -789,7 +811,8 @@ static bool is_partly_announced(struct announced_status *a, const struct service
 
         return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
                 speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
-                speaker_health_collect_informer(&l.nodes, arena, nodes_of(a)) == 0 && announced_check_partial(&a->last_condition, s, &l);
+                speaker_health_collect_informer(&l.nodes, arena, nodes_of(a)) == 0 &&
+                announced_check_partial(&a->last_condition, s, &l);
 }
 
 static struct patch_announced condition_from_refs(
@@ -802,16 +825,19 @@ static struct patch_announced condition_from_refs(
         announced_format_nodes(&a->last_condition, nodes, n);
         r->has_lan_mismatch = announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);
         is_true = !r->has_lan_mismatch && !(r->has_multiple_ips && is_partly_announced(a, s));
-        return (struct patch_announced){ PATCH_SET, is_true, a->last_condition.reason, a->last_condition.message };
+        return (struct patch_announced){ PATCH_SET, is_true, a->last_condition.reason,
+                a->last_condition.message };
 }
 
 /* Starts tracking the speakers' health. This is deferred until a caller first needs a result, because the
  * Nodes are known by then. */
 static void start_speaker_health(struct announced_status *a)
 {
-        const struct speaker_health_conf conf = {
-                .kube = a->conf.kube, .ns = a->conf.ns, .nodes = nodes_of, .on_summary_changed = on_speakers_changed, .ctx = a
-        };
+        const struct speaker_health_conf conf = { .kube = a->conf.kube,
+                .ns = a->conf.ns,
+                .nodes = nodes_of,
+                .on_summary_changed = on_speakers_changed,
+                .ctx = a };
 
         a->speakers_needed = true;
         if (a->synced && !a->speakers && !a->closing && !a->stopped)
@@ -842,7 +868,8 @@ struct patch_announced announced_status_desired(
         else if (a->liveness_known && has_alive_announcer(r) && !r->in_handover)
                 desired = condition_from_refs(a, r, s);
         else if (a->liveness_known && !has_alive_announcer(r) && r->diagnosis)
-                desired = (struct patch_announced){ PATCH_SET, false, r->diagnosis->reason, r->diagnosis->message };
+                desired = (struct patch_announced){ PATCH_SET, false, r->diagnosis->reason,
+                        r->diagnosis->message };
         arm_timer(a);
         return desired;
 }

@@ -35,7 +35,8 @@ struct announced_status_conf {
 };
 
 int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf) MUST_CHECK;
-void announced_status_stop(struct announced_status *a); /* Stops new diagnoses and further change notifications. */
+void announced_status_stop(
+        struct announced_status *a); /* Stops new diagnoses and further change notifications. */
 /* Closes asynchronously, then calls @closed. */
 void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx);
 

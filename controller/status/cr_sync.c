@@ -16,16 +16,17 @@
 #include "common/runtime/timer.h"
 #include "controller/status/patch.h"
 
-#define DEBOUNCE_MS 200 /* Delay that merges several changes into one write. */
-#define WRITE_INTERVAL_MS  1000 /* Minimum time between two writes of one object. */
+#define DEBOUNCE_MS       200 /* Delay that merges several changes into one write. */
+#define WRITE_INTERVAL_MS 1000 /* Minimum time between two writes of one object. */
 #define BUSY_INTERVAL_MS  2000 /* Replaces WRITE_INTERVAL_MS during continuous changes. */
-#define BUSY_WRITES     4 /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
-#define JOBS_MAX  4
+#define BUSY_WRITES       4 /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
+#define JOBS_MAX          4
 /* Default wait after a rejected write, and between two writes that revert drift. */
-#define RETRY_MS      60000
-#define UNSUPPORTED_RETRY_MS       600000 /* Wait before retrying a write that the CRD or RBAC does not allow. */
-#define UNCONFIRMED_RETRY_MS 5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define EVENT_INTERVAL_MS        3600000 /* The API server keeps events for an hour. */
+#define RETRY_MS             60000
+#define UNSUPPORTED_RETRY_MS 600000 /* Wait before retrying a write that the CRD or RBAC does not allow. */
+#define UNCONFIRMED_RETRY_MS \
+        5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define EVENT_INTERVAL_MS 3600000 /* The API server keeps events for an hour. */
 
 struct cr_sync_item {
         struct tree_node node;
@@ -99,7 +100,8 @@ static void arm_timer_at(struct cr_sync *k, uint64_t due_ms)
 {
         bool is_active = uv_is_active((uv_handle_t *)&k->timer);
 
-        if (k->stopped || due_ms == UINT64_MAX || k->n_jobs >= JOBS_MAX || (is_active && k->armed_ms <= due_ms))
+        if (k->stopped || due_ms == UINT64_MAX || k->n_jobs >= JOBS_MAX ||
+                (is_active && k->armed_ms <= due_ms))
                 return;
         k->armed_ms = due_ms;
         timer_at(&k->timer, on_timer, due_ms);
@@ -128,7 +130,8 @@ static void schedule_item(struct cr_sync_item *r)
 
         if (r->last_write_ms > 0)
                 at_ms = MAX(at_ms, r->last_write_ms + write_interval_ms(r));
-        if (r->due_ms == UINT64_MAX || (r->desired_changed && r->due_ms == r->drift_reverted_ms + r->sync->conf.retry_ms))
+        if (r->due_ms == UINT64_MAX ||
+                (r->desired_changed && r->due_ms == r->drift_reverted_ms + r->sync->conf.retry_ms))
                 /* A new desired status does not wait for the drift interval. */
                 r->due_ms = MIN(r->due_ms, at_ms);
 }
@@ -310,8 +313,10 @@ static void reconcile_item(struct cr_sync_item *r, const struct object *o)
                 return;
         if (now_ms < k->denied_until_ms) {
                 r->due_ms = k->denied_until_ms;
-        } else if (!r->desired_changed && r->drift_reverted_ms > 0 && now_ms < r->drift_reverted_ms + k->conf.retry_ms) {
-                r->due_ms = r->drift_reverted_ms + k->conf.retry_ms; /* Another client keeps changing the status. */
+        } else if (!r->desired_changed && r->drift_reverted_ms > 0 &&
+                now_ms < r->drift_reverted_ms + k->conf.retry_ms) {
+                r->due_ms = r->drift_reverted_ms +
+                        k->conf.retry_ms; /* Another client keeps changing the status. */
         } else if (send_status(r, o, &body) < 0) {
                 r->due_ms = now_ms + DEBOUNCE_MS;
         } else {

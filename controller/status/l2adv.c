@@ -125,7 +125,8 @@ static int problem_cmp(struct tree_node *a, struct tree_node *b)
 
 /* Remembers @v as the latest result for the object. Returns true if @v is a problem that differs from the
  * last one logged. */
-static bool is_new_problem(struct l2adv_status *s, const char *kind, const char *name, const struct diagnose_l2adv_result *v)
+static bool is_new_problem(
+        struct l2adv_status *s, const char *kind, const char *name, const struct diagnose_l2adv_result *v)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         uint64_t hash = fnv_text(FNV_BASIS, v->message);
@@ -176,17 +177,19 @@ static void forget_deleted(struct l2adv_status *s)
         }
 }
 
-static void report_problem(struct l2adv_status *s, const struct l2adv *l, const struct diagnose_l2adv_result *v)
+static void report_problem(
+        struct l2adv_status *s, const struct l2adv *l, const struct diagnose_l2adv_result *v)
 {
-        const struct event_object involved = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns, l->meta.name,
-                l->meta.uid };
+        const struct event_object involved = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns,
+                l->meta.name, l->meta.uid };
         const struct condition *current = condition_get(&l->conditions, PATCH_CONDITION_EFFECTIVE);
 
         if (!is_new_problem(s, "ad", l->meta.name, v))
                 return;
         log_warn("not all of an L2Advertisement has an effect", F_STR("advertisement", l->meta.name),
                 F_STR("reason", v->reason), F_STR("error", v->message));
-        if (l2adv_config_error(l) && (!current || strncmp(current->message, v->message, strlen(v->message)) != 0))
+        if (l2adv_config_error(l) &&
+                (!current || strncmp(current->message, v->message, strlen(v->message)) != 0))
                 events_record(s->conf.events, &involved, EVENT_WARNING, v->reason, "%s", v->message);
 }
 
@@ -194,12 +197,14 @@ static void report_problem(struct l2adv_status *s, const struct l2adv *l, const 
 static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *w, const struct pool *pool)
 {
         for (size_t i = 0; i < w->n_l2advs; i++)
-                if (l2adv_of(w->l2advs[i])->interfaces.n > 0 && l2adv_selects_pool(l2adv_of(w->l2advs[i]), &pool->meta))
+                if (l2adv_of(w->l2advs[i])->interfaces.n > 0 &&
+                        l2adv_selects_pool(l2adv_of(w->l2advs[i]), &pool->meta))
                         return true;
         return false;
 }
 
-bool l2adv_status_evaluate_pool(struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
+bool l2adv_status_evaluate_pool(
+        struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
 {
         const struct diagnose_l2adv_input *w = s->conf.l2advs(s->conf.ctx) ? get_snapshot(s) : NULL;
 
@@ -238,12 +243,15 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
                 return false;
         diagnose_l2adv(&v, w, l);
         report_problem(s, l, &v);
-        if (!l->error && l->service_selectors.n > 0 && !l2adv_status_any_service_matches(s, &l->service_selectors))
-                diagnose_l2adv_add_unmatched(&v, &(struct diagnose_l2adv_unmatched){ .service_selectors = true });
-        desired[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !spec_error, spec_error ? "InvalidSpec" : "Valid",
-                spec_error ? spec_error : "" };
+        if (!l->error && l->service_selectors.n > 0 &&
+                !l2adv_status_any_service_matches(s, &l->service_selectors))
+                diagnose_l2adv_add_unmatched(
+                        &v, &(struct diagnose_l2adv_unmatched){ .service_selectors = true });
+        desired[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !spec_error,
+                spec_error ? "InvalidSpec" : "Valid", spec_error ? spec_error : "" };
         desired[1] = (struct patch_condition){ PATCH_CONDITION_EFFECTIVE, v.ok, v.reason, v.message };
-        if (!extended || !patch_conditions_differ(&l->conditions, l->meta.generation, desired, ARRAY_LEN(desired)))
+        if (!extended ||
+                !patch_conditions_differ(&l->conditions, l->meta.generation, desired, ARRAY_LEN(desired)))
                 return false;
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         patch_l2adv(body, l, desired, ARRAY_LEN(desired), wall.tv_sec);

@@ -51,7 +51,8 @@ bool l2adv_status_any_service_matches(const struct l2adv_status *s, const struct
 
 /* Evaluates whether any node will announce the addresses of @pool, and logs a negative result once. Returns
  * false, without setting @ret, if the result cannot be determined yet. */
-bool l2adv_status_evaluate_pool(struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret);
+bool l2adv_status_evaluate_pool(
+        struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret);
 /* Frees the snapshot that l2adv_status_evaluate_pool() builds. Call after one or more evaluations, before
  * returning to the event loop. */
 void l2adv_status_end_batch(struct l2adv_status *s);

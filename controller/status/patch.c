@@ -88,8 +88,8 @@ bool patch_announced_differs(const struct service *s, const struct patch_announc
 
         if (announced->action != PATCH_SET)
                 return announced->action == PATCH_REMOVE && old;
-        return !old || strcmp(old->status, announced_condition_status(announced)) != 0 || strcmp(old->reason, announced->reason) != 0 ||
-                strcmp(old->message, announced->message) != 0;
+        return !old || strcmp(old->status, announced_condition_status(announced)) != 0 ||
+                strcmp(old->reason, announced->reason) != 0 || strcmp(old->message, announced->message) != 0;
 }
 
 void patch_service(struct buf *out, const struct service *s, const struct plan *p,
@@ -125,8 +125,9 @@ void patch_service(struct buf *out, const struct service *s, const struct plan *
                         add_service_condition(out, s, PLAN_CONDITION, c ? c->status : NULL,
                                 c ? c->reason : "", c ? c->message : "", wall_s);
                 if (announced_differs)
-                        add_service_condition(out, s, ANNOUNCED_CONDITION, announced_condition_status(announced), announced->reason,
-                                announced->message, wall_s);
+                        add_service_condition(out, s, ANNOUNCED_CONDITION,
+                                announced_condition_status(announced), announced->reason, announced->message,
+                                wall_s);
                 buf_addc(out, ']');
         }
         buf_adds(out, p->ingress_differs || conditions_differ ? "}}" : "}");
@@ -137,8 +138,8 @@ static const char *status_of(const struct patch_condition *c)
         return c->is_true ? "True" : "False";
 }
 
-bool patch_conditions_differ(
-        const struct condition_list *current, int64_t generation, const struct patch_condition *desired, size_t n)
+bool patch_conditions_differ(const struct condition_list *current, int64_t generation,
+        const struct patch_condition *desired, size_t n)
 {
         for (size_t i = 0; i < n; i++) {
                 const struct condition *old = condition_get(current, desired[i].type);
@@ -196,8 +197,8 @@ static void add_conditions(struct buf *out, const struct condition_list *current
                 const struct condition *old = condition_get(current, desired[i].type);
 
                 buf_adds(out, sep);
-                add_condition(out, desired[i].type, status_of(&desired[i]), desired[i].reason, desired[i].message,
-                        transition_time(old, status_of(&desired[i]), wall_s), generation);
+                add_condition(out, desired[i].type, status_of(&desired[i]), desired[i].reason,
+                        desired[i].message, transition_time(old, status_of(&desired[i]), wall_s), generation);
                 sep = ",";
         }
         buf_addc(out, ']');
@@ -210,7 +211,8 @@ static void begin_patch(struct buf *out, const struct object *o)
         buf_adds(out, "},\"status\":{");
 }
 
-void patch_pool(struct buf *out, const struct pool *p, const struct patch_pool_status *desired, int64_t wall_s)
+void patch_pool(
+        struct buf *out, const struct pool *p, const struct patch_pool_status *desired, int64_t wall_s)
 {
         const struct ipam_counts *c = &desired->counts;
 
@@ -222,14 +224,14 @@ void patch_pool(struct buf *out, const struct pool *p, const struct patch_pool_s
         if (desired->extended) {
                 buf_addf(out, ",\"withheldIPv4\":%" PRId64 ",\"withheldIPv6\":%" PRId64 ",", c->reserved[0],
                         c->reserved[1]);
-                add_conditions(out, &p->conditions, p->meta.generation, desired->conditions, desired->n_conditions,
-                        wall_s);
+                add_conditions(out, &p->conditions, p->meta.generation, desired->conditions,
+                        desired->n_conditions, wall_s);
         }
         buf_adds(out, "}}");
 }
 
-void patch_l2adv(
-        struct buf *out, const struct l2adv *l, const struct patch_condition *desired, size_t n, int64_t wall_s)
+void patch_l2adv(struct buf *out, const struct l2adv *l, const struct patch_condition *desired, size_t n,
+        int64_t wall_s)
 {
         begin_patch(out, &l->meta);
         add_conditions(out, &l->conditions, l->meta.generation, desired, n, wall_s);

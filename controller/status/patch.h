@@ -46,8 +46,8 @@ struct patch_condition { /* The desired state of one condition. */
 /* True if a condition in @desired is missing from @current or differs from it. A condition also differs if
  * its observedGeneration is not @generation, because `kubectl wait` checks that field. Pass 0 if the object
  * has no generation. */
-bool patch_conditions_differ(
-        const struct condition_list *current, int64_t generation, const struct patch_condition *desired, size_t n);
+bool patch_conditions_differ(const struct condition_list *current, int64_t generation,
+        const struct patch_condition *desired, size_t n);
 
 struct patch_pool_status { /* The desired status of an IPAddressPool. */
         struct ipam_counts counts;
@@ -62,9 +62,10 @@ struct patch_pool_status { /* The desired status of an IPAddressPool. */
 bool patch_pool_status_differs(const struct pool *p, const struct patch_pool_status *desired);
 /* These two functions append a status merge patch, with the object's resourceVersion as the precondition.
  * Conditions of other types are preserved. */
-void patch_pool(struct buf *out, const struct pool *p, const struct patch_pool_status *desired, int64_t wall_s);
-void patch_l2adv(
-        struct buf *out, const struct l2adv *l, const struct patch_condition *desired, size_t n, int64_t wall_s);
+void patch_pool(
+        struct buf *out, const struct pool *p, const struct patch_pool_status *desired, int64_t wall_s);
+void patch_l2adv(struct buf *out, const struct l2adv *l, const struct patch_condition *desired, size_t n,
+        int64_t wall_s);
 
 /* Applies @patch to @object as the API server would. This is needed when RBAC allows PUT but not PATCH. If
  * @strategic is set, lists named "conditions" are merged by type. Returns 0, -ENOMEM, or ERR_MALFORMED if

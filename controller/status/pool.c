@@ -103,7 +103,8 @@ static int find_namespace(void *ctx, const struct object *o)
 
 /* Adds to @v the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
  * 0 or -ENOMEM. */
-static int add_unmatched_selectors(struct diagnose_l2adv_result *v, const struct pool_status *p, const struct pool *pool)
+static int add_unmatched_selectors(
+        struct diagnose_l2adv_result *v, const struct pool_status *p, const struct pool *pool)
 {
         CLEANUP(freep) const char **missing = calloc(pool->namespaces.n + 1, sizeof(*missing));
         const struct selector_list *by_label = &pool->ns_selectors;
@@ -127,7 +128,9 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
         struct pool_status *p = ctx;
         const struct pool *pool = pool_of(o);
         struct patch_condition conditions[2];
-        struct patch_pool_status desired = { .extended = extended, .conditions = conditions, .n_conditions = 1 };
+        struct patch_pool_status desired = {
+                .extended = extended, .conditions = conditions, .n_conditions = 1
+        };
         struct diagnose_l2adv_result advertised, valid = { .ok = true, .reason = "Valid" };
         struct pool_status_entry *r = entry_find(p, o->name);
         struct ipam_pool_info info;
@@ -187,7 +190,8 @@ static void set_gauges(struct pool_status_entry *r, const struct ipam_pool_info 
  * the error, as it does after a controller restart. */
 static void report_error(struct pool_status_entry *r, const struct ipam_pool_info *i)
 {
-        const struct event_object pool_ref = { "metallb.io/v1beta1", "IPAddressPool", r->p->conf.ns, r->name, "" };
+        const struct event_object pool_ref = { "metallb.io/v1beta1", "IPAddressPool", r->p->conf.ns, r->name,
+                "" };
         const struct object *o = find_cached(r->p, r->name);
         const struct condition *c = o ? condition_get(&pool_of(o)->conditions, PATCH_CONDITION_VALID) : NULL;
         struct event_object involved = pool_ref;
@@ -225,7 +229,8 @@ static struct pool_status_entry *entry_new(struct pool_status *p, const char *na
         r->stamp = UINT64_MAX;
         for (size_t i = 0; i < N_GAUGES; i++)
                 r->gauges[i] = metrics_with(p->families[i], name);
-        (void)tree_insert(&p->entries, &r->node, compare_entries); /* Cannot fail: the name is not in the tree. */
+        (void)tree_insert(
+                &p->entries, &r->node, compare_entries); /* Cannot fail: the name is not in the tree. */
         return r;
 }
 

@@ -38,7 +38,8 @@ struct speaker_health {
 
 static const struct informer *usable_informer(const struct speaker_health_resource *resource)
 {
-        return resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable ? resource->inf : NULL;
+        return resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable ? resource->inf
+                                                                                               : NULL;
 }
 
 /* ---- collecting cached objects ---- */
@@ -63,8 +64,10 @@ int speaker_health_collect(const struct speaker_health *s, struct announced_list
         int r = speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
 
         if (r == 0)
-                r = speaker_health_collect_informer(&l->states, arena, usable_informer(&s->resources[STATES]));
-        return r < 0 ? r : speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
+                r = speaker_health_collect_informer(
+                        &l->states, arena, usable_informer(&s->resources[STATES]));
+        return r < 0 ? r
+                     : speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
 }
 
 /* ---- updating the summary ---- */
@@ -109,7 +112,8 @@ static void schedule_if_synced(struct speaker_health *s, unsigned ms)
 
 /* True if the change can affect the summary. These objects change often, but only the speakers' objects
  * matter, and of those only a Pod's readiness and a ConfigurationState's annotations. */
-static bool is_relevant_change(enum speaker_health_kind kind, const struct object *old, const struct object *o)
+static bool is_relevant_change(
+        enum speaker_health_kind kind, const struct object *old, const struct object *o)
 {
         if (kind == PODS ? !announced_is_speaker(o ? o : old) : !announced_state_node_name(o ? o : old))
                 return false;

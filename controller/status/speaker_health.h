@@ -15,7 +15,8 @@ struct speaker_health_conf { /* All pointers are borrowed and must stay valid un
         const char *ns;
         /* Returns the Node informer, or NULL while Nodes are not available. */
         const struct informer *(*nodes)(void *ctx);
-        void (*on_summary_changed)(void *ctx); /* Called when the result of speaker_health_summary() may have changed. */
+        void (*on_summary_changed)(
+                void *ctx); /* Called when the result of speaker_health_summary() may have changed. */
         void *ctx;
 };
 
@@ -28,6 +29,8 @@ void speaker_health_mark_dirty(struct speaker_health *s); /* Call when a Node ha
 const struct announced_speakers *speaker_health_summary(const struct speaker_health *s);
 /* Fills @l with the cached Nodes, ConfigurationStates and Pods, as input for a diagnosis. The lists are valid
  * until the event loop continues. Returns 0 or -ENOMEM. */
-int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena) MUST_CHECK;
+int speaker_health_collect(
+        const struct speaker_health *s, struct announced_lists *l, struct arena *arena) MUST_CHECK;
 /* Fills @l with all objects of @inf. If @inf is NULL, the list is marked as unknown. Returns 0 or -ENOMEM. */
-int speaker_health_collect_informer(struct announced_list *l, struct arena *arena, const struct informer *inf) MUST_CHECK;
+int speaker_health_collect_informer(
+        struct announced_list *l, struct arena *arena, const struct informer *inf) MUST_CHECK;

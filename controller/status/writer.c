@@ -22,11 +22,11 @@
 #include "controller/status/patch.h"
 #include "controller/status/watch_cache.h"
 
-#define SEND_POLL_MS     250 /* Poll interval while may_send() returns false. */
+#define SEND_POLL_MS          250 /* Poll interval while may_send() returns false. */
 #define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
 /* How long PUT replaces PATCH while the permission is not yet confirmed to be missing. */
-#define PATCH_UNCONFIRMED_RETRY_MS   5000
-#define RESOURCE_MAX 4 /* Slots for the resources that the controller writes; one slot always stays empty. */
+#define PATCH_UNCONFIRMED_RETRY_MS 5000
+#define RESOURCE_MAX               4 /* Slots for the resources that the controller writes; one slot always stays empty. */
 
 struct writer_job {
         TAILQ_ENTRY(writer_job) next;
@@ -164,7 +164,9 @@ static void update_patch_permission(const struct writer_job *j)
                 permission_note_granted(&p->patch_permission);
         if (!j->patch_denied)
                 return;
-        p->put_until_ms = now_ms + (permission_note_denied(&p->patch_permission, now_ms) ? PATCH_DENIED_RETRY_MS : PATCH_UNCONFIRMED_RETRY_MS);
+        p->put_until_ms = now_ms +
+                (permission_note_denied(&p->patch_permission, now_ms) ? PATCH_DENIED_RETRY_MS
+                                                                      : PATCH_UNCONFIRMED_RETRY_MS);
         if (!p->logged_fallback)
                 log_warn("this role may not patch a status; reading and updating whole objects instead",
                         F_STR("resource", j->resource));
@@ -243,8 +245,8 @@ static void on_written(void *ctx, const struct kube_response *res)
                 process_queue(w);
 }
 
-static int send_request(struct writer_job *j, const char *method, const char *type, const char *body, size_t len,
-        void (*on_done)(void *, const struct kube_response *))
+static int send_request(struct writer_job *j, const char *method, const char *type, const char *body,
+        size_t len, void (*on_done)(void *, const struct kube_response *))
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = { .method = method,
@@ -325,7 +327,8 @@ static int job_send(struct writer_job *j)
                 CLEANUP(json_deletep)
                 cJSON *object = watch_cache_get(&p->cache, strrchr(j->path, '/') + 1, j->rv);
 
-                return object && send_put(j, object) == 0 ? 0 : send_request(j, "GET", NULL, NULL, 0, on_read);
+                return object && send_put(j, object) == 0 ? 0
+                                                          : send_request(j, "GET", NULL, NULL, 0, on_read);
         }
         return send_request(j, "PATCH", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, j->body,
                 j->body_len, on_written);

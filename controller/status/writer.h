@@ -70,7 +70,8 @@ void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx);
 
 /* Passes the writer a watch event for an object that may be written soon. If the write has to use PUT, the
  * cached event saves a GET. */
-void writer_cache_event(struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
+void writer_cache_event(
+        struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
 /* True if the number of ready and in-flight jobs is below the limit. Callers should build the next patch only
  * then, so that patches do not pile up in memory. Jobs that are backing off after their own failure are not
  * counted. */

@@ -9,10 +9,10 @@
 #include "common/api/misc.h"
 #include "common/kube/list_once.h"
 
-#define INTERVAL_MS 600000
-#define LIST_TIMEOUT_MS  30000
-#define UID_TEXT 40
-#define GROUP    "metallb.io"
+#define INTERVAL_MS     600000
+#define LIST_TIMEOUT_MS 30000
+#define UID_TEXT        40
+#define GROUP           "metallb.io"
 
 struct bgp_uid_set { /* A sorted array of object UIDs. */
         char (*v)[UID_TEXT];
@@ -55,7 +55,8 @@ static int report_object(void *ctx, const struct object *o)
 {
         struct bgp_report_pass *t = ctx;
         const struct bgp_uid_set *reported = &t->task->reported[t->kind];
-        const struct event_object involved = { .api_version = t->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
+        const struct event_object involved = { .api_version =
+                                                       t->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
                 .kind = kinds[t->kind].kind,
                 .ns = o->ns,
                 .name = o->name,
@@ -120,7 +121,8 @@ static void on_timer(uv_timer_t *t)
                 uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 
-int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns, unsigned initial_delay_ms)
+int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns,
+        unsigned initial_delay_ms)
 {
         struct bgp_unsupported *task = calloc(1, sizeof(*task));
         int r;

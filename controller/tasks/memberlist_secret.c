@@ -17,10 +17,10 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define KEY_BYTES 16
-#define KEY_TEXT_LEN  22 /* Length of 16 bytes in base64, without the two padding characters. */
-#define LOG_INTERVAL_MS    60000
-#define CHECK_INTERVAL_MS  60000
+#define KEY_BYTES         16
+#define KEY_TEXT_LEN      22 /* Length of 16 bytes in base64, without the two padding characters. */
+#define LOG_INTERVAL_MS   60000
+#define CHECK_INTERVAL_MS 60000
 
 struct memberlist_secret {
         struct kube *k;
@@ -73,7 +73,8 @@ static void retry_later(struct memberlist_secret *s, const char *op, int code, c
         if (log_limit_ok(&s->log_limit, now_ms, LOG_INTERVAL_MS, &suppressed))
                 log_error("cannot make the memberlist secret, retrying", F_STR("secret", s->name),
                         F_STR("op", op), F_STR("error", message),
-                        F_STR("mend", kube_error_hint(code == ERR_DENIED ? -EAGAIN : code)), F_UINT("more", suppressed));
+                        F_STR("mend", kube_error_hint(code == ERR_DENIED ? -EAGAIN : code)),
+                        F_UINT("more", suppressed));
         uv_timer_start(&s->timer, on_timer, backoff_next(&s->backoff, &s->rng), 0);
 }
 

@@ -11,9 +11,9 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 
-#define INTERVAL_MS  120000
+#define INTERVAL_MS        120000
 #define DENIED_INTERVAL_MS (60 * 60 * 1000u) /* Used when RBAC denies listing Pods, which rarely changes. */
-#define LIST_TIMEOUT_MS   30000
+#define LIST_TIMEOUT_MS    30000
 
 /* Pods from upstream MetalLB's Helm chart have no "app" label. metallb-c's Pods carry the labels of both
  * upstream's chart and upstream's manifests. */
@@ -32,7 +32,8 @@ struct other_controllers {
         struct other_controllers_conf conf;
         struct series *controllers_gauge;
         char *logged_pod; /* "namespace/name" of the controller Pod last logged; NULL if none. */
-        size_t n_controllers, n_config_maps; /* Other controllers and obsolete ConfigMaps found by the current check. */
+        size_t n_controllers,
+                n_config_maps; /* Other controllers and obsolete ConfigMaps found by the current check. */
         bool logged_config_maps;
         /* pod-template-hash of this controller's Pod, set during a check; NULL if unknown. */
         const char *own_template_hash;
@@ -67,7 +68,9 @@ static const char *classify_pod(const struct other_controllers *task, const stru
         const char *component = kv_get(&o->labels, COMPONENT_LABEL), *app = kv_get(&o->labels, "app");
         const char *hash = kv_get(&o->labels, "pod-template-hash");
 
-        if (is_own_pod(task, o) || (strcmp(o->ns, task->conf.ns) == 0 && task->own_template_hash && hash && strcmp(hash, task->own_template_hash) == 0))
+        if (is_own_pod(task, o) ||
+                (strcmp(o->ns, task->conf.ns) == 0 && task->own_template_hash && hash &&
+                        strcmp(hash, task->own_template_hash) == 0))
                 return NULL;
         if (!component || !app || strcmp(app, "metallb") != 0)
                 return "MetalLB";
@@ -188,7 +191,8 @@ static void on_timer(uv_timer_t *t)
 
         if (task->closing)
                 return;
-        if (list_once_new(&task->list, task->conf.kube, targets, N_LISTS, LIST_TIMEOUT_MS, on_listed, task) < 0)
+        if (list_once_new(&task->list, task->conf.kube, targets, N_LISTS, LIST_TIMEOUT_MS, on_listed, task) <
+                0)
                 uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 

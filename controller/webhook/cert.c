@@ -14,12 +14,12 @@
 #include <string.h>
 #include <time.h>
 
-#define KEY_BITS   2048
-#define BACKDATE_S 3600 /* notBefore is backdated for clients whose clocks are behind. */
-#define CA_LIFETIME_FACTOR   10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
-#define DNS_MAX    253
-#define PEM_MAX    ((size_t)64 * 1024)
-#define CAS_MAX    8 /* Maximum number of CAs read from one bundle. */
+#define KEY_BITS           2048
+#define BACKDATE_S         3600 /* notBefore is backdated for clients whose clocks are behind. */
+#define CA_LIFETIME_FACTOR 10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
+#define DNS_MAX            253
+#define PEM_MAX            ((size_t)64 * 1024)
+#define CAS_MAX            8 /* Maximum number of CAs read from one bundle. */
 
 static void bio_freep(BIO **b)
 {
@@ -146,7 +146,8 @@ static void validate_ca(
         else if (X509_check_ca(ca) != 1)
                 require_renewal(v, CERT_RENEW_ALL, "the CA is no CA");
         else if (not_after_s(ca) <= now_s + renew_before_s || not_before_s(ca) > now_s)
-                require_renewal(v, CERT_RENEW_ALL, not_after_s(ca) <= now_s ? "the CA has expired" : "the CA ends soon");
+                require_renewal(v, CERT_RENEW_ALL,
+                        not_after_s(ca) <= now_s ? "the CA has expired" : "the CA ends soon");
 }
 
 static bool is_valid_for_host(X509 *leaf, const char *dns)
@@ -181,7 +182,8 @@ static bool is_dns_name(const char *dns)
 
 static bool is_valid_for_all_hosts(X509 *leaf, const struct cert_params *t)
 {
-        return is_valid_for_host(leaf, t->dns) && (!is_dns_name(t->alt_dns) || is_valid_for_host(leaf, t->alt_dns));
+        return is_valid_for_host(leaf, t->dns) &&
+                (!is_dns_name(t->alt_dns) || is_valid_for_host(leaf, t->alt_dns));
 }
 
 static void validate_leaf(struct cert_result *v, const struct cert_set *s, X509 *ca, X509 *leaf,
@@ -198,14 +200,16 @@ static void validate_leaf(struct cert_result *v, const struct cert_set *s, X509 
                 require_renewal(v, CERT_RENEW_LEAF, "the certificate has no key that fits");
         else if (!is_valid_for_all_hosts(leaf, t))
                 require_renewal(v, CERT_RENEW_LEAF, "the certificate is for another name or use");
-        if (v->renewal == CERT_RENEW_LEAF || !leaf || !key_matches(leaf, key) || !is_valid_for_all_hosts(leaf, t))
+        if (v->renewal == CERT_RENEW_LEAF || !leaf || !key_matches(leaf, key) ||
+                !is_valid_for_all_hosts(leaf, t))
                 return;
         is_current = not_after_s(leaf) > t->now_s && not_before_s(leaf) <= t->now_s;
         v->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, t->now_s);
         if (ca && !is_signed_by(leaf, ca))
                 require_renewal(v, CERT_RENEW_LEAF, "the certificate is of another CA");
         else if (not_after_s(leaf) <= t->now_s + renew_before_s || not_before_s(leaf) > t->now_s)
-                require_renewal(v, CERT_RENEW_LEAF, is_current ? "the certificate ends soon" : "the certificate has expired");
+                require_renewal(v, CERT_RENEW_LEAF,
+                        is_current ? "the certificate ends soon" : "the certificate has expired");
 }
 
 void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *t)
@@ -213,7 +217,9 @@ void cert_validate(struct cert_result *ret, const struct cert_set *s, const stru
         CLEANUP(x509_freep) X509 *ca = read_cert(s->ca_crt);
         CLEANUP(x509_freep) X509 *leaf = read_cert(s->tls_crt);
         int64_t renew_before_s = t->lifetime_s / 4;
-        struct cert_result v = { .renewal = CERT_RENEW_NONE, .not_after_s = leaf ? not_after_s(leaf) : 0, .reason = "" };
+        struct cert_result v = {
+                .renewal = CERT_RENEW_NONE, .not_after_s = leaf ? not_after_s(leaf) : 0, .reason = ""
+        };
 
         validate_ca(&v, s, ca, t->now_s, renew_before_s);
         validate_leaf(&v, s, ca, leaf, t, renew_before_s);
@@ -292,7 +298,8 @@ static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_par
         bool has_alt_dns = is_dns_name(t->alt_dns) && strcmp(t->alt_dns, t->dns) != 0;
         char san[DNS_MAX + sizeof(t->alt_dns) + 16], cn[65];
 
-        (void)snprintf(san, sizeof(san), "DNS:%s%s%s", t->dns, has_alt_dns ? ",DNS:" : "", has_alt_dns ? t->alt_dns : "");
+        (void)snprintf(san, sizeof(san), "DNS:%s%s%s", t->dns, has_alt_dns ? ",DNS:" : "",
+                has_alt_dns ? t->alt_dns : "");
         (void)snprintf(cn, sizeof(cn), "%s", t->dns);
         return add_name(X509_get_subject_name(x), "CN", cn) &&
                 X509_set_issuer_name(x, X509_get_subject_name(ca)) == 1 &&
@@ -337,7 +344,8 @@ static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s
         char *both;
         size_t n;
 
-        if (!previous || X509_check_ca(previous) != 1 || not_after_s(previous) <= now_s || not_before_s(previous) > now_s)
+        if (!previous || X509_check_ca(previous) != 1 || not_after_s(previous) <= now_s ||
+                not_before_s(previous) > now_s)
                 return TAKE(first);
         second = cert_to_pem(previous);
         if (!first || !second)
@@ -408,7 +416,8 @@ int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_re
 
         if (!is_dns_name(t->dns))
                 return -EINVAL;
-        r = renewal == CERT_RENEW_ALL ? generate_ca(&s, &ca, &ca_key, old, t, serial) : reuse_ca(&s, &ca, &ca_key, old);
+        r = renewal == CERT_RENEW_ALL ? generate_ca(&s, &ca, &ca_key, old, t, serial)
+                                      : reuse_ca(&s, &ca, &ca_key, old);
         if (r == 0)
                 r = generate_leaf(&s, ca, ca_key, t, serial);
         ERR_clear_error();

@@ -66,7 +66,8 @@ static int fill_secret(struct object *o, const cJSON *json)
 
 int cert_objects_secret_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct cert_objects_secret), .fill = fill_secret };
+        static const struct object_kind kind = { .size = sizeof(struct cert_objects_secret),
+                .fill = fill_secret };
 
         return object_build(ret, &kind, json);
 }
@@ -133,7 +134,8 @@ static int fill_webhook_config(struct object *o, const cJSON *json)
 
 int cert_objects_webhook_config_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct cert_objects_bundles), .fill = fill_webhook_config };
+        static const struct object_kind kind = { .size = sizeof(struct cert_objects_bundles),
+                .fill = fill_webhook_config };
 
         return object_build(ret, &kind, json);
 }
@@ -158,7 +160,8 @@ static int fill_crd(struct object *o, const cJSON *json)
 
 int cert_objects_crd_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct cert_objects_bundles), .fill = fill_crd };
+        static const struct object_kind kind = { .size = sizeof(struct cert_objects_bundles),
+                .fill = fill_crd };
 
         return object_build(ret, &kind, json);
 }
@@ -172,7 +175,8 @@ int cert_objects_bundles_match(const struct object *o, const char *ca_crt)
         if (!buf_ok(&expected))
                 return -ENOMEM;
         for (size_t i = 0; i < b->n; i++)
-                if (strncmp(b->v[i].ca, expected.p + 1, expected.len - 2) != 0 || b->v[i].ca[expected.len - 2] != '\0')
+                if (strncmp(b->v[i].ca, expected.p + 1, expected.len - 2) != 0 ||
+                        b->v[i].ca[expected.len - 2] != '\0')
                         return 0;
         return 1;
 }

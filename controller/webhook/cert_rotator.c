@@ -19,15 +19,16 @@
 #include "common/runtime/timer.h"
 #include "controller/webhook/cert_objects.h"
 
-#define RESYNC_MAX_S    3600 /* Longest time between two checks of the expiry against the wall clock. */
+#define RESYNC_MAX_S 3600 /* Longest time between two checks of the expiry against the wall clock. */
 #define RETRY_CAP_MS 30000
 /* Time for the API servers to load a new CA bundle. The old certificate is served meanwhile. */
 #define BUNDLE_PROPAGATION_MS 5000
 /* Minimum time between two writes of one CA bundle, in case another client keeps removing it. */
 #define REWRITE_INTERVAL_MS 1000
-#define DENIED_RETRY_MS  600000 /* Wait before retrying a write whose permission is missing. */
-#define UNCONFIRMED_RETRY_MS    5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define LOG_INTERVAL_MS     60000
+#define DENIED_RETRY_MS     600000 /* Wait before retrying a write whose permission is missing. */
+#define UNCONFIRMED_RETRY_MS \
+        5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define LOG_INTERVAL_MS 60000
 /* The same field manager as upstream MetalLB's rotator, because users refer to this name in their GitOps
  * tools. */
 #define FIELD_MANAGER "MetalLB"
@@ -193,8 +194,8 @@ static void on_written(void *ctx, const struct kube_response *res)
         reconcile(s);
 }
 
-static int send_body(
-        struct cert_rotator *s, enum cert_target p, const char *method, const char *type, const struct buf *body)
+static int send_body(struct cert_rotator *s, enum cert_target p, const char *method, const char *type,
+        const struct buf *body)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = { .method = method,
@@ -207,8 +208,8 @@ static int send_body(
                 .resource = targets[p].resource };
         int r;
 
-        kube_path(&path, targets[p].group, targets[p].version, p == SECRET ? s->ns : NULL, targets[p].resource,
-                type ? name_of(s, p) : NULL, NULL);
+        kube_path(&path, targets[p].group, targets[p].version, p == SECRET ? s->ns : NULL,
+                targets[p].resource, type ? name_of(s, p) : NULL, NULL);
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         if (!buf_ok(&path) || !buf_ok(body))
                 return -ENOMEM;
@@ -297,8 +298,8 @@ static void on_generated(uv_work_t *w, int status)
         job_free(j);
 }
 
-static int start_job(
-        struct cert_rotator *s, const struct cert_set *set, enum cert_renewal renewal, const struct cert_params *t)
+static int start_job(struct cert_rotator *s, const struct cert_set *set, enum cert_renewal renewal,
+        const struct cert_params *t)
 {
         struct cert_job *j = calloc(1, sizeof(*j));
         int r;
@@ -369,7 +370,8 @@ static bool ensure_ca_bundles(struct cert_rotator *s, const char *ca_crt)
                         all = false;
                         continue;
                 }
-                if (resource->denied || !o || is_foreign_object(resource, o) || cert_objects_bundles_match(o, ca_crt) == 1)
+                if (resource->denied || !o || is_foreign_object(resource, o) ||
+                        cert_objects_bundles_match(o, ca_crt) == 1)
                         continue;
                 if (now(s) < resource->denied_until_ms) {
                         arm_timer(s, resource->denied_until_ms - now(s));
@@ -390,7 +392,8 @@ static bool ensure_ca_bundles(struct cert_rotator *s, const char *ca_crt)
 static void deliver_cert(struct cert_rotator *s, const struct cert_set *set, const struct cert_result *v,
         const struct cert_params *t)
 {
-        uint64_t propagation_ms = MIN((uint64_t)BUNDLE_PROPAGATION_MS, (uint64_t)t->lifetime_s * 1000 / 20), elapsed_ms;
+        uint64_t propagation_ms = MIN((uint64_t)BUNDLE_PROPAGATION_MS, (uint64_t)t->lifetime_s * 1000 / 20),
+                 elapsed_ms;
 
         if (!s->published_ca || strcmp(s->published_ca, set->ca_crt) != 0) {
                 free(s->published_ca);
@@ -403,7 +406,8 @@ static void deliver_cert(struct cert_rotator *s, const struct cert_set *set, con
         elapsed_ms = now(s) - s->published_ms;
         /* Wait for the bundle to propagate only if the new bundle also trusts the old certificate. Otherwise
          * every webhook call fails until the new certificate is served. */
-        if (s->served && elapsed_ms < propagation_ms && t->now_s + BUNDLE_PROPAGATION_MS / 1000 < s->served_not_after_s &&
+        if (s->served && elapsed_ms < propagation_ms &&
+                t->now_s + BUNDLE_PROPAGATION_MS / 1000 < s->served_not_after_s &&
                 cert_is_trusted(set->ca_crt, s->served, t->now_s)) {
                 arm_timer(s, propagation_ms - elapsed_ms);
                 return;
@@ -417,9 +421,12 @@ static void deliver_cert(struct cert_rotator *s, const struct cert_set *set, con
 
 static void reconcile(struct cert_rotator *s)
 {
-        struct cert_params params = { .dns = s->dns, .now_s = (int64_t)time(NULL), .lifetime_s = s->conf.lifetime_s };
+        struct cert_params params = {
+                .dns = s->dns, .now_s = (int64_t)time(NULL), .lifetime_s = s->conf.lifetime_s
+        };
         const char *service = cert_objects_service_name(cached_object(s, WEBHOOK_CONFIG), s->ns);
-        struct cert_set set = cert_objects_secret_certs(cached_object(s, SECRET)); /* Borrowed from the cached Secret. */
+        struct cert_set set =
+                cert_objects_secret_certs(cached_object(s, SECRET)); /* Borrowed from the cached Secret. */
         struct cert_result v;
         int64_t in_s = RESYNC_MAX_S;
 
@@ -435,8 +442,9 @@ static void reconcile(struct cert_rotator *s)
         arm_timer(s, (uint64_t)in_s * 1000);
         if (now(s) < s->not_before_ms) /* This call may have come before the end of the backoff. */
                 arm_timer(s, s->not_before_ms - now(s));
-        s->not_ready_reason =
-                v.renewal == CERT_RENEW_NONE ? "the CA bundle is not in the webhook configuration yet" : v.reason;
+        s->not_ready_reason = v.renewal == CERT_RENEW_NONE
+                ? "the CA bundle is not in the webhook configuration yet"
+                : v.reason;
         if (v.is_usable && ensure_ca_bundles(s, set.ca_crt))
                 deliver_cert(s, &set, &v, &params);
 }
@@ -491,7 +499,8 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
                 return;
         if (resource->target == SECRET)
                 log_warn("this role may not read the webhook secret; certificates are taken from files",
-                        F_STR("secret", s->secret), F_STR("error", message), F_STR("mend", kube_error_hint(code)));
+                        F_STR("secret", s->secret), F_STR("error", message),
+                        F_STR("mend", kube_error_hint(code)));
         else
                 log_warn("this role may not read where the CA bundle goes; it is left as it is",
                         F_STR("name", name_of(s, resource->target)), F_STR("error", message),

@@ -16,7 +16,7 @@
 #include "common/kube/kube.h"
 
 #define CERT_ROTATOR_WEBHOOK_CONFIG "metallb-webhook-configuration"
-#define CERT_ROTATOR_CRD   "bgppeers.metallb.io"
+#define CERT_ROTATOR_CRD            "bgppeers.metallb.io"
 
 struct cert_rotator;
 

@@ -12,7 +12,7 @@
 #define GROUP "metallb.io/"
 /* Limit on the JSON values in a review. It is high because a list of peers may be long. */
 #define JSON_VALUES_MAX 1000000u
-#define UID_MAX   128
+#define UID_MAX         128
 
 static const char *const only_v1beta2[] = { "connectTime", "disableMP", "dualStackAddressFamily",
         "dynamicASN", "enableGracefulRestart", "interface", "localASN", "passwordSecret", "vrf" };

@@ -7,7 +7,7 @@
 #include "common/api/pool.h"
 #include "controller/webhook/validate.h"
 
-#define WEBHOOK_WARNINGS_MAX 8
+#define WEBHOOK_WARNINGS_MAX  8
 #define WEBHOOK_WARNING_BYTES 256 /* The API server may truncate longer warnings. */
 
 enum webhook_operation { WEBHOOK_OP_CREATE, WEBHOOK_OP_UPDATE, WEBHOOK_OP_DELETE, WEBHOOK_OP_OTHER };
@@ -58,8 +58,8 @@ int webhook_validate_l2adv(struct webhook_review *a, const struct webhook_snapsh
 
 /* Defined in pool_impact.c. Adds a warning that names the Services that would lose an address if the pool
  * @old were replaced by @updated. @updated is NULL for a deletion. */
-int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot, const struct pool *old,
-        const struct pool *updated) MUST_CHECK;
+int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot,
+        const struct pool *old, const struct pool *updated) MUST_CHECK;
 
 /* ---- validate_bgp.c ---- */
 int webhook_validate_bgp_peer(struct webhook_review *a, const struct webhook_snapshot *snapshot);

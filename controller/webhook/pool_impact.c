@@ -20,7 +20,8 @@ struct pool_impact {
         size_t n_ranges;
         const struct object **namespaces; /* Sorted by name. */
         const struct webhook_snapshot *snapshot;
-        const struct service **services; /* The Services that have an address from the old pool, oldest first. */
+        const struct service *
+                *services; /* The Services that have an address from the old pool, oldest first. */
         size_t n_services;
 };
 
@@ -70,7 +71,8 @@ static int compare_ip_to_range(const void *ip, const void *range)
 
 static bool old_pool_contains(const struct pool_impact *impact, const struct ip *ip)
 {
-        return impact->n_ranges > 0 && bsearch(ip, impact->ranges, impact->n_ranges, sizeof(*impact->ranges), compare_ip_to_range);
+        return impact->n_ranges > 0 &&
+                bsearch(ip, impact->ranges, impact->n_ranges, sizeof(*impact->ranges), compare_ip_to_range);
 }
 
 static bool uses_old_pool(const struct pool_impact *impact, const struct service *s)
@@ -123,7 +125,8 @@ static int compare_name_to_object(const void *name, const void *o)
 static const struct kv_list *namespace_labels(const struct pool_impact *impact, const char *ns)
 {
         size_t n = impact->snapshot->lists[WEBHOOK_NAMESPACES].n;
-        const struct object **o = n ? bsearch(ns, impact->namespaces, n, sizeof(*o), compare_name_to_object) : NULL;
+        const struct object **o =
+                n ? bsearch(ns, impact->namespaces, n, sizeof(*o), compare_name_to_object) : NULL;
 
         return o ? &(*o)->labels : NULL;
 }
@@ -165,7 +168,8 @@ static void add_warning(struct webhook_review *a, const struct buf *names, size_
                         n > 1 ? "Services" : "Service", buf_str(names), n > 1 ? "they get" : "it gets");
 }
 
-int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot, const struct pool *old, const struct pool *updated)
+int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot,
+        const struct pool *old, const struct pool *updated)
 {
         CLEANUP(pool_impact_fini) struct pool_impact impact = { .snapshot = snapshot };
         CLEANUP(buf_fini) struct buf names = BUF_INIT;
@@ -174,7 +178,8 @@ int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snap
         size_t n = 0;
         int r;
 
-        if (!snapshot->lists[WEBHOOK_SERVICES].known || (by_namespace && !snapshot->lists[WEBHOOK_NAMESPACES].known))
+        if (!snapshot->lists[WEBHOOK_SERVICES].known ||
+                (by_namespace && !snapshot->lists[WEBHOOK_NAMESPACES].known))
                 return 0;
         impact.namespaces = webhook_sort_by_name(&snapshot->lists[WEBHOOK_NAMESPACES]);
         r = impact.namespaces ? copy_ranges(&impact, old) : -ENOMEM;
@@ -188,7 +193,8 @@ int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snap
         for (size_t i = 0; i < impact.n_services && r >= 0; i++) {
                 r = would_lose_address(&impact, impact.services[i]);
                 if (r > 0 && n++ < NAMES_MAX)
-                        buf_addf(&names, "%s%s/%s", n > 1 ? ", " : "", impact.services[i]->meta.ns, impact.services[i]->meta.name);
+                        buf_addf(&names, "%s%s/%s", n > 1 ? ", " : "", impact.services[i]->meta.ns,
+                                impact.services[i]->meta.name);
         }
         if (r < 0 || !buf_ok(&names))
                 return -ENOMEM;

@@ -24,18 +24,18 @@
 #include "controller/webhook/convert.h"
 
 #define CONNECTIONS_MAX 128
-#define BODIES_MAX  ((size_t)16 << 20) /* Total size of all request bodies being read. */
+#define BODIES_MAX      ((size_t)16 << 20) /* Total size of all request bodies being read. */
 /* Maximum number of waiting requests. Further requests are validated against the cached data only. */
 #define WAITING_MAX 16
 /* A larger request never waits, because it would tie up too much memory. */
 #define WAITING_BODY_MAX ((size_t)256 * 1024)
-#define LIST_TIMEOUT_MS   4000 /* The API server's timeout for a webhook call is 10 s. */
+#define LIST_TIMEOUT_MS  4000 /* The API server's timeout for a webhook call is 10 s. */
 /* Longest wait for the watch to deliver an admitted change. It usually takes a few milliseconds. */
-#define CACHE_WAIT_MS     300
+#define CACHE_WAIT_MS    300
 #define EXPECTATIONS_MAX 32
-#define LISTEN_RETRY_MS   2000 /* Wait before trying again to listen. */
-#define LOG_INTERVAL_MS      60000
-#define JSON        "application/json"
+#define LISTEN_RETRY_MS  2000 /* Wait before trying again to listen. */
+#define LOG_INTERVAL_MS  60000
+#define JSON             "application/json"
 
 /* One admission request, from its arrival until its response. */
 struct webhook_request {
@@ -107,7 +107,9 @@ static void arm_timer(struct webhook_server *w, uint64_t at_ms)
 
 static const struct informer *synced_informer(const struct webhook_server *w, enum webhook_kind kind)
 {
-        const struct informer *own = kind == WEBHOOK_POOLS ? w->pools : kind == WEBHOOK_L2ADVS ? w->l2advs : NULL;
+        const struct informer *own = kind == WEBHOOK_POOLS ? w->pools
+                : kind == WEBHOOK_L2ADVS                   ? w->l2advs
+                                                           : NULL;
 
         if (own)
                 return informer_is_synced(own) ? own : NULL;
@@ -127,9 +129,11 @@ static int collect_one(void *ctx, const struct object *o)
         return 0;
 }
 
-static int collect_objects(struct webhook_object_list *ret, const struct object ***owner, const struct informer *inf)
+static int collect_objects(
+        struct webhook_object_list *ret, const struct object ***owner, const struct informer *inf)
 {
-        struct webhook_object_array g = { .v = calloc(informer_count(inf) + 1, sizeof(const struct object *)) };
+        struct webhook_object_array g = { .v = calloc(
+                                                  informer_count(inf) + 1, sizeof(const struct object *)) };
 
         if (!g.v)
                 return -ENOMEM;
@@ -194,12 +198,13 @@ static void expect_pool_change(struct webhook_server *w, const char *name)
 static void log_result(const struct webhook_review *a)
 {
         if (webhook_review_denial(a))
-                log_info("denied", F_STR("webhook", webhook_review_path(a)), F_STR("action", webhook_review_operation(a)),
-                        F_STR("kind", webhook_review_kind(a)), F_STR("name", webhook_review_name(a)),
-                        F_STR("reason", webhook_review_denial(a)));
+                log_info("denied", F_STR("webhook", webhook_review_path(a)),
+                        F_STR("action", webhook_review_operation(a)), F_STR("kind", webhook_review_kind(a)),
+                        F_STR("name", webhook_review_name(a)), F_STR("reason", webhook_review_denial(a)));
         else
-                log_debug("admitted", F_STR("webhook", webhook_review_path(a)), F_STR("action", webhook_review_operation(a)),
-                        F_STR("kind", webhook_review_kind(a)), F_STR("name", webhook_review_name(a)));
+                log_debug("admitted", F_STR("webhook", webhook_review_path(a)),
+                        F_STR("action", webhook_review_operation(a)), F_STR("kind", webhook_review_kind(a)),
+                        F_STR("name", webhook_review_name(a)));
 }
 
 /* Validates the request, sends the response and frees @req, which must not be in a waiting list. */
@@ -213,7 +218,8 @@ static void respond(struct webhook_request *req)
         int r = 0;
 
         for (unsigned k = 0; k < WEBHOOK_N_KINDS && r == 0; k++) {
-                const struct informer *inf = required & 1u << k ? informer_for_request(req, (enum webhook_kind)k) : NULL;
+                const struct informer *inf =
+                        required & 1u << k ? informer_for_request(req, (enum webhook_kind)k) : NULL;
 
                 if (inf)
                         r = collect_objects(&snapshot.lists[k], &owned[k], inf);
@@ -243,7 +249,8 @@ static void on_listed(void *ctx, bool ok)
         if (!ok)
                 log_warn(
                         "not all that a question needs could be looked up; it is answered with what is known",
-                        F_STR("webhook", webhook_review_path(req->review)), F_STR("name", webhook_review_name(req->review)));
+                        F_STR("webhook", webhook_review_path(req->review)),
+                        F_STR("name", webhook_review_name(req->review)));
         TAILQ_REMOVE(&w->waiting_for_list, req, next);
         w->n_waiting--;
         respond(req);
@@ -309,7 +316,8 @@ static void dispatch(struct webhook_request *req, bool may_wait)
         struct webhook_server *w = req->w;
 
         drop_expired_expectations(w);
-        if (may_wait && w->n_expectations > 0 && (webhook_review_required_kinds(req->review) & 1u << WEBHOOK_POOLS) &&
+        if (may_wait && w->n_expectations > 0 &&
+                (webhook_review_required_kinds(req->review) & 1u << WEBHOOK_POOLS) &&
                 w->n_waiting < WAITING_MAX) {
                 TAILQ_INSERT_TAIL(&w->waiting_for_cache, req, next);
                 w->n_waiting++;
@@ -322,8 +330,8 @@ static void dispatch(struct webhook_request *req, bool may_wait)
 
 /* ---- HTTP requests ---- */
 
-static void handle_conversion(
-        struct webhook_server *w, struct http_server_request *r, const char *body, size_t len, uint64_t started_ns)
+static void handle_conversion(struct webhook_server *w, struct http_server_request *r, const char *body,
+        size_t len, uint64_t started_ns)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };

@@ -17,13 +17,15 @@
 #define UNNAMED        "(unnamed)" /* Placeholder name that no real object can have. */
 
 static const struct webhook_validator validators[] = {
-        { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode, webhook_pool_required_kinds,
-                webhook_validate_pool },
-        { "/validate-metallb-io-v1beta1-l2advertisement", "L2Advertisement", l2adv_decode, webhook_l2adv_required_kinds,
-                webhook_validate_l2adv },
-        { "/validate-metallb-io-v1beta1-bgpadvertisement", "BGPAdvertisement", NULL, NULL, webhook_validate_bgp_adv },
+        { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode,
+                webhook_pool_required_kinds, webhook_validate_pool },
+        { "/validate-metallb-io-v1beta1-l2advertisement", "L2Advertisement", l2adv_decode,
+                webhook_l2adv_required_kinds, webhook_validate_l2adv },
+        { "/validate-metallb-io-v1beta1-bgpadvertisement", "BGPAdvertisement", NULL, NULL,
+                webhook_validate_bgp_adv },
         { "/validate-metallb-io-v1beta1-community", "Community", NULL, NULL, webhook_validate_community },
-        { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", NULL, webhook_bfd_required_kinds, webhook_validate_bfd },
+        { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", NULL, webhook_bfd_required_kinds,
+                webhook_validate_bfd },
         { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", NULL, NULL, webhook_validate_bgp_peer },
 };
 
@@ -122,8 +124,8 @@ static int parse_review(struct webhook_review *a, struct err *e)
                 a->name = json_str_at(a->json ? a->json : a->old_json, "metadata.name", "");
         if (strcmp(json_str_at(request, "kind.kind", ""), a->validator->kind) != 0 ||
                 strcmp(json_str_at(request, "kind.group", ""), GROUP) != 0)
-                (void)bad_request(a, "%s judges objects of kind %s." GROUP ", not %.60s.%.60s", a->validator->path,
-                        a->validator->kind, json_str_at(request, "kind.kind", ""),
+                (void)bad_request(a, "%s judges objects of kind %s." GROUP ", not %.60s.%.60s",
+                        a->validator->path, a->validator->kind, json_str_at(request, "kind.kind", ""),
                         json_str_at(request, "kind.group", ""));
         return 0;
 }
@@ -156,8 +158,8 @@ static int decode_objects(struct webhook_review *a)
 {
         int r = 0;
 
-        a->spec_unchanged =
-                a->json && a->old_json && json_text_equal(json_at(a->json, "spec"), json_at(a->old_json, "spec"));
+        a->spec_unchanged = a->json && a->old_json &&
+                json_text_equal(json_at(a->json, "spec"), json_at(a->old_json, "spec"));
         if (!a->validator->decode || a->code)
                 return 0;
         if (a->json)
@@ -169,7 +171,8 @@ static int decode_objects(struct webhook_review *a)
         return r;
 }
 
-int webhook_review_new(struct webhook_review **ret, const char *path, const char *body, size_t len, struct err *e)
+int webhook_review_new(
+        struct webhook_review **ret, const char *path, const char *body, size_t len, struct err *e)
 {
         CLEANUP(webhook_review_freep) struct webhook_review *a = calloc(1, sizeof(*a));
         int r;
@@ -229,8 +232,8 @@ static int validate_review(struct webhook_review *a, const struct webhook_snapsh
                 return 0;
         if (a->op == WEBHOOK_OP_CREATE && strcmp(a->ns, snapshot->ns) != 0)
                 return webhook_deny(a,
-                        "resource must be created in %s namespace: in %.80s a %s counts for nothing", snapshot->ns,
-                        a->ns, a->validator->kind);
+                        "resource must be created in %s namespace: in %.80s a %s counts for nothing",
+                        snapshot->ns, a->ns, a->validator->kind);
         return a->validator->validate(a, snapshot);
 }
 
@@ -294,6 +297,7 @@ const char *webhook_review_denial(const struct webhook_review *a)
 
 bool webhook_review_changes_pools(const struct webhook_review *a)
 {
-        return a->responded && !a->code && !a->dry_run && !a->subresource && a->validator->validate == webhook_validate_pool &&
+        return a->responded && !a->code && !a->dry_run && !a->subresource &&
+                a->validator->validate == webhook_validate_pool &&
                 (a->op == WEBHOOK_OP_CREATE || (a->op == WEBHOOK_OP_UPDATE && !a->spec_unchanged));
 }

@@ -136,7 +136,8 @@ static void check_timers(struct webhook_review *a, const cJSON *spec)
                 (void)webhook_deny(a, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
                         has_hold_time ? "" : ", three times keepaliveTime,");
         if (has_hold_time && has_keepalive && keepalive > hold_time)
-                (void)webhook_deny(a, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
+                (void)webhook_deny(
+                        a, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
 }
 
 /* ---- Community (RFC 1997: two 16-bit parts; RFC 8092: "large:" and three 32-bit parts) ---- */

@@ -29,7 +29,8 @@ static int validate_overlap(struct webhook_review *a, struct pool *p, const stru
         if (r < 0 || !o.error)
                 return r;
         if (o.invalidated_pool)
-                return webhook_deny(a, "pool \"%s\" could no longer be used: %s", o.invalidated_pool, o.error);
+                return webhook_deny(
+                        a, "pool \"%s\" could no longer be used: %s", o.invalidated_pool, o.error);
         if (!o.is_tolerable)
                 return webhook_deny(a, "%s", o.error);
         webhook_warn(a, "IPAddressPool %.60s gives out nothing until %.60s no longer has its addresses",
@@ -55,7 +56,8 @@ const struct object **webhook_sort_by_name(const struct webhook_object_list *lis
         return v;
 }
 
-static int warn_if_not_advertised(struct webhook_review *a, const struct pool *p, const struct webhook_snapshot *snapshot)
+static int warn_if_not_advertised(
+        struct webhook_review *a, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
         CLEANUP(freep) const struct object **l2advs = NULL;
         struct diagnose_l2adv_result v;
@@ -65,7 +67,10 @@ static int warn_if_not_advertised(struct webhook_review *a, const struct pool *p
         l2advs = webhook_sort_by_name(&snapshot->lists[WEBHOOK_L2ADVS]);
         if (!l2advs)
                 return -ENOMEM;
-        diagnose_l2adv_pool(&v, &(struct diagnose_l2adv_input){ .l2advs = l2advs, .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n }, p);
+        diagnose_l2adv_pool(&v,
+                &(struct diagnose_l2adv_input){
+                        .l2advs = l2advs, .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n },
+                p);
         if (!v.ok)
                 webhook_warn(a, "IPAddressPool %.60s: %.180s", p->meta.name, v.message);
         return 0;
@@ -125,11 +130,15 @@ unsigned webhook_l2adv_required_kinds(const struct webhook_review *a)
         return required;
 }
 
-static int warn_if_ineffective(struct webhook_review *a, const struct l2adv *l, const struct webhook_snapshot *snapshot)
+static int warn_if_ineffective(
+        struct webhook_review *a, const struct l2adv *l, const struct webhook_snapshot *snapshot)
 {
-        const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS], *nodes = &snapshot->lists[WEBHOOK_NODES];
+        const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS],
+                                         *nodes = &snapshot->lists[WEBHOOK_NODES];
         CLEANUP(freep) const struct object **sorted_pools = NULL, **sorted_nodes = NULL;
-        struct diagnose_l2adv_input input = { .n_pools = pools->n, .n_nodes = nodes->n, .nodes_known = nodes->known };
+        struct diagnose_l2adv_input input = {
+                .n_pools = pools->n, .n_nodes = nodes->n, .nodes_known = nodes->known
+        };
         struct diagnose_l2adv_result v;
 
         if (!pools->known)

@@ -8,8 +8,8 @@
 #include "common/diagnose/l2adv.h"
 #include "common/runtime/log.h"
 
-#define LISTED_MAX 64
-#define CHECKED_L2ADVS_MAX  1024 /* Maximum number of L2Advertisements that are checked against the pools. */
+#define LISTED_MAX         64
+#define CHECKED_L2ADVS_MAX 1024 /* Maximum number of L2Advertisements that are checked against the pools. */
 
 static const char *const kinds[] = { "IPAddressPool", "L2Advertisement" };
 
@@ -56,9 +56,11 @@ void config_errors_format(struct buf *out, enum config_errors_kind kind, const s
                 buf_addf(out, "\nand %zu more of kind %s", f.total - f.n, kinds[kind]);
 }
 
-void config_errors_log_change(enum config_errors_kind kind, const struct object *old, const struct object *now)
+void config_errors_log_change(
+        enum config_errors_kind kind, const struct object *old, const struct object *now)
 {
-        const char *old_error = old ? error_of(kind, old) : NULL, *new_error = now ? error_of(kind, now) : NULL;
+        const char *old_error = old ? error_of(kind, old) : NULL,
+                   *new_error = now ? error_of(kind, now) : NULL;
 
         if (new_error && (!old_error || strcmp(old_error, new_error) != 0)) {
                 if (kind == CONFIG_ERRORS_POOLS)
@@ -138,7 +140,9 @@ static void remember(struct config_errors_logged **state, const char *name, cons
 
         if (!s)
                 return;
-        *s = (struct config_errors_logged){ .next = *state, .name = strdup(name), .message = strdup(message) };
+        *s = (struct config_errors_logged){
+                .next = *state, .name = strdup(name), .message = strdup(message)
+        };
         if (s->name && s->message) {
                 *state = s;
                 return;
@@ -148,7 +152,8 @@ static void remember(struct config_errors_logged **state, const char *name, cons
         free(s);
 }
 
-void config_errors_check_l2advs(struct config_errors_logged **state, const struct informer *pools, const struct informer *l2advs)
+void config_errors_check_l2advs(
+        struct config_errors_logged **state, const struct informer *pools, const struct informer *l2advs)
 {
         struct config_object_list p = sorted_objects(pools), a = sorted_objects(l2advs);
         const struct diagnose_l2adv_input cluster = {

@@ -15,8 +15,10 @@ void config_errors_format(struct buf *out, enum config_errors_kind kind, const s
  * remembers the logged warnings. The caller initializes *state to NULL and frees it with
  * config_errors_logged_free(). */
 struct config_errors_logged;
-void config_errors_check_l2advs(struct config_errors_logged **state, const struct informer *pools, const struct informer *l2advs);
+void config_errors_check_l2advs(
+        struct config_errors_logged **state, const struct informer *pools, const struct informer *l2advs);
 void config_errors_logged_free(struct config_errors_logged **state);
 /* Logs when an update from @old to @now introduces, changes or fixes an error in the object. Otherwise does
  * nothing. */
-void config_errors_log_change(enum config_errors_kind kind, const struct object *old, const struct object *now);
+void config_errors_log_change(
+        enum config_errors_kind kind, const struct object *old, const struct object *now);

@@ -32,7 +32,7 @@
 #include "speaker/status/service_events.h"
 #include "speaker/view/view.h"
 
-#define BATCH_BUDGET  25000 /* Number of candidate nodes evaluated in one batch; takes about 10 ms. */
+#define BATCH_BUDGET 25000 /* Number of candidate nodes evaluated in one batch; takes about 10 ms. */
 #define OOM_RETRY_MS 1000
 /* How long existing status objects are kept after startup. This node becomes active for a VIP only after it
  * has probed the LAN and heard from the memberlist cluster. */
@@ -87,7 +87,8 @@ struct control {
         bool config_dirty; /* Pools or L2Advertisements have changed since they were last validated. */
         bool publish_needed;
         uint64_t next_publish_ms; /* Earliest time at which the next desired set may be published. */
-        uint64_t publish_gap_ms; /* Current minimum interval between published sets; 0 before the first set. */
+        uint64_t
+                publish_gap_ms; /* Current minimum interval between published sets; 0 before the first set. */
         /* Digest of the last published set; 0 if there was none or if that set was partial. */
         uint64_t published_digest;
 
@@ -232,7 +233,8 @@ static void validate_config(struct control *c)
         c->config_dirty = false;
         config_errors_format(&b, CONFIG_ERRORS_POOLS, c->informers[POOLS].informer);
         config_errors_format(&b, CONFIG_ERRORS_L2ADVS, c->informers[L2ADVS].informer);
-        config_errors_check_l2advs(&c->logged_config_errors, c->informers[POOLS].informer, c->informers[L2ADVS].informer);
+        config_errors_check_l2advs(
+                &c->logged_config_errors, c->informers[POOLS].informer, c->informers[L2ADVS].informer);
         series_set(c->loaded, 1);
         series_set(c->stale, b.len > 0);
         confstate_report(c->confstate, b.len > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&b));
@@ -240,7 +242,8 @@ static void validate_config(struct control *c)
 
 /* ---- passing objects to the view ---- */
 
-static int apply_to_view(struct control *c, enum control_resource resource, const struct object *old, const struct object *now)
+static int apply_to_view(
+        struct control *c, enum control_resource resource, const struct object *old, const struct object *now)
 {
         switch (resource) {
         case SERVICES: return view_update_service(c->view, old, now);
@@ -285,7 +288,8 @@ static void on_object(void *ctx, const struct object *old, const struct object *
                 return;
         series_add(c->updates, 1);
         if (f->resource == POOLS || f->resource == L2ADVS) {
-                config_errors_log_change(f->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
+                config_errors_log_change(
+                        f->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
                 c->config_dirty = true;
         }
         if (f->resource == ENDPOINTSLICES && now)
@@ -409,7 +413,8 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
         struct control *c = f->c;
         /* A denied or missing resource concerns this informer alone. Such an error may be reported after a
          * different failure. */
-        bool resource_specific = code == ERR_DENIED || code == ERR_MISSING, was_unreachable = is_api_unreachable(c);
+        bool resource_specific = code == ERR_DENIED || code == ERR_MISSING,
+             was_unreachable = is_api_unreachable(c);
         unsigned before = c->n_failing;
 
         if (c->closing)
@@ -505,7 +510,8 @@ static void on_failover_event(struct control *c, const struct failover_event *ev
         if (ev->type == FAILOVER_EVENT_ACQUIRED && view_set_active(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* For a Service, a blocked VIP is the same as a lost VIP. */
-        if (ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED || ev->state == FAILOVER_BLOCKED)
+        if (ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED ||
+                ev->state == FAILOVER_BLOCKED)
                 view_set_inactive(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
         arm_timer(c);
 }
@@ -554,9 +560,14 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
                 break;
         case DATAPLANE_FAILOVER: on_failover_event(c, ev->failover); break;
         case DATAPLANE_MEMBERS: on_members(c, ev->members, ev->n_members); break;
-        case DATAPLANE_NODE_STATUS: failover_events_report_selftest(&c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures); break;
+        case DATAPLANE_NODE_STATUS:
+                failover_events_report_selftest(
+                        &c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures);
+                break;
         case DATAPLANE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
-        case DATAPLANE_PROBE_RESULTS: warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results); break;
+        case DATAPLANE_PROBE_RESULTS:
+                warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results);
+                break;
         case DATAPLANE_WARNING: log_warn("wire", F_STR("reason", ev->message)); break;
         }
 }

@@ -21,7 +21,7 @@ void control_members_fini(struct control_members *r)
 static int by_name(const void *a, const void *b)
 {
         const struct dataplane_member *x = *(const struct dataplane_member *const *)a,
-                                 *y = *(const struct dataplane_member *const *)b;
+                                      *y = *(const struct dataplane_member *const *)b;
 
         return strcmp(x->name, y->name);
 }
@@ -106,5 +106,6 @@ enum node_meta_reach control_members_reachability(
         const struct control_members *r = members;
         char **at = find(r, node);
 
-        return at ? node_meta_reachability_with_dampened(r->metas[at - r->names], ip, interfaces, n) : NODE_META_REACHABLE;
+        return at ? node_meta_reachability_with_dampened(r->metas[at - r->names], ip, interfaces, n)
+                  : NODE_META_REACHABLE;
 }

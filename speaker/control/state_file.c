@@ -11,7 +11,7 @@
 #define MAGIC      "metallb-speaker-announces "
 #define VERSION_1  "1\n"
 #define END        "end "
-#define IFNAME_MAX  15 /* Longest interface name: IFNAMSIZ minus the terminator. */
+#define IFNAME_MAX 15 /* Longest interface name: IFNAMSIZ minus the terminator. */
 #define SUM_DIGITS 8
 
 struct state_file_span {

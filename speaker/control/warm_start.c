@@ -18,7 +18,7 @@
 #define WRITE_RETRY_MS 60000 /* Delay before a failed write is retried. */
 /* Large files are written less often: each time this many bytes adds 1 ms to the interval. */
 #define BYTES_PER_DELAY_MS 100
-#define PROTOCOL "layer2"
+#define PROTOCOL           "layer2"
 
 enum warm_start_phase { WAITING, ACTIVE, CONVERGED };
 enum { PROBING, ANNOUNCED, ELSEWHERE, N_OUTCOMES };
@@ -55,7 +55,8 @@ static void update_outcome_metric(struct warm_start *b)
                 series_set(metrics_with(b->outcome_metric, names[i]), (double)b->n_outcomes[i]);
 }
 
-static void set_announced_gauge(const struct warm_start *b, const struct state_file_vip *v, const char *service, bool on)
+static void set_announced_gauge(
+        const struct warm_start *b, const struct state_file_vip *v, const char *service, bool on)
 {
         char ip[IP_TEXT_MAX];
 
@@ -117,7 +118,8 @@ static int by_ip(const void *ip, const void *vip)
         return ip_cmp(ip, &((const struct state_file_vip *)vip)->ip);
 }
 
-static void log_probe_result(const struct warm_start *b, const struct state_file_vip *v, const struct dataplane_probe_result *a)
+static void log_probe_result(
+        const struct warm_start *b, const struct state_file_vip *v, const struct dataplane_probe_result *a)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
@@ -136,7 +138,8 @@ static void log_probe_result(const struct warm_start *b, const struct state_file
 static void update_announced_gauges(const struct warm_start *b, const struct state_file_vip *v)
 {
         bool on = b->outcome[v - b->saved->vips] == ANNOUNCED &&
-                link_health_state(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >= LINK_STATE_UNKNOWN;
+                link_health_state(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >=
+                        LINK_STATE_UNKNOWN;
 
         for (size_t k = 0; k < v->n_services; k++)
                 set_announced_gauge(b, v, v->services[k], on);

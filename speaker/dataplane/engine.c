@@ -11,14 +11,14 @@
 #include "speaker/dataplane/internal.h"
 #include "speaker/net/eth.h"
 
-#define RETRY_MS 1000
-#define HOUSEKEEPING_MS  10000
+#define RETRY_MS        1000
+#define HOUSEKEEPING_MS 10000
 #define WARN_REPEAT_MS  60000 /* A warning with the same reason is not repeated within this time. */
-#define STALL_MS 250 /* Stall threshold with memberlist: other nodes take over after about this long. */
+#define STALL_MS        250 /* Stall threshold with memberlist: other nodes take over after about this long. */
 /* Stall threshold without memberlist, where other nodes learn of a failure much later, from the API
  * server. */
-#define STALL_NO_MEMBERLIST_MS  3000
-#define ANNOUNCE_BATCH 32 /* Number of announcements sent before the loop polls the sockets again. */
+#define STALL_NO_MEMBERLIST_MS 3000
+#define ANNOUNCE_BATCH         32 /* Number of announcements sent before the loop polls the sockets again. */
 
 const enum ip_family engine_families[ENGINE_N_FAMILIES] = { IP_V4, IP_V6 };
 
@@ -28,7 +28,8 @@ static void on_deferred_timer(uv_timer_t *t);
 void engine_retry_later(struct engine *e)
 {
         e->sync_again = true;
-        if (!uv_is_active((uv_handle_t *)&e->deferred_timer)) /* Starting a timer fails only for a closing handle. */
+        if (!uv_is_active((
+                    uv_handle_t *)&e->deferred_timer)) /* Starting a timer fails only for a closing handle. */
                 (void)uv_timer_start(&e->deferred_timer, on_deferred_timer, RETRY_MS, 0);
 }
 
@@ -106,7 +107,8 @@ static void on_housekeeping_timer(uv_timer_t *t)
         for (size_t i = 0; i < e->n_ifaces; i++)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
                         if (e->ifaces[i]->family[f].socket)
-                                series_add(e->metrics.lost, packet_socket_take_drops(e->ifaces[i]->family[f].socket));
+                                series_add(e->metrics.lost,
+                                        packet_socket_take_drops(e->ifaces[i]->family[f].socket));
         if (e->groups_failed > 0) {
                 e->groups_dirty = true;
                 engine_sync_groups(e);

@@ -18,12 +18,12 @@
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
 
-#define SOCKET_WAIT_MS 1000
-#define LEAVE_TIMEOUT_MS   1200 /* Slightly longer than the one second allowed for a handover. */
-#define BLOCKED_MAX   256 /* Maximum number of blocked VIPs in a status report. */
+#define SOCKET_WAIT_MS   1000
+#define LEAVE_TIMEOUT_MS 1200 /* Slightly longer than the one second allowed for a handover. */
+#define BLOCKED_MAX      256 /* Maximum number of blocked VIPs in a status report. */
 
-static void build_arp(
-        uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const struct engine_iface *p, const uint8_t *mac)
+static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const struct engine_iface *p,
+        const uint8_t *mac)
 {
         struct arp_msg m = { .op = ARP_REQUEST };
 
@@ -87,7 +87,8 @@ static unsigned probe_on_iface(struct engine_iface *p, const struct ip *ip, cons
 /* True if frames on interface @p are relevant to the VIP. If any allowed interface is on the VIP's subnet,
  * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
  * that LAN may still answer on another LAN, such as a management network. */
-static bool is_client_facing(const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
+static bool is_client_facing(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
 {
         if (linktab_link_subnet_contains(p->link, &v->ip))
                 return true;
@@ -105,7 +106,8 @@ unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const 
         for (size_t i = 0; i < e->n_ifaces; i++) {
                 struct engine_iface *p = e->ifaces[i];
 
-                if (engine_can_send(&p->family[engine_family_index(&v->ip)]) && engine_vip_allows_iface(v, p) && is_client_facing(e, v, p))
+                if (engine_can_send(&p->family[engine_family_index(&v->ip)]) &&
+                        engine_vip_allows_iface(v, p) && is_client_facing(e, v, p))
                         sent += probe_on_iface(p, &v->ip, mac, use_dad);
         }
         return sent;
@@ -180,9 +182,11 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 static void notify_probe_result(struct engine *e, const struct failover_event *ev)
 {
         const struct desired_vip *v = desired_find(e->desired, &ev->ip);
-        struct dataplane_probe_result result = { .ip = ev->ip, .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
+        struct dataplane_probe_result result = { .ip = ev->ip,
+                .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
 
-        if (!v || !v->probe_first || !e->conf.on_probe_results || ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED)
+        if (!v || !v->probe_first || !e->conf.on_probe_results || ev->type == FAILOVER_EVENT_LOST ||
+                ev->type == FAILOVER_EVENT_REASSIGNED)
                 return;
         /* This node keeps answering, so the result has not changed. */
         if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
@@ -229,7 +233,8 @@ static void on_failover_timer(uv_timer_t *t);
 
 static void arm_timer(struct engine *e)
 {
-        timer_at(&e->failover_timer, on_failover_timer, MIN(failover_deadline(e->failover), uv_now(e->loop) + e->stall_ms * 2 / 5));
+        timer_at(&e->failover_timer, on_failover_timer,
+                MIN(failover_deadline(e->failover), uv_now(e->loop) + e->stall_ms * 2 / 5));
 }
 
 /* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
@@ -247,7 +252,8 @@ static void check_left(struct engine *e)
 static void notify_node_status(struct engine *e)
 {
         uint64_t until_ms = failover_failback_deadline(e->failover);
-        bool joined = e->membership && membership_is_joined(e->membership), changed = failover_blocked_changed(e->failover);
+        bool joined = e->membership && membership_is_joined(e->membership),
+             changed = failover_blocked_changed(e->failover);
 
         changed |= e->selftest_changed;
         e->selftest_changed = false;
@@ -359,10 +365,12 @@ void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct
 {
         struct engine *e = p->engine;
 
-        if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac) || !is_client_facing(e, &e->desired->vips[vip], p))
+        if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac) ||
+                !is_client_facing(e, &e->desired->vips[vip], p))
                 return;
         e->rx_iface = p;
-        failover_on_request(e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
+        failover_on_request(
+                e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
         e->rx_iface = NULL;
         engine_failover_tick_soon(e);
 }

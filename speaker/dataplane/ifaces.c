@@ -12,8 +12,8 @@
 #include "speaker/net/ndp.h"
 
 /* An interface with a smaller MTU has no IPv6 and no multicast groups (RFC 8200 section 5). */
-#define MTU_MIN 1280
-#define NETLINK_DELAY_MS 1000 /* Netlink is expected to report an interface change within this time. */
+#define MTU_MIN           1280
+#define NETLINK_DELAY_MS  1000 /* Netlink is expected to report an interface change within this time. */
 #define FILTERS_PER_BATCH 8 /* Number of BPF programs attached in one batch. Each takes about 0.2 ms. */
 
 struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
@@ -77,7 +77,8 @@ void engine_sync_schedule(struct engine *e)
                         bool on = engine_can_send(s);
 
                         if (on && (!s->scheduled || p->reannounce)) {
-                                s->scheduled = announce_add_iface(e->announce, engine_families[f], p->index) == 0;
+                                s->scheduled =
+                                        announce_add_iface(e->announce, engine_families[f], p->index) == 0;
                                 if (!s->scheduled)
                                         engine_retry_later(e);
                         } else if (!on && s->scheduled) {
@@ -165,7 +166,8 @@ static bool has_own_subnet(const struct linktab_link *l)
         return i < l->n_addrs;
 }
 
-static void fill_link_state(struct link_state_iface *w, const struct engine_iface *p, struct ip_prefix **subnet_buf)
+static void fill_link_state(
+        struct link_state_iface *w, const struct engine_iface *p, struct ip_prefix **subnet_buf)
 {
         copy_identity(w, p->link);
         w->up = p->running && !p->family[ENGINE_V4].failed && !p->family[ENGINE_V6].failed;
@@ -307,7 +309,8 @@ static void set_socket_wanted(struct engine_iface_family *s, unsigned f, bool wa
 static bool needs_socket(const struct engine *e, const struct engine_iface *p, unsigned f)
 {
         for (size_t i = 0; i < e->desired->n && e->n_vips[f] > 0; i++)
-                if (engine_family_index(&e->desired->vips[i].ip) == f && engine_vip_allows_iface(&e->desired->vips[i], p))
+                if (engine_family_index(&e->desired->vips[i].ip) == f &&
+                        engine_vip_allows_iface(&e->desired->vips[i], p))
                         return true;
         return false;
 }
@@ -434,7 +437,8 @@ void engine_sync_groups(struct engine *e)
 
                         if (vip->ip.family == IP_V6 && (e->vips[k].answering || e->vips[k].in_top_two) &&
                                 engine_vip_allows_iface(vip, p))
-                                v[n++] = (struct mcast_membership){ p->index, p->groups_gen, ndp_solicited_node_group(&vip->ip) };
+                                v[n++] = (struct mcast_membership){ p->index, p->groups_gen,
+                                        ndp_solicited_node_group(&vip->ip) };
                 }
         }
         e->groups_dirty = false;
@@ -457,7 +461,8 @@ static bool is_excluded(struct engine *e, const struct linktab_link *l)
 
 static bool is_usable(struct engine *e, const struct linktab_link *l)
 {
-        return linktab_link_can_announce(l) && linktab_link_is_up(l) && (l->master == 0 || l->in_vrf) && !is_excluded(e, l);
+        return linktab_link_can_announce(l) && linktab_link_is_up(l) && (l->master == 0 || l->in_vrf) &&
+                !is_excluded(e, l);
 }
 
 /* Creates an entry for each usable link in @tab, and removes all other entries. */
@@ -510,7 +515,8 @@ void engine_sync_ifaces(struct engine *e)
 
                         /* No frames arrive without a carrier, so a new socket waits for the carrier. An
                          * existing socket stays open. */
-                        set_socket_wanted(s, f, (s->socket || s->iface->running) && needs_socket(e, s->iface, f));
+                        set_socket_wanted(
+                                s, f, (s->socket || s->iface->running) && needs_socket(e, s->iface, f));
                 }
         }
         if (engine_has_many_sockets(e) != e->pass_all_requests)

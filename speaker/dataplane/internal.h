@@ -16,7 +16,11 @@
 #include "speaker/net/ratelimit.h"
 #include "speaker/net/segment.h"
 
-enum { ENGINE_V4, ENGINE_V6, ENGINE_N_FAMILIES }; /* Indexes for arrays that have one element per address family. */
+enum {
+        ENGINE_V4,
+        ENGINE_V6,
+        ENGINE_N_FAMILIES
+}; /* Indexes for arrays that have one element per address family. */
 
 static inline unsigned engine_family_index(const struct ip *ip)
 {
@@ -94,8 +98,10 @@ struct engine {
         bool owned_changed; /* Ownership has changed since the last apply_ownership_changes(). */
         bool schedule_failed; /* A VIP could not be added to the announcement schedule for lack of memory. */
         size_t n_vips[ENGINE_N_FAMILIES]; /* Number of VIPs in the desired set, per address family. */
-        size_t n_owned, n_requests_pass; /* Number of VIPs with `answering` set, and with `requests_pass` set. */
-        const struct engine_iface *rx_iface; /* The receiving interface, set only while a frame is being processed. */
+        size_t n_owned,
+                n_requests_pass; /* Number of VIPs with `answering` set, and with `requests_pass` set. */
+        const struct engine_iface
+                *rx_iface; /* The receiving interface, set only while a frame is being processed. */
         struct dataplane_metrics metrics;
         struct engine_conf conf;
         /* Queue of sets that could not be applied yet for lack of memory; NULL if empty. */
@@ -115,7 +121,8 @@ struct engine {
         /* There are too many sockets to update in one batch, so the filters pass requests for every VIP in
          * the set. */
         bool pass_all_requests;
-        struct engine_exclude_cache_entry exclude_cache[512]; /* Indexed by the interface index modulo the array size. */
+        struct engine_exclude_cache_entry
+                exclude_cache[512]; /* Indexed by the interface index modulo the array size. */
         struct rng rng;
         struct engine_link_list *reported_links; /* The interface list that was last reported. */
         char *last_warning; /* The reason given in the last warning. */
@@ -152,7 +159,8 @@ extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
 /* ---- engine.c: timers and warnings ---- */
 /* Schedules engine_sync_ifaces() in one second, after an allocation failure. */
 void engine_retry_later(struct engine *e);
-void engine_attach_filters_soon(struct engine *e); /* Schedules engine_attach_filters() for the next loop iteration. */
+void engine_attach_filters_soon(
+        struct engine *e); /* Schedules engine_attach_filters() for the next loop iteration. */
 /* Reports a warning. Consecutive warnings with the same reason are reported at most once a minute. */
 void engine_warn(struct engine *e, const char *message);
 void engine_send_announcements(struct engine *e); /* Sends the announcements that are due. */
@@ -173,10 +181,12 @@ void engine_rebuild_filters(struct engine *e);
 void engine_sync_ifaces(struct engine *e);
 /* True if more interfaces have sockets than engine_attach_filters() updates in one batch. */
 bool engine_has_many_sockets(const struct engine *e);
-void engine_sync_schedule(struct engine *e); /* Tells the announcement schedule which interfaces are usable. */
+void engine_sync_schedule(
+        struct engine *e); /* Tells the announcement schedule which interfaces are usable. */
 /* Attaches the current filters to sockets with an outdated filter, one batch at a time. */
 void engine_attach_filters(struct engine *e);
-void engine_sync_groups(struct engine *e); /* Updates the multicast group memberships if groups_dirty is set. */
+void engine_sync_groups(
+        struct engine *e); /* Updates the multicast group memberships if groups_dirty is set. */
 void engine_on_groups_result(void *engine, size_t n_failed, int code);
 void engine_close_sockets(struct engine *e); /* Closes the packet sockets of all interfaces. */
 /* Returns NULL if the engine does not use the interface. */
@@ -189,8 +199,10 @@ int engine_failover_new(struct engine *e) MUST_CHECK;
 /* Called before a full set takes effect. */
 int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
 void engine_failover_on_applied(struct engine *e); /* Called after sets have taken effect. */
-void engine_failover_tick_soon(struct engine *e); /* Schedules failover_tick() after an input to the state machine. */
-void engine_failover_on_ifaces(struct engine *e); /* Called when the list of usable interfaces may have changed. */
+void engine_failover_tick_soon(
+        struct engine *e); /* Schedules failover_tick() after an input to the state machine. */
+void engine_failover_on_ifaces(
+        struct engine *e); /* Called when the list of usable interfaces may have changed. */
 /* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
 void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct frame_info *h);
 void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct frame_info *h);
@@ -205,7 +217,8 @@ int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, 
  * If @use_dad is false, avoids IPv6 duplicate address detection probes, which signal that this node is about
  * to use the address. */
 unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad);
-void engine_advertise_links(struct engine *e); /* Passes the current result of engine_get_links() to memberlist. */
+void engine_advertise_links(
+        struct engine *e); /* Passes the current result of engine_get_links() to memberlist. */
 
 /* ---- selftest_io.c: checks that the LAN answers correctly for other nodes' VIPs ---- */
 int engine_selftest_new(struct engine *e) MUST_CHECK;
@@ -213,11 +226,14 @@ void engine_selftest_on_applied(struct engine *e); /* Called after sets have tak
 void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct frame_info *h);
 
 /* ---- responder.c: replies and announcements ---- */
-const struct desired_vip *engine_find_vip(const struct engine *e, const struct ip *ip, struct engine_vip **ret);
+const struct desired_vip *engine_find_vip(
+        const struct engine *e, const struct ip *ip, struct engine_vip **ret);
 bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *p);
 /* True if @p is the interface that replies for @v, among this node's interfaces on the same LAN. */
-bool engine_is_preferred_iface(const struct engine *e, const struct desired_vip *v, const struct engine_iface *p);
-void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns);
+bool engine_is_preferred_iface(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *p);
+void engine_handle_frame(
+        struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns);
 /* Returns false if the announcement must be retried. */
 bool engine_send_announcement(struct engine *e, const struct announce_item *item);
 bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex);

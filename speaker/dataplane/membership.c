@@ -16,13 +16,13 @@
 #define FAST_PING_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
 /* Maximum number of successors that are told of a change directly. Other members learn of the change through
  * gossip. */
-#define SUCCESSORS_MAX    256
-#define LEAVE_TIMEOUT_MS     1000
-#define HANDOVER_MS 150 /* Longest wait for the handover of VIPs before the leave message is sent. */
-#define JOIN_TIMEOUT_MS      5000 /* Longest time for which decisions wait for peers that do not answer a join. */
-#define LINKS_MAX    64
-#define DAMP_MAX_MS  300000
-#define DAMP_RESET_MS      600000
+#define SUCCESSORS_MAX   256
+#define LEAVE_TIMEOUT_MS 1000
+#define HANDOVER_MS      150 /* Longest wait for the handover of VIPs before the leave message is sent. */
+#define JOIN_TIMEOUT_MS  5000 /* Longest time for which decisions wait for peers that do not answer a join. */
+#define LINKS_MAX        64
+#define DAMP_MAX_MS      300000
+#define DAMP_RESET_MS    600000
 #define SUSPECT_POLL_MS  500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
  * packets to that speaker. */
@@ -92,7 +92,8 @@ static enum failover_peer_status status_of(enum swim_status s)
 
 static bool is_legacy(const struct swim_member *m)
 {
-        return !m->self && status_of(m->status) == FAILOVER_PEER_ALIVE && !node_meta_is_native(m->meta, m->n_meta);
+        return !m->self && status_of(m->status) == FAILOVER_PEER_ALIVE &&
+                !node_meta_is_native(m->meta, m->n_meta);
 }
 
 static void update_member(struct membership *r, const struct swim_member *m)
@@ -105,7 +106,8 @@ static void update_member(struct membership *r, const struct swim_member *m)
                 return;
         meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
         if ((!meta && status_of(m->status) == FAILOVER_PEER_ALIVE) ||
-                failover_update_peer(r->conf.failover, m->name, status_of(m->status), meta, uv_now(r->loop)) < 0)
+                failover_update_peer(r->conf.failover, m->name, status_of(m->status), meta, uv_now(r->loop)) <
+                        0)
                 r->conf.on_warning(r->conf.ctx, "no memory for what the ring says of a member");
         if (is_legacy(m) && r->neigh_ms == 0) {
                 r->neigh_ms = uv_now(r->loop) + NEIGH_FIRST_MS;
@@ -139,8 +141,12 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         case SWIM_JOIN:
         case SWIM_LEAVE:
         case SWIM_UPDATE: update_member(r, ev->member); break;
-        case SWIM_FAST_PING_MISSED: failover_on_ping_missed(r->conf.failover, ev->member->name, ev->n_missed, now); break;
-        case SWIM_FAST_PING_RECOVERED: failover_on_ping_answered(r->conf.failover, ev->member->name, now); break;
+        case SWIM_FAST_PING_MISSED:
+                failover_on_ping_missed(r->conf.failover, ev->member->name, ev->n_missed, now);
+                break;
+        case SWIM_FAST_PING_RECOVERED:
+                failover_on_ping_answered(r->conf.failover, ev->member->name, now);
+                break;
         case SWIM_SUSPECTED:
                 /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
                  * control loop. */
@@ -330,7 +336,8 @@ void membership_after_tick(struct membership *r)
         if (r->closing)
                 return;
         if (failover_get_fast_ping_peers(r->conf.failover, names, FAST_PING_MAX, &n)) {
-                const struct swim_fast_ping_conf w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S };
+                const struct swim_fast_ping_conf w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
+                        FAST_PING_PER_S };
 
                 if (memberlist_set_fast_ping(r->gossip, &w) < 0)
                         r->conf.on_warning(r->conf.ctx, "no memory to watch the owners of addresses");
@@ -388,7 +395,8 @@ static void learn_legacy_macs(struct membership *r)
                         v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
         if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
-                        if (failover_set_peer_macs(r->conf.failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
+                        if (failover_set_peer_macs(r->conf.failover, v[i].name,
+                                    (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
                                 v[i].n == 0)
                                 again = NEIGH_SOON_MS;
         r->neigh_ms = v && all.n == 0 ? 0 : now + again;
@@ -475,7 +483,8 @@ static void on_timer(uv_timer_t *t)
         learn_legacy_macs(r);
         expire_damping(r);
         if (r->join_started && !r->joined) {
-                r->joined = memberlist_initial_join_done(r->gossip) || uv_now(r->loop) >= r->join_started_ms + JOIN_TIMEOUT_MS;
+                r->joined = memberlist_initial_join_done(r->gossip) ||
+                        uv_now(r->loop) >= r->join_started_ms + JOIN_TIMEOUT_MS;
                 if (!r->joined)
                         schedule(r, 20);
         }
@@ -547,7 +556,8 @@ static void on_timer_closed(uv_handle_t *h)
         release_ref(container_of((uv_timer_t *)h, struct membership, timer));
 }
 
-int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e)
+int membership_new(
+        struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e)
 {
         struct membership *r = calloc(1, sizeof(*r));
         struct memberlist_conf gossip = conf->gossip;

@@ -22,7 +22,8 @@ struct membership_conf { /* Copied by membership_new(), which fills in the callb
         struct memberlist_conf gossip;
         struct failover *failover; /* Borrowed. */
         uint32_t failback_ms;
-        void (*on_failover_input)(void *ctx); /* Called after input was passed to the failover state machine. */
+        void (*on_failover_input)(
+                void *ctx); /* Called after input was passed to the failover state machine. */
         void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */
         /* Called when a dampened link may be advertised as up. The callback must call membership_set_links()
          * again. */
@@ -31,7 +32,8 @@ struct membership_conf { /* Copied by membership_new(), which fills in the callb
         void *ctx;
 };
 
-int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e) MUST_CHECK;
+int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf,
+        struct err *e) MUST_CHECK;
 void membership_close(struct membership *r, void (*closed)(void *ctx), void *ctx);
 
 /* Starts joining the cluster. Until this call, no member learns of this node. MetalLB's speakers give up this

@@ -26,7 +26,8 @@ static const char *const reasons[DATAPLANE_N_DROP_REASONS] = {
         [DATAPLANE_DROP_SEND] = "send",
 };
 
-static struct series *unlabeled_series(struct metrics *reg, enum metric_type type, const char *name, const char *help)
+static struct series *unlabeled_series(
+        struct metrics *reg, enum metric_type type, const char *name, const char *help)
 {
         return metrics_series(metrics_family(reg, type, name, help, NULL, NULL, 0), NULL);
 }
@@ -72,8 +73,8 @@ void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
                 "Packet sockets that died and were opened again");
         s->lost = unlabeled_series(reg, METRIC_COUNTER, "metallb_layer2_capture_lost_total",
                 "Frames that found a full capture ring");
-        s->owned =
-                unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_owned_addresses", "Addresses this node answers for");
+        s->owned = unlabeled_series(
+                reg, METRIC_GAUGE, "metallb_layer2_owned_addresses", "Addresses this node answers for");
         s->shared = unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_shared_interfaces",
                 "Interfaces found to hang on the same LAN as another one of this node");
 }

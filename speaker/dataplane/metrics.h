@@ -45,5 +45,6 @@ void dataplane_metrics_drop(struct dataplane_metrics *s, bool ipv6, enum datapla
 /* Records how long the loop was busy without polling its sockets. The gauge keeps the maximum. */
 void dataplane_metrics_stall(struct dataplane_metrics *s, double seconds);
 struct dataplane_vip_metrics dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip);
-void dataplane_metrics_remove_vip(struct dataplane_metrics *s, const struct ip *ip); /* Removes all series of the VIP. */
+void dataplane_metrics_remove_vip(
+        struct dataplane_metrics *s, const struct ip *ip); /* Removes all series of the VIP. */
 void dataplane_metrics_link(struct dataplane_metrics *s, const char *name, bool exists, bool up);

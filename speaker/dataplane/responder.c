@@ -12,7 +12,8 @@
 
 #define FRAME_MAX MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
 
-const struct desired_vip *engine_find_vip(const struct engine *e, const struct ip *ip, struct engine_vip **ret)
+const struct desired_vip *engine_find_vip(
+        const struct engine *e, const struct ip *ip, struct engine_vip **ret)
 {
         const struct desired_vip *v = desired_find(e->desired, ip);
 
@@ -39,7 +40,8 @@ static bool can_announce_on(const struct desired_vip *v, const struct engine_ifa
         return engine_can_send(&p->family[engine_family_index(&v->ip)]) && engine_vip_allows_iface(v, p);
 }
 
-bool engine_is_preferred_iface(const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
+bool engine_is_preferred_iface(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
 {
         for (size_t i = 0; i < e->n_ifaces && p->shared; i++) {
                 const struct engine_iface *q = e->ifaces[i];
@@ -102,7 +104,8 @@ static bool handle_claim(struct engine_iface *p, unsigned family, const struct f
                 return false;
         if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac)) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_OWN_FRAME);
-                learn_shared_lan(p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
+                learn_shared_lan(
+                        p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
                 return true;
         }
         if (!engine_vip_allows_iface(v, p))
@@ -174,7 +177,8 @@ static bool is_stale(const struct engine *e, uint64_t at_ns)
         return now > at_ns && now - at_ns >= e->stall_ms * 1000000;
 }
 
-void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
+void engine_handle_frame(
+        struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
 {
         struct engine *e = p->engine;
         uint8_t out[FRAME_MAX];
@@ -189,7 +193,8 @@ void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t 
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
                 return;
         }
-        result = family == ENGINE_V4 ? arp_classify(&h, frame, len, p->mac) : ndp_classify(&h, frame, len, p->mac);
+        result = family == ENGINE_V4 ? arp_classify(&h, frame, len, p->mac)
+                                     : ndp_classify(&h, frame, len, p->mac);
         if (result != FRAME_OK) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)result);
                 return;
@@ -202,8 +207,8 @@ void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t 
                         arp_build_reply(out, &h, p->mac);
                 else
                         ndp_build_reply(out, &h, p->mac);
-                if (packet_socket_send(p->family[family].socket, out, family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) <
-                        0)
+                if (packet_socket_send(p->family[family].socket, out,
+                            family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) < 0)
                         why = DATAPLANE_DROP_SEND;
         }
         /* Update the metrics last, so that they do not delay the reply. */
@@ -227,8 +232,8 @@ bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
         const struct desired_vip *v = desired_find(e->desired, ip);
         const struct engine_iface *p = engine_find_iface(e, ifindex);
 
-        return v && p && failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE && can_announce_on(v, p) &&
-                engine_is_preferred_iface(e, v, p);
+        return v && p && failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE &&
+                can_announce_on(v, p) && engine_is_preferred_iface(e, v, p);
 }
 
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
@@ -238,7 +243,8 @@ unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
         const struct engine_iface *best = NULL;
 
         for (size_t i = 0; i < e->n_ifaces && v; i++)
-                if (can_announce_on(v, e->ifaces[i]) && (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
+                if (can_announce_on(v, e->ifaces[i]) &&
+                        (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
                         best = e->ifaces[i];
         return best ? best->index : 0;
 }
@@ -274,11 +280,13 @@ bool engine_send_announcement(struct engine *e, const struct announce_item *item
                 if (v6)
                         ndp_build_announcement(out, &item->ip, p->mac);
                 else
-                        arp_build_announcement(out, &item->ip, p->mac, form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
+                        arp_build_announcement(out, &item->ip, p->mac,
+                                form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
                 r = packet_socket_send(p->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
                 series_add(vip->metrics.gratuitous, r == 0);
         }
-        if (r == 0 && p->shared && segment_record_sent(e->segment, p->index, uv_now(e->loop), can_receive, &p->family[v6]))
+        if (r == 0 && p->shared &&
+                segment_record_sent(e->segment, p->index, uv_now(e->loop), can_receive, &p->family[v6]))
                 engine_segments_changed(e);
         return r != -ENOBUFS && r != -EAGAIN;
 }

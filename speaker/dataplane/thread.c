@@ -26,15 +26,15 @@
 
 /* Maximum number of warnings that wait for the control loop. Further warnings are dropped, which is
  * acceptable because warnings recur. */
-#define WARNINGS_MAX    64
-#define WARNING_LEN_MAX     192
-#define EXCLUDE_POLL_MS    2000 /* Interval at which the thread pool checks the exclusion file for changes. */
-#define EXCLUDE_BYTES_MAX 65536
-#define DEFAULT_REFRESH_MS    30000
-#define DEFAULT_FRAMES_PER_S      500
-#define DEFAULT_SENDER_REPLIES_PER_S      10000
-#define TIMESLICE_NS      100000 /* The shortest time slice that Linux accepts. */
-#define DEFAULT_HEARTBEAT_MS       5000
+#define WARNINGS_MAX                 64
+#define WARNING_LEN_MAX              192
+#define EXCLUDE_POLL_MS              2000 /* Interval at which the thread pool checks the exclusion file for changes. */
+#define EXCLUDE_BYTES_MAX            65536
+#define DEFAULT_REFRESH_MS           30000
+#define DEFAULT_FRAMES_PER_S         500
+#define DEFAULT_SENDER_REPLIES_PER_S 10000
+#define TIMESLICE_NS                 100000 /* The shortest time slice that Linux accepts. */
+#define DEFAULT_HEARTBEAT_MS         5000
 /* Number of consecutive missed heartbeats after which the thread counts as hung. While links change on a busy
  * node, the kernel may block the thread for seconds. */
 #define MISSED_HEARTBEATS_MAX 6
@@ -401,7 +401,9 @@ static void deliver_failover_events(struct dataplane *w, struct queued_failover_
 /* Delivers all pending events except warnings. */
 static void deliver_batch(struct dataplane *w, const struct dataplane_event_batch *b)
 {
-        struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members };
+        struct dataplane_event ev = {
+                .type = DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members
+        };
 
         if (b->links && !w->closing)
                 deliver_links(w, b->links);
@@ -411,7 +413,9 @@ static void deliver_batch(struct dataplane *w, const struct dataplane_event_batc
         ev = (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = b->node_status };
         if (b->node_status && !w->closing)
                 w->conf.on_event(w->conf.ctx, &ev);
-        ev = (struct dataplane_event){ .type = DATAPLANE_PROBE_RESULTS, .probe_results = b->probe_results.v, .n_probe_results = b->probe_results.n };
+        ev = (struct dataplane_event){ .type = DATAPLANE_PROBE_RESULTS,
+                .probe_results = b->probe_results.v,
+                .n_probe_results = b->probe_results.n };
         if (b->probe_results.n > 0 && !w->closing)
                 w->conf.on_event(w->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_LEFT };
@@ -645,7 +649,8 @@ static int start(struct dataplane *w, uv_loop_t *control, struct err *e)
         return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
 }
 
-int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e)
+int dataplane_new(
+        struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         struct dataplane *w = calloc(1, sizeof(*w));
@@ -673,13 +678,16 @@ int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct datap
                 dataplane_free(w);
                 return r;
         }
-        (void)uv_timer_init(control, &w->heartbeat); /* Neither initializing nor starting the timer can fail. */
-        (void)uv_timer_start(&w->heartbeat, on_heartbeat, 0, conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
+        (void)uv_timer_init(
+                control, &w->heartbeat); /* Neither initializing nor starting the timer can fail. */
+        (void)uv_timer_start(&w->heartbeat, on_heartbeat, 0,
+                conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
         w->n_open = 2;
         if (w->exclude_file && uv_fs_poll_init(control, &w->exclude_poll) >= 0) {
                 w->has_exclude_poll = true;
                 w->n_open = 3;
-                if (uv_fs_poll_start(&w->exclude_poll, on_exclude_file_changed, w->exclude_file, EXCLUDE_POLL_MS) < 0)
+                if (uv_fs_poll_start(
+                            &w->exclude_poll, on_exclude_file_changed, w->exclude_file, EXCLUDE_POLL_MS) < 0)
                         on_warning(w,
                                 "no memory to watch the list of excluded interfaces: later changes are not seen");
         }

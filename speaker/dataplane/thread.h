@@ -58,7 +58,8 @@ struct dataplane_node_status {
         uint64_t failback_until_ms;
         const struct failover_blocked_vip *blocked; /* At most 256 blocked VIPs. Unknown node names are "". */
         size_t n_blocked;
-        struct selftest_failure failures[SELFTEST_FAILURES_MAX]; /* Self-test failures for VIPs of other nodes. */
+        struct selftest_failure
+                failures[SELFTEST_FAILURES_MAX]; /* Self-test failures for VIPs of other nodes. */
         size_t n_failures;
 };
 
@@ -103,7 +104,8 @@ struct dataplane_conf { /* Copied by dataplane_new(). A field that is zero gets 
 
 /* Reads the exclusion file and starts the thread. If the file exists but is invalid, fails with a message in
  * @e. */
-int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e) MUST_CHECK;
+int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf,
+        struct err *e) MUST_CHECK;
 /* Publishes the next desired set, and takes ownership of @d. Never blocks. A full set may replace earlier
  * sets before the thread has applied them. */
 void dataplane_publish(struct dataplane *w, struct desired *d);

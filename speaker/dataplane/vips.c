@@ -30,7 +30,8 @@ void engine_compile_filters(struct engine *e)
         e->ranges_changed = false;
         for (unsigned family = 0; family < ENGINE_N_FAMILIES; family++) {
                 memset(&f, 0, sizeof(f));
-                bpf_build_filter(&f, engine_families[family], &e->vip_ranges[family], &e->request_ranges[family]);
+                bpf_build_filter(
+                        &f, engine_families[family], &e->vip_ranges[family], &e->request_ranges[family]);
                 if (memcmp(&f, &e->filter[family], sizeof(f)) == 0)
                         continue;
                 e->filter[family] = f;
@@ -67,10 +68,12 @@ static bool gained_interface(const struct desired_vip *old, const struct desired
 
 /* True if the VIP is no longer allowed on an interface that shares its LAN. Another interface, with a
  * different MAC address, may then reply for the VIP. */
-static bool lost_shared_interface(const struct engine *e, const struct desired_vip *old, const struct desired_vip *now)
+static bool lost_shared_interface(
+        const struct engine *e, const struct desired_vip *old, const struct desired_vip *now)
 {
         for (size_t i = 0; i < e->n_ifaces && old->n_interfaces != now->n_interfaces; i++)
-                if (e->ifaces[i]->shared && engine_vip_allows_iface(old, e->ifaces[i]) && !engine_vip_allows_iface(now, e->ifaces[i]))
+                if (e->ifaces[i]->shared && engine_vip_allows_iface(old, e->ifaces[i]) &&
+                        !engine_vip_allows_iface(now, e->ifaces[i]))
                         return true;
         return false;
 }

@@ -63,8 +63,8 @@ static struct interned_list *list_new(const struct candidate_list_entry *entries
         l->pub.n = n;
         l->key_len = key_len;
         for (size_t i = 0; i < n; i++) {
-                l->pub.entries[i] =
-                        (struct candidate_list_entry){ append_string(&at, entries[i].node), names, entries[i].n_interfaces };
+                l->pub.entries[i] = (struct candidate_list_entry){ append_string(&at, entries[i].node), names,
+                        entries[i].n_interfaces };
                 for (size_t k = 0; k < entries[i].n_interfaces; k++)
                         *names++ = append_string(&at, entries[i].interfaces[k]);
                 (void)append_string(&at, "");
@@ -91,7 +91,8 @@ static void sweep_unreferenced(struct candidate_list_table *table)
         table->n_after_sweep = HASH_COUNT(table->lists);
 }
 
-int candidate_list_get(struct candidate_list **ret, struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n)
+int candidate_list_get(struct candidate_list **ret, struct candidate_list_table *table,
+        const struct candidate_list_entry *entries, size_t n)
 {
         struct interned_list *fresh, *existing = NULL;
 

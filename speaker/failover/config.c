@@ -33,8 +33,8 @@ struct failover_list_cache {
 };
 
 /* The nodes of a line; addresses share lines. 0 or -ENOMEM. */
-static int resolve_candidates(
-        struct failover *d, struct failover_list_cache cache[static LIST_CACHE_SIZE], const struct candidate_list *list, struct failover_vip *p)
+static int resolve_candidates(struct failover *d, struct failover_list_cache cache[static LIST_CACHE_SIZE],
+        const struct candidate_list *list, struct failover_vip *p)
 {
         struct failover_list_cache *m = &cache[((uintptr_t)list >> 4) % LIST_CACHE_SIZE];
 
@@ -57,7 +57,8 @@ static int resolve_all_candidates(struct failover *d, const struct desired *set,
 
         for (size_t i = 0; i < set->n; i++) {
                 vips[i].next_ms = NEVER;
-                if (set->vips[i].candidates && resolve_candidates(d, cache, set->vips[i].candidates, &vips[i]) < 0)
+                if (set->vips[i].candidates &&
+                        resolve_candidates(d, cache, set->vips[i].candidates, &vips[i]) < 0)
                         return -ENOMEM;
         }
         return 0;
@@ -80,14 +81,17 @@ static void count_candidates(const struct failover_vip *p, int by)
 }
 
 /* @h may come back, and is not named by the new line. */
-static bool is_lost(const struct failover *d, const struct failover_peer *h, const struct failover_vip *now, uint64_t now_ms)
+static bool is_lost(const struct failover *d, const struct failover_peer *h, const struct failover_vip *now,
+        uint64_t now_ms)
 {
-        return h && h != d->self && failover_peer_may_be_alive(h, now_ms) && rank_in(now, h) == rank_in(now, NULL);
+        return h && h != d->self && failover_peer_may_be_alive(h, now_ms) &&
+                rank_in(now, h) == rank_in(now, NULL);
 }
 
 /* What is remembered of the line before, and that line itself. Where gossip alone is cut, who died as the first in line goes
  * on announcing, and of several who did the one who died first: those are forgotten last. */
-static void keep_ahead(const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
+static void keep_ahead(
+        const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
         size_t n = 0, own_rank = rank_in(old, d->self);
         struct failover_peer *found[AHEAD_MAX] = { NULL };
@@ -108,7 +112,8 @@ static void keep_ahead(const struct failover *d, const struct failover_vip *old,
 }
 
 /* @p has nothing but its line; all else comes from @old. */
-static void inherit(const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
+static void inherit(
+        const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
         struct failover_peer *candidates[CANDIDATE_LIST_MAX];
 
@@ -125,7 +130,8 @@ static void withdraw(struct failover *d, size_t vip, uint64_t now_ms)
                 failover_vip_lose(d, vip, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
 }
 
-static void carry_over(struct failover *d, const struct desired *set, struct failover_vip *vips, uint64_t now_ms)
+static void carry_over(
+        struct failover *d, const struct desired *set, struct failover_vip *vips, uint64_t now_ms)
 {
         for (size_t i = 0; i < d->set->n; i++) {
                 const struct desired_vip *v = desired_find(set, &d->set->vips[i].ip);

@@ -196,7 +196,8 @@ int desired_put(struct desired *d, const struct desired_vip *v)
         if (!same_interfaces(&d->vips[at], v->interfaces, v->n_interfaces)) {
                 struct desired_vip fresh = { .ip = v->ip, .candidates = d->vips[at].candidates };
 
-                if (v->n_interfaces > 0 && merge_interfaces(impl_of(d), &fresh, v->interfaces, v->n_interfaces) < 0)
+                if (v->n_interfaces > 0 &&
+                        merge_interfaces(impl_of(d), &fresh, v->interfaces, v->n_interfaces) < 0)
                         return -ENOMEM;
                 d->vips[at] = fresh;
         }

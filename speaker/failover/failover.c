@@ -28,7 +28,8 @@ const char *failover_cause_name(enum failover_cause c)
 
 /* What a node has it may keep, and what nobody has goes to whom it belongs: it withholds itself from what others have. One of
  * MetalLB's has ceased to answer by then. */
-static bool is_in_failback_delay(const struct failover *d, const struct failover_vip *p, const struct failover_peer *n)
+static bool is_in_failback_delay(
+        const struct failover *d, const struct failover_vip *p, const struct failover_peer *n)
 {
         if (!p->owner || failover_peer_is_legacy(d, p->owner) || (p->owner == n && !p->owner_reset))
                 return false;
@@ -46,7 +47,14 @@ static bool declines_new_vips(const struct failover *d, const struct failover_pe
         return is_leaving(d, n) || (n != d->self && n->meta && n->meta->ineligible);
 }
 
-enum failover_link_rank { RANK_TRUSTED, RANK_DAMPENED, RANK_OFF_SUBNET, RANK_DAMPENED_OFF_SUBNET, RANK_DOWN, N_LINK_RANKS }; /* the best first */
+enum failover_link_rank {
+        RANK_TRUSTED,
+        RANK_DAMPENED,
+        RANK_OFF_SUBNET,
+        RANK_DAMPENED_OFF_SUBNET,
+        RANK_DOWN,
+        N_LINK_RANKS
+}; /* the best first */
 
 /* After a switch has restarted, the links of all nodes are shaky. They still go before one that has not come back. */
 static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip, size_t rank)
@@ -54,11 +62,14 @@ static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip
         const struct desired_vip *v = &d->set->vips[vip];
         const struct candidate_list_entry *at = &v->candidates->entries[rank];
         const struct node_meta *m = d->vips[vip].candidates[rank]->meta;
-        enum node_meta_reach reach = m ? node_meta_reachability(m, &v->ip, at->interfaces, at->n_interfaces) : NODE_META_REACHABLE, reach_with_dampened;
+        enum node_meta_reach reach = m ? node_meta_reachability(m, &v->ip, at->interfaces, at->n_interfaces)
+                                       : NODE_META_REACHABLE,
+                             reach_with_dampened;
 
         if (reach == NODE_META_REACHABLE || (reach == NODE_META_OFF_SUBNET && !d->conf.require_subnet))
                 return RANK_TRUSTED;
-        reach_with_dampened = node_meta_reachability_with_dampened(m, &v->ip, at->interfaces, at->n_interfaces);
+        reach_with_dampened =
+                node_meta_reachability_with_dampened(m, &v->ip, at->interfaces, at->n_interfaces);
         if (reach_with_dampened == NODE_META_UNREACHABLE)
                 return RANK_DOWN;
         if (reach_with_dampened == NODE_META_REACHABLE || !d->conf.require_subnet)
@@ -78,7 +89,8 @@ static unsigned penalty(const struct failover *d, size_t vip, size_t rank)
 /* Between two of MetalLB's, and between one of theirs and one of ours, the order alone decides, since theirs know of nothing
  * else. So one of theirs has an address as soon as none of ours is before it, however good its link is, and never where one is:
  * then it is silent, and ours settle it among themselves. */
-struct failover_peer *failover_best_candidate(const struct failover *d, size_t vip, const struct failover_peer *without)
+struct failover_peer *failover_best_candidate(
+        const struct failover *d, size_t vip, const struct failover_peer *without)
 {
         const struct desired_vip *v = &d->set->vips[vip];
         const struct failover_vip *p = &d->vips[vip];
@@ -111,7 +123,8 @@ struct failover_peer *failover_best_candidate(const struct failover *d, size_t v
 
 struct failover_peer *failover_legacy_owner(const struct failover *d, size_t vip)
 {
-        struct failover_peer *h = d->vips[vip].owner, *n = h && h != d->self ? h : failover_best_candidate(d, vip, d->self);
+        struct failover_peer *h = d->vips[vip].owner,
+                             *n = h && h != d->self ? h : failover_best_candidate(d, vip, d->self);
 
         return n && failover_peer_is_legacy(d, n) && failover_peer_is_up(d, n) ? n : NULL;
 }
@@ -134,8 +147,8 @@ bool failover_outranks_self(const struct failover *d, size_t vip, const struct f
 
 /* ---- one address ---- */
 
-void failover_emit_event(struct failover *d, size_t vip, enum failover_event_type type, enum failover_cause why,
-        const struct failover_peer *n, const uint8_t *mac)
+void failover_emit_event(struct failover *d, size_t vip, enum failover_event_type type,
+        enum failover_cause why, const struct failover_peer *n, const uint8_t *mac)
 {
         struct failover_event ev = {
                 .type = type,
@@ -186,7 +199,9 @@ void failover_vip_set_state(struct failover *d, size_t vip, enum failover_state 
         d->blocked_changed |= (p->state == FAILOVER_BLOCKED) != (s == FAILOVER_BLOCKED);
         p->state = s;
         p->since_ms = now_ms;
-        failover_vip_wait(d, vip, s == FAILOVER_BACKUP || s == FAILOVER_ACTIVE || s == FAILOVER_CHECKING_OWNER ? NEVER : now_ms);
+        failover_vip_wait(d, vip,
+                s == FAILOVER_BACKUP || s == FAILOVER_ACTIVE || s == FAILOVER_CHECKING_OWNER ? NEVER
+                                                                                             : now_ms);
         p->probes_sent = 0;
         if (was != failover_state_answers(s))
                 d->conf.set_answering(d->conf.ctx, vip, !was);
@@ -210,7 +225,8 @@ void failover_vip_acquire(struct failover *d, size_t vip, enum failover_cause wh
         failover_vip_set_owner(p, d->self);
 }
 
-void failover_vip_lose(struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms)
+void failover_vip_lose(
+        struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
         bool answered = failover_state_answers(p->state) || p->state == FAILOVER_RECHECKING;
@@ -222,7 +238,8 @@ void failover_vip_lose(struct failover *d, size_t vip, enum failover_cause why, 
         first = failover_best_candidate(d, vip, NULL);
         d->dirty |= to && to != first && first != d->self; /* a third node takes it from that one */
         if (answered || was_blocked)
-                failover_emit_event(d, vip, answered ? FAILOVER_EVENT_LOST : FAILOVER_EVENT_REASSIGNED, why, to, NULL);
+                failover_emit_event(
+                        d, vip, answered ? FAILOVER_EVENT_LOST : FAILOVER_EVENT_REASSIGNED, why, to, NULL);
 }
 
 /* None of its links that may carry the address has a carrier: whatever it says, nobody hears it. */
@@ -238,7 +255,8 @@ static void give_up(struct failover *d, size_t vip, struct failover_peer *to, ui
 {
         struct failover_vip *p = &d->vips[vip];
         /* It may have taken it before we knew that it was to: then nothing but an answer will be heard of it. */
-        bool recently_defended = p->peer_defended_ms != 0 && now_ms - p->peer_defended_ms < d->conf.handover_ms;
+        bool recently_defended =
+                p->peer_defended_ms != 0 && now_ms - p->peer_defended_ms < d->conf.handover_ms;
 
         if (p->state == FAILOVER_YIELDING)
                 return;
@@ -247,7 +265,8 @@ static void give_up(struct failover *d, size_t vip, struct failover_peer *to, ui
                 p->reported = p->may_reply_to_successor = false;
                 failover_vip_wait(d, vip, now_ms + (recently_defended ? 0 : YIELD_FIRST_MS));
         } else if (p->state != FAILOVER_BACKUP) {
-                failover_vip_lose(d, vip, to ? FAILOVER_CAUSE_PEER_ELECTED : FAILOVER_CAUSE_WITHDRAWN, to, now_ms);
+                failover_vip_lose(
+                        d, vip, to ? FAILOVER_CAUSE_PEER_ELECTED : FAILOVER_CAUSE_WITHDRAWN, to, now_ms);
         } else if (to && !(p->owner_answers && !p->owner->down && !failover_peer_is_up(d, p->owner))) {
                 failover_vip_set_owner(p, to);
         }
@@ -267,7 +286,10 @@ static void begin_takeover(struct failover *d, size_t vip, uint64_t now_ms)
                 else
                         failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms);
         } else if (h->down) {
-                failover_vip_acquire(d, vip, h->status == FAILOVER_PEER_LEFT ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED, now_ms);
+                failover_vip_acquire(d, vip,
+                        h->status == FAILOVER_PEER_LEFT ? FAILOVER_CAUSE_OWNER_LEFT
+                                                        : FAILOVER_CAUSE_OWNER_DIED,
+                        now_ms);
         } else if (failover_peer_is_up(d, h)) {
                 if (failover_peer_is_legacy(d, h))
                         failover_vip_set_state(d, vip, FAILOVER_PROBING, now_ms);
@@ -292,7 +314,8 @@ static void take(struct failover *d, size_t vip, uint64_t now_ms)
 
         if ((p->state == FAILOVER_PROBING || p->state == FAILOVER_BLOCKED) && d->conf.probes == 0 &&
                 !d->set->vips[vip].probe_first && !failover_legacy_owner(d, vip))
-                failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms); /* whoever decides has decided */
+                failover_vip_acquire(
+                        d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms); /* whoever decides has decided */
         switch (p->state) {
         case FAILOVER_BACKUP: begin_takeover(d, vip, now_ms); break;
         case FAILOVER_YIELDING: /* it never stopped */
@@ -326,13 +349,15 @@ void failover_vip_evaluate(struct failover *d, size_t vip, uint64_t now_ms)
         if (first != d->self) {
                 give_up(d, vip, first, now_ms);
                 if (first && !first->fast_pinged)
-                        first->fast_pinged = d->conf.use_memberlist && failover_best_candidate(d, vip, first) == d->self;
+                        first->fast_pinged =
+                                d->conf.use_memberlist && failover_best_candidate(d, vip, first) == d->self;
                 return;
         }
         take(d, vip, now_ms);
         failover_vip_fast_ping_blocker(d, vip);
         /* Whom we took it from is pinged on, so that its return is noticed at once. */
-        for (size_t i = 0; i < candidate_list_count(d->set->vips[vip].candidates) && d->conf.use_memberlist; i++) {
+        for (size_t i = 0; i < candidate_list_count(d->set->vips[vip].candidates) && d->conf.use_memberlist;
+                i++) {
                 struct failover_peer *n = d->vips[vip].candidates[i];
 
                 if (n == d->self)
@@ -341,7 +366,8 @@ void failover_vip_evaluate(struct failover *d, size_t vip, uint64_t now_ms)
         }
         for (size_t i = 0; i < AHEAD_MAX && d->conf.use_memberlist; i++)
                 if (d->vips[vip].ahead[i])
-                        d->vips[vip].ahead[i]->fast_pinged |= d->vips[vip].ahead[i]->status == FAILOVER_PEER_DEAD;
+                        d->vips[vip].ahead[i]->fast_pinged |=
+                                d->vips[vip].ahead[i]->status == FAILOVER_PEER_DEAD;
 }
 
 static void consider_all(struct failover *d, uint64_t now_ms)
@@ -349,7 +375,8 @@ static void consider_all(struct failover *d, uint64_t now_ms)
         d->dirty = false;
         d->fast_ping_changed = true;
         for (struct failover_peer *n = d->peers; n; n = n->hh.next)
-                n->fast_pinged = n->down && n->status == FAILOVER_PEER_ALIVE; /* only its answer tells that it is there */
+                n->fast_pinged = n->down &&
+                        n->status == FAILOVER_PEER_ALIVE; /* only its answer tells that it is there */
         for (size_t i = 0; i < d->set->n; i++)
                 failover_vip_evaluate(d, i, now_ms);
 }
@@ -399,7 +426,8 @@ static void mark_owner_reset(struct failover *d, const struct failover_peer *n)
                 d->vips[i].owner_reset |= d->vips[i].owner == n;
 }
 
-int failover_update_peer(struct failover *d, const char *name, enum failover_peer_status status, struct node_meta *meta, uint64_t now_ms)
+int failover_update_peer(struct failover *d, const char *name, enum failover_peer_status status,
+        struct node_meta *meta, uint64_t now_ms)
 {
         struct failover_peer *n = failover_peer_get(d, name);
 
@@ -479,12 +507,15 @@ void failover_start_failback_delay(struct failover *d, uint64_t now_ms)
         if (d->conf.failback_ms == 0 || !d->conf.use_memberlist)
                 return;
         if (!d->in_failback_delay) {
-                bool starts = d->set == &empty_set, again = d->last_flap_ms != 0 && now_ms - d->last_flap_ms < FAILBACK_RESET_MS;
+                bool starts = d->set == &empty_set,
+                     again = d->last_flap_ms != 0 && now_ms - d->last_flap_ms < FAILBACK_RESET_MS;
 
-                d->failback_delay_ms = again ? MIN(d->failback_delay_ms * 2, MAX(d->conf.failback_ms, FAILBACK_MAX_MS))
-                        : starts       ? MAX(d->conf.initial_failback_ms, d->conf.failback_ms)
-                                       : d->conf.failback_ms;
-                if (!starts || d->conf.initial_failback_ms > d->conf.failback_ms) /* a start alone is no relapse */
+                d->failback_delay_ms = again
+                        ? MIN(d->failback_delay_ms * 2, MAX(d->conf.failback_ms, FAILBACK_MAX_MS))
+                        : starts ? MAX(d->conf.initial_failback_ms, d->conf.failback_ms)
+                                 : d->conf.failback_ms;
+                if (!starts ||
+                        d->conf.initial_failback_ms > d->conf.failback_ms) /* a start alone is no relapse */
                         d->last_flap_ms = now_ms;
                 mark_owner_reset(d, d->self);
         }
@@ -507,7 +538,8 @@ void failover_on_stall(struct failover *d, uint64_t now_ms)
 
         for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
                 others |= n != d->self &&
-                        (((n->n_candidacies || n->owns_vips) && failover_peer_is_up(d, n)) || failover_peer_may_be_alive(n, now_ms));
+                        (((n->n_candidacies || n->owns_vips) && failover_peer_is_up(d, n)) ||
+                                failover_peer_may_be_alive(n, now_ms));
                 n->missed = 0; /* who did not answer was we */
                 n->missing_ms = 0;
                 failover_liveness_end(d, n); /* answers were not waited for: from the beginning */
@@ -537,8 +569,9 @@ static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_
 {
         uint64_t dead_ms = n->status == FAILOVER_PEER_DEAD ? now_ms - n->died_ms : 0;
 
-        if ((!n->n_candidacies && !n->owns_vips && !failover_peer_may_be_alive(n, now_ms)) || n->n_macs == 0 ||
-                n->phase != FAILOVER_LIVENESS_IDLE || n->status == FAILOVER_PEER_LEFT || failover_peer_is_up(d, n))
+        if ((!n->n_candidacies && !n->owns_vips && !failover_peer_may_be_alive(n, now_ms)) ||
+                n->n_macs == 0 || n->phase != FAILOVER_LIVENESS_IDLE || n->status == FAILOVER_PEER_LEFT ||
+                failover_peer_is_up(d, n))
                 return;
         for (size_t i = 0; now_ms >= n->next_dead_probe_ms && i < d->set->n; i++) {
                 size_t vip = n->dead_probe_cursor++ % d->set->n;
@@ -550,7 +583,9 @@ static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_
                 }
         }
         if (now_ms >= n->next_dead_probe_ms)
-                n->next_dead_probe_ms = now_ms + MIN(MAX(dead_ms / 16, (uint64_t)DEAD_PEER_PROBE_MS), (uint64_t)DEAD_PEER_PROBE_MAX_MS);
+                n->next_dead_probe_ms = now_ms +
+                        MIN(MAX(dead_ms / 16, (uint64_t)DEAD_PEER_PROBE_MS),
+                                (uint64_t)DEAD_PEER_PROBE_MAX_MS);
         d->due_ms = MIN(d->due_ms, n->next_dead_probe_ms);
 }
 
@@ -627,5 +662,6 @@ bool failover_get_flags(struct failover *d, struct failover_flags *ret)
         *ret = d->reported_flags = (struct failover_flags){ .in_failback_delay = d->in_failback_delay,
                 .leaving = d->leaving || d->set == &empty_set, /* for the others it is the same */
                 .ineligible = d->set->node_ineligible };
-        return ret->in_failback_delay != was.in_failback_delay || ret->leaving != was.leaving || ret->ineligible != was.ineligible;
+        return ret->in_failback_delay != was.in_failback_delay || ret->leaving != was.leaving ||
+                ret->ineligible != was.ineligible;
 }

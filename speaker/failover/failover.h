@@ -45,7 +45,7 @@
 #define FAILOVER_LIVENESS_PROBES 5
 /* Interval between the probes that check whether an owner is still on the LAN. */
 #define FAILOVER_LIVENESS_GAP_MS 25
-#define FAILOVER_REPLY_WAIT_MS    40 /* Time to wait for a reply after the last probe. */
+#define FAILOVER_REPLY_WAIT_MS   40 /* Time to wait for a reply after the last probe. */
 /* Number of missed pings that a takeover requires in addition to unanswered probes. */
 #define FAILOVER_MISSED_PINGS 3
 /* A blocked takeover proceeds if the owner has not answered probes for this long. */
@@ -77,7 +77,12 @@ static inline bool failover_state_answers(enum failover_state s)
 }
 
 /* A peer's status in memberlist. A suspect member counts as alive. */
-enum failover_peer_status { FAILOVER_PEER_UNKNOWN, FAILOVER_PEER_ALIVE, FAILOVER_PEER_DEAD, FAILOVER_PEER_LEFT };
+enum failover_peer_status {
+        FAILOVER_PEER_UNKNOWN,
+        FAILOVER_PEER_ALIVE,
+        FAILOVER_PEER_DEAD,
+        FAILOVER_PEER_LEFT
+};
 
 enum failover_cause {
         FAILOVER_CAUSE_FIRST_USE, /* Acquired: the VIP had no owner. */
@@ -130,7 +135,11 @@ struct failover_event {
         uint32_t handover_ms;
 };
 
-enum failover_policy { FAILOVER_POLICY_DEFEND, FAILOVER_POLICY_YIELD, FAILOVER_POLICY_WARN }; /* The values of --conflict-policy. */
+enum failover_policy {
+        FAILOVER_POLICY_DEFEND,
+        FAILOVER_POLICY_YIELD,
+        FAILOVER_POLICY_WARN
+}; /* The values of --conflict-policy. */
 
 struct failover_conf { /* Copied by failover_new(). */
         const char *node;
@@ -174,11 +183,12 @@ void failover_drop_vip(struct failover *d, size_t vip, uint64_t now_ms);
 void failover_finish_partial(struct failover *d);
 /* Records a node's memberlist status. Takes ownership of @meta, which must be releasable with free(); NULL
  * keeps the previous metadata. Returns 0 or -ENOMEM. */
-int failover_update_peer(struct failover *d, const char *node, enum failover_peer_status status, struct node_meta *meta,
-        uint64_t now_ms) MUST_CHECK;
+int failover_update_peer(struct failover *d, const char *node, enum failover_peer_status status,
+        struct node_meta *meta, uint64_t now_ms) MUST_CHECK;
 /* Records the MAC addresses of a peer that does not advertise its own links; does nothing for other peers.
  * The addresses are remembered after the peer dies. Returns 0, or -ENOMEM with nothing changed. */
-int failover_set_peer_macs(struct failover *d, const char *node, const uint8_t (*macs)[6], size_t n) MUST_CHECK;
+int failover_set_peer_macs(
+        struct failover *d, const char *node, const uint8_t (*macs)[6], size_t n) MUST_CHECK;
 /* Reports that @node did not answer a ping. */
 void failover_on_ping_missed(struct failover *d, const char *node, unsigned in_a_row, uint64_t now_ms);
 /* Reports that @node answered a ping after missing at least one. */
@@ -218,7 +228,8 @@ enum failover_state failover_get_state(const struct failover *d, size_t vip);
  * MAC addresses of legacy speakers are known. While a legacy speaker is alive, or if memberlist is disabled,
  * @mac therefore counts as foreign only if it still claims the VIP after all speakers have had time to learn
  * the new owner. */
-bool failover_is_foreign_host(const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
+bool failover_is_foreign_host(
+        const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
 /* Stores in @names up to @max peers to ping at a high rate: owners that this node would succeed, and peers
  * that are considered dead. Returns true if the list has changed since the last call. */
 bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t max, size_t *ret_n);

@@ -68,8 +68,9 @@ size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_met
                 count += len > 0;
                 truncated |= len == 0 && has_carrier(&m->links[i]);
         }
-        out[FLAGS_AT] = (uint8_t)((m->in_failback_delay ? FLAG_FAILBACK_DELAY : 0) | (m->leaving ? FLAG_LEAVING : 0) |
-                (truncated || m->truncated ? FLAG_TRUNCATED : 0) | (m->ineligible ? FLAG_INELIGIBLE : 0));
+        out[FLAGS_AT] = (uint8_t)((m->in_failback_delay ? FLAG_FAILBACK_DELAY : 0) |
+                (m->leaving ? FLAG_LEAVING : 0) | (truncated || m->truncated ? FLAG_TRUNCATED : 0) |
+                (m->ineligible ? FLAG_INELIGIBLE : 0));
         out[COUNT_AT] = (uint8_t)count;
         return n;
 }
@@ -122,7 +123,9 @@ static struct ip_prefix decode_prefix(struct node_meta_reader *r)
 static struct node_meta_link decode_link(struct node_meta_reader *r, struct ip_prefix *subnets)
 {
         uint8_t flags = take_byte(r);
-        struct node_meta_link l = { .up = flags & LINK_UP, .dampened = flags & LINK_DAMPENED, .subnets = subnets };
+        struct node_meta_link l = {
+                .up = flags & LINK_UP, .dampened = flags & LINK_DAMPENED, .subnets = subnets
+        };
         const uint8_t *mac = take(r, 6), *name;
         uint8_t len = take_byte(r);
 
@@ -205,8 +208,8 @@ static bool is_named(const char *name, const char *const *names, size_t n)
         return n == 0;
 }
 
-static enum node_meta_reach best_link(
-        const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n, bool with_dampened)
+static enum node_meta_reach best_link(const struct node_meta *m, const struct ip *ip,
+        const char *const *interfaces, size_t n, bool with_dampened)
 {
         enum node_meta_reach best = NODE_META_UNREACHABLE;
 
@@ -225,12 +228,14 @@ static enum node_meta_reach best_link(
         return best;
 }
 
-enum node_meta_reach node_meta_reachability(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+enum node_meta_reach node_meta_reachability(
+        const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         return best_link(m, ip, interfaces, n, false);
 }
 
-enum node_meta_reach node_meta_reachability_with_dampened(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+enum node_meta_reach node_meta_reachability_with_dampened(
+        const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         return best_link(m, ip, interfaces, n, true);
 }
@@ -246,7 +251,8 @@ static bool links_share_subnet(const struct node_meta_link *l, const struct node
         return false;
 }
 
-bool node_meta_shares_subnet(const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other)
+bool node_meta_shares_subnet(
+        const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other)
 {
         for (size_t i = 0; i < m->n_links; i++)
                 for (size_t k = 0; k < other->n_links; k++)

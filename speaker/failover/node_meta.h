@@ -44,14 +44,16 @@ size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_met
  * allocation fails. */
 struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n) MUST_CHECK;
 
-bool node_meta_is_native(const uint8_t *bytes, size_t n); /* True if the bytes start with metallb-c's header. */
+bool node_meta_is_native(
+        const uint8_t *bytes, size_t n); /* True if the bytes start with metallb-c's header. */
 /* Returns a hash that changes when the encoded links change. */
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n);
 
 /* True if frames that node @m sends on @interfaces (all interfaces if @n is 0) reach node @other. That
  * requires an up or dampened link in the same subnet on both nodes. Link-local subnets do not count, because
  * every link has fe80:: (RFC 4291 section 2.5.6). False if either node advertises no links. */
-bool node_meta_shares_subnet(const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other);
+bool node_meta_shares_subnet(
+        const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other);
 
 /* How well a node can announce an IP address on a given list of interfaces, where an empty list means all
  * interfaces. Ordered from worst to best. */
@@ -60,6 +62,8 @@ enum node_meta_reach {
         NODE_META_OFF_SUBNET, /* An interface is up, but none that is up has a subnet containing the address. */
         NODE_META_REACHABLE,
 };
-enum node_meta_reach node_meta_reachability(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
+enum node_meta_reach node_meta_reachability(
+        const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
 /* Like node_meta_reachability(), but counts dampened links as up. */
-enum node_meta_reach node_meta_reachability_with_dampened(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
+enum node_meta_reach node_meta_reachability_with_dampened(
+        const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -52,7 +52,8 @@ void failover_peer_update_macs_unknown(struct failover *d, struct failover_peer 
         d->n_macs_unknown = d->n_macs_unknown - was + n->macs_unknown;
 }
 
-static void add_mac(struct failover *d, struct failover_peer *n, struct failover_peer_mac *at, const uint8_t mac[static 6])
+static void add_mac(struct failover *d, struct failover_peer *n, struct failover_peer_mac *at,
+        const uint8_t mac[static 6])
 {
         struct failover_peer_mac *known;
 

@@ -8,28 +8,28 @@
 
 #include "speaker/failover/internal.h"
 
-#define RETRY_MS       UINT64_C(5)
-#define RETRY_MAX_MS   UINT64_C(250)
-#define PAUSE_MS       300 /* for a better placed rival who asks for the same */
-#define UNICAST_PROBE_GAP_MS    200
-#define LATE_REPLY_MS      60 /* answers to the last broadcast question still come in */
-#define BLOCKED_CHECK_MS  1000 /* a member answers for it, ... */
-#define BLOCKED_FIRST_MS  250 /* ... and holds that began a moment ago often end as soon */
-#define BLOCKED_APART_MS  300 /* two who hold the same for each other */
-#define BLOCKED_SOON_MS   100 /* it may have been old news */
-#define FOREIGN_CHECK_MS    5000
-#define LEGACY_PROBES    2 /* one of MetalLB's is silent after so many questions ... */
-#define LEGACY_GAP_MS  8 /* ... of which each has so long */
-#define DISPUTE_MS     5000
-#define YIELD_SOON_MS  100 /* between questions, for a moment ... */
-#define YIELD_PROBE_MS   400 /* ... and of many less often: */
-#define YIELD_EACH_MS  5
-#define YIELD_PROBES_PER_REPLY   8 /* questions of ours for one answer to it, that its hold can end */
-#define YIELD_MAX_MS   5000 /* for a successor that could not be heard */
-#define DEFEND_MS       10000
-#define DEFEND_AGAIN_MS 300
-#define TIE_BREAK_MS      2000
-#define FRESH_MS       850 /* after taking, others' announcements are old news: three FIGHT_AGAIN_MS */
+#define RETRY_MS               UINT64_C(5)
+#define RETRY_MAX_MS           UINT64_C(250)
+#define PAUSE_MS               300 /* for a better placed rival who asks for the same */
+#define UNICAST_PROBE_GAP_MS   200
+#define LATE_REPLY_MS          60 /* answers to the last broadcast question still come in */
+#define BLOCKED_CHECK_MS       1000 /* a member answers for it, ... */
+#define BLOCKED_FIRST_MS       250 /* ... and holds that began a moment ago often end as soon */
+#define BLOCKED_APART_MS       300 /* two who hold the same for each other */
+#define BLOCKED_SOON_MS        100 /* it may have been old news */
+#define FOREIGN_CHECK_MS       5000
+#define LEGACY_PROBES          2 /* one of MetalLB's is silent after so many questions ... */
+#define LEGACY_GAP_MS          8 /* ... of which each has so long */
+#define DISPUTE_MS             5000
+#define YIELD_SOON_MS          100 /* between questions, for a moment ... */
+#define YIELD_PROBE_MS         400 /* ... and of many less often: */
+#define YIELD_EACH_MS          5
+#define YIELD_PROBES_PER_REPLY 8 /* questions of ours for one answer to it, that its hold can end */
+#define YIELD_MAX_MS           5000 /* for a successor that could not be heard */
+#define DEFEND_MS              10000
+#define DEFEND_AGAIN_MS        300
+#define TIE_BREAK_MS           2000
+#define FRESH_MS               850 /* after taking, others' announcements are old news: three FIGHT_AGAIN_MS */
 
 bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uint64_t now_ms)
 {
@@ -74,22 +74,23 @@ static bool shares_subnet(const struct failover *d, size_t vip, const struct fai
 }
 
 /* How well it can announce the address. NODE_META_UNREACHABLE: not at all, or it does not tell. */
-static enum node_meta_reach peer_reachability(const struct failover *d, size_t vip, const struct failover_peer *n)
+static enum node_meta_reach peer_reachability(
+        const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         const struct desired_vip *v = &d->set->vips[vip];
         size_t rank = failover_rank(d, vip, n);
 
         if (rank == SIZE_MAX || !n->meta || !n->meta->native || n->meta->truncated)
                 return NODE_META_UNREACHABLE;
-        return node_meta_reachability(
-                n->meta, &v->ip, v->candidates->entries[rank].interfaces, v->candidates->entries[rank].n_interfaces);
+        return node_meta_reachability(n->meta, &v->ip, v->candidates->entries[rank].interfaces,
+                v->candidates->entries[rank].n_interfaces);
 }
 
 /* It is on the address's LAN and we are not: from silence where we ask follows nothing. */
 static bool is_far(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        return peer_reachability(d, vip, n) == NODE_META_REACHABLE && peer_reachability(d, vip, d->self) == NODE_META_OFF_SUBNET &&
-                !shares_subnet(d, vip, n);
+        return peer_reachability(d, vip, n) == NODE_META_REACHABLE &&
+                peer_reachability(d, vip, d->self) == NODE_META_OFF_SUBNET && !shares_subnet(d, vip, n);
 }
 
 /* The address would be ours if @n were gone. */
@@ -138,7 +139,8 @@ static void declare_down(struct failover *d, struct failover_peer *n)
 /* One of MetalLB's has said good-bye: it answers until its process has ended, and is asked often, since that is soon. */
 static bool is_ending(const struct failover *d, const struct failover_peer *n, uint64_t now_ms)
 {
-        return n->status == FAILOVER_PEER_LEFT && failover_peer_is_legacy(d, n) && now_ms - n->died_ms < MOVE_MS;
+        return n->status == FAILOVER_PEER_LEFT && failover_peer_is_legacy(d, n) &&
+                now_ms - n->died_ms < MOVE_MS;
 }
 
 static void tick_liveness_probing(struct failover *d, struct failover_peer *n, uint64_t now_ms)
@@ -148,7 +150,8 @@ static void tick_liveness_probing(struct failover *d, struct failover_peer *n, u
 
         if (now_ms < n->next_ms)
                 return;
-        if (n->probes_sent >= n_probes && (n->status != FAILOVER_PEER_ALIVE || n->missed >= FAILOVER_MISSED_PINGS)) {
+        if (n->probes_sent >= n_probes &&
+                (n->status != FAILOVER_PEER_ALIVE || n->missed >= FAILOVER_MISSED_PINGS)) {
                 declare_down(d, n);
                 return;
         }
@@ -158,13 +161,17 @@ static void tick_liveness_probing(struct failover *d, struct failover_peer *n, u
                         return;
                 }
         n->probes_sent++;
-        n->next_ms = now_ms + (ending ? LEGACY_GAP_MS : n->probes_sent >= n_probes ? FAILOVER_REPLY_WAIT_MS : FAILOVER_LIVENESS_GAP_MS);
+        n->next_ms = now_ms +
+                (ending                                      ? LEGACY_GAP_MS
+                                : n->probes_sent >= n_probes ? FAILOVER_REPLY_WAIT_MS
+                                                             : FAILOVER_LIVENESS_GAP_MS);
 }
 
 /* One lost ping is no news. */
 static void report_blocked(struct failover *d, struct failover_peer *n, size_t vip, uint64_t now_ms)
 {
-        if (n->block_reported || (n->status == FAILOVER_PEER_ALIVE && n->missed < FAILOVER_MISSED_PINGS) || is_ending(d, n, now_ms))
+        if (n->block_reported || (n->status == FAILOVER_PEER_ALIVE && n->missed < FAILOVER_MISSED_PINGS) ||
+                is_ending(d, n, now_ms))
                 return;
         n->block_reported = true;
         d->blocked_changed = true;
@@ -177,7 +184,8 @@ static void tick_liveness_answered(struct failover *d, struct failover_peer *n, 
         /* A hold that has just begun may be of a link that was back for a moment, and not of gossip that is cut. */
         uint64_t haste = n->answered_ms - n->started_ms < FAILOVER_BLOCK_TIMEOUT_MS ? 2 : 1;
 
-        if (now_ms - n->answered_ms >= (ending ? LEGACY_PROBES * LEGACY_GAP_MS : FAILOVER_BLOCK_TIMEOUT_MS / haste)) {
+        if (now_ms - n->answered_ms >=
+                (ending ? LEGACY_PROBES * LEGACY_GAP_MS : FAILOVER_BLOCK_TIMEOUT_MS / haste)) {
                 declare_down(d, n);
                 return;
         }
@@ -191,7 +199,8 @@ static void tick_liveness_answered(struct failover *d, struct failover_peer *n, 
 
 void failover_liveness_tick(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
-        if (n == d->self || n->down || !d->conf.use_memberlist || (n->status == FAILOVER_PEER_ALIVE && n->missed == 0))
+        if (n == d->self || n->down || !d->conf.use_memberlist ||
+                (n->status == FAILOVER_PEER_ALIVE && n->missed == 0))
                 return;
         choose_sample_vips(d, n);
         if (n->n_sample_vips == 0) {
@@ -241,21 +250,27 @@ void failover_liveness_answered(
 /* One of MetalLB's answers for what is ours, and we have had no reason so far to think that it will not cease. */
 static bool waits_for_legacy_owner(const struct failover *d, const struct failover_vip *p)
 {
-        return p->state == FAILOVER_BLOCKED && !p->reported && p->owner && failover_peer_is_legacy(d, p->owner);
+        return p->state == FAILOVER_BLOCKED && !p->reported && p->owner &&
+                failover_peer_is_legacy(d, p->owner);
 }
 
-void failover_vip_block(
-        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], bool report, uint64_t now_ms)
+void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6],
+        bool report, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
-        bool member = by || failover_has_new_peer_without_macs(d, now_ms), reported = p->state == FAILOVER_BLOCKED && p->reported;
+        bool member = by || failover_has_new_peer_without_macs(d, now_ms),
+             reported = p->state == FAILOVER_BLOCKED && p->reported;
         uint64_t check_ms, pause;
 
         if (p->state == FAILOVER_RECHECKING) /* for the others it was ours until now */
-                failover_vip_lose(d, vip, member || !d->conf.use_memberlist ? FAILOVER_CAUSE_PEER_CONFLICT : FAILOVER_CAUSE_FOREIGN_HOST, by, now_ms);
+                failover_vip_lose(d, vip,
+                        member || !d->conf.use_memberlist ? FAILOVER_CAUSE_PEER_CONFLICT
+                                                          : FAILOVER_CAUSE_FOREIGN_HOST,
+                        by, now_ms);
         if (p->state != FAILOVER_BLOCKED)
                 p->blocked_since_ms = now_ms;
-        check_ms = MIN(MAX((now_ms - p->blocked_since_ms) / 2, (uint64_t)BLOCKED_FIRST_MS), (uint64_t)BLOCKED_CHECK_MS);
+        check_ms = MIN(MAX((now_ms - p->blocked_since_ms) / 2, (uint64_t)BLOCKED_FIRST_MS),
+                (uint64_t)BLOCKED_CHECK_MS);
         d->blocked_changed |= memcmp(p->mac, mac, sizeof(p->mac)) != 0;
         memcpy(p->mac, mac, sizeof(p->mac));
         failover_vip_set_state(d, vip, FAILOVER_BLOCKED, now_ms);
@@ -277,8 +292,8 @@ void failover_vip_block(
                 pause += BLOCKED_APART_MS;
         failover_vip_wait(d, vip, now_ms + pause);
         if (report && !reported)
-                failover_emit_event(d, vip, member ? FAILOVER_EVENT_BLOCKED : FAILOVER_EVENT_CONFLICT, member ? FAILOVER_CAUSE_PEER_CONFLICT : FAILOVER_CAUSE_FOREIGN_HOST, by,
-                        mac);
+                failover_emit_event(d, vip, member ? FAILOVER_EVENT_BLOCKED : FAILOVER_EVENT_CONFLICT,
+                        member ? FAILOVER_CAUSE_PEER_CONFLICT : FAILOVER_CAUSE_FOREIGN_HOST, by, mac);
 }
 
 void failover_vip_fast_ping_blocker(struct failover *d, size_t vip)
@@ -315,7 +330,8 @@ void failover_on_peer_macs_learned(struct failover *d, struct failover_peer *n)
 }
 
 /* Asks @times, @gap apart, and says whether all of it passed in silence. */
-static bool probes_went_unanswered(struct failover *d, size_t vip, unsigned times, uint32_t gap, uint64_t now_ms)
+static bool probes_went_unanswered(
+        struct failover *d, size_t vip, unsigned times, uint32_t gap, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
 
@@ -347,7 +363,8 @@ static void tick_probing(struct failover *d, size_t vip, uint64_t now_ms)
         if (!d->set->vips[vip].probe_first && failover_legacy_owner(d, vip)
                         ? legacy_owner_stopped(d, vip, now_ms)
                         : probes_went_unanswered(d, vip, probes, d->conf.probe_gap_ms, now_ms))
-                failover_vip_acquire(d, vip, h && h != d->self ? FAILOVER_CAUSE_HANDOVER : FAILOVER_CAUSE_FIRST_USE, now_ms);
+                failover_vip_acquire(d, vip,
+                        h && h != d->self ? FAILOVER_CAUSE_HANDOVER : FAILOVER_CAUSE_FIRST_USE, now_ms);
 }
 
 /* A rival was shown that it is ours. As long as we have only just taken it, it may need a moment. */
@@ -385,7 +402,8 @@ static void tick_yielding(struct failover *d, size_t vip, uint64_t now_ms)
                         return;
                 }
                 if (!p->reported)
-                        failover_emit_event(d, vip, FAILOVER_EVENT_HANDOVER_DELAYED, FAILOVER_CAUSE_PEER_ELECTED, first, NULL);
+                        failover_emit_event(d, vip, FAILOVER_EVENT_HANDOVER_DELAYED,
+                                FAILOVER_CAUSE_PEER_ELECTED, first, NULL);
                 p->reported = true;
                 p->may_reply_to_successor |= p->probes_sent++ % YIELD_PROBES_PER_REPLY == 0;
         }
@@ -407,13 +425,16 @@ void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms)
                 if (waits_for_legacy_owner(d, p)) {
                         if (legacy_owner_stopped(d, vip, now_ms))
                                 failover_vip_acquire(d, vip, FAILOVER_CAUSE_HANDOVER, now_ms);
-                } else if (probes_went_unanswered(d, vip, FAILOVER_LIVENESS_PROBES, FAILOVER_PROBE_GAP_MS, now_ms))
+                } else if (probes_went_unanswered(
+                                   d, vip, FAILOVER_LIVENESS_PROBES, FAILOVER_PROBE_GAP_MS, now_ms))
                         failover_vip_acquire(d, vip, FAILOVER_CAUSE_UNBLOCKED, now_ms);
                 break;
         case FAILOVER_RECHECKING:
-                if (probes_went_unanswered(d, vip, FAILOVER_CONFLICT_PROBES, FAILOVER_REPLY_WAIT_MS, now_ms)) {
+                if (probes_went_unanswered(
+                            d, vip, FAILOVER_CONFLICT_PROBES, FAILOVER_REPLY_WAIT_MS, now_ms)) {
                         failover_vip_set_state(d, vip, FAILOVER_ACTIVE, now_ms);
-                        failover_emit_event(d, vip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_RESUMED, NULL, NULL);
+                        failover_emit_event(
+                                d, vip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_RESUMED, NULL, NULL);
                         failover_vip_evaluate(d, vip, now_ms);
                 }
                 break;
@@ -432,7 +453,8 @@ void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms)
 void failover_announce_to(struct failover *d, const struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++)
-                if (d->vips[i].state == FAILOVER_ACTIVE && (failover_rank(d, i, n) != SIZE_MAX || !n->n_candidacies))
+                if (d->vips[i].state == FAILOVER_ACTIVE &&
+                        (failover_rank(d, i, n) != SIZE_MAX || !n->n_candidacies))
                         d->conf.announce(d->conf.ctx, i);
 }
 
@@ -447,7 +469,8 @@ static void on_foreign_conflict(struct failover *d, size_t vip, const uint8_t ma
                 return;
         }
         memcpy(p->foreign_mac, mac, sizeof(p->foreign_mac));
-        if (d->conf.policy == FAILOVER_POLICY_DEFEND && (p->foreign_defended_ms == 0 || now_ms - p->foreign_defended_ms >= DEFEND_MS)) {
+        if (d->conf.policy == FAILOVER_POLICY_DEFEND &&
+                (p->foreign_defended_ms == 0 || now_ms - p->foreign_defended_ms >= DEFEND_MS)) {
                 p->foreign_defended_ms = now_ms;
                 d->conf.announce(d->conf.ctx, vip);
         }
@@ -459,7 +482,8 @@ static void on_foreign_conflict(struct failover *d, size_t vip, const uint8_t ma
 
 /* The ends of lines are not kept: of two that do not know which of them is before the other, one must know it all the same.
  * Not for long: we may be a stranger to it. */
-static bool wins_tie_break(const struct failover *d, size_t vip, const struct failover_peer *by, uint64_t now_ms)
+static bool wins_tie_break(
+        const struct failover *d, size_t vip, const struct failover_peer *by, uint64_t now_ms)
 {
         return by && now_ms - by->announced_to_ms < TIE_BREAK_MS && failover_rank(d, vip, by) == SIZE_MAX &&
                 strcmp(d->self->name, by->name) < 0;
@@ -475,7 +499,8 @@ static void meet(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 }
 
 /* A member (@by NULL: one of MetalLB's, we do not know which) announces what we own. */
-static void on_peer_conflict(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
+static void on_peer_conflict(struct failover *d, size_t vip, struct failover_peer *by,
+        const uint8_t mac[static 6], uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
         bool better = by && failover_outranks_self(d, vip, by);
@@ -527,20 +552,22 @@ static bool is_new(const struct failover_vip *p, uint64_t now_ms)
  * and does not know yet that it is ours. */
 static bool may_explain(const struct failover *d, const struct failover_vip *p, uint64_t now_ms)
 {
-        return failover_has_new_peer_without_macs(d, now_ms) || (!d->conf.use_memberlist && is_new(p, now_ms));
+        return failover_has_new_peer_without_macs(d, now_ms) ||
+                (!d->conf.use_memberlist && is_new(p, now_ms));
 }
 
 /* We asked, before using it for the first time or after a stall, and somebody has it. */
-static void found_taken(
-        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
+static void found_taken(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6],
+        uint64_t now_ms)
 {
         const struct failover_vip *p = &d->vips[vip];
         bool stalled = p->state == FAILOVER_RECHECKING, new = is_new(p, now_ms);
         struct failover_peer *legacy = by ? by
-                : new            ? failover_legacy_owner(d, vip)
-                                 : NULL; /* not all of its MACs are known */
+                : new                     ? failover_legacy_owner(d, vip)
+                                          : NULL; /* not all of its MACs are known */
 
-        if (stalled && !by && memcmp(p->foreign_mac, mac, sizeof(p->foreign_mac)) == 0 && !failover_has_new_peer_without_macs(d, now_ms))
+        if (stalled && !by && memcmp(p->foreign_mac, mac, sizeof(p->foreign_mac)) == 0 &&
+                !failover_has_new_peer_without_macs(d, now_ms))
                 return; /* it was ours all the same before; one that we have not met may be a new node */
         if (d->set->vips[vip].probe_first) { /* what we know is old: whoever has it knows better */
                 failover_vip_block(d, vip, by, mac, true, now_ms);
@@ -559,7 +586,8 @@ static void found_taken(
                 }
                 if (d->conf.policy == FAILOVER_POLICY_WARN) {
                         failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms);
-                        failover_emit_event(d, vip, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, NULL, mac);
+                        failover_emit_event(
+                                d, vip, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, NULL, mac);
                 } else {
                         failover_vip_block(d, vip, NULL, mac, true, now_ms);
                 }
@@ -573,8 +601,8 @@ static void found_taken(
 }
 
 /* Whoever it is: the owner that we think gone, another member that was quicker, or a stranger. */
-static void on_claim_while_backup(
-        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
+static void on_claim_while_backup(struct failover *d, size_t vip, struct failover_peer *by,
+        const uint8_t mac[static 6], uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
         struct failover_peer *h = p->owner;
@@ -587,7 +615,8 @@ static void on_claim_while_backup(
         if (by && by == h && failover_peer_is_up(d, h))
                 return; /* it has come back just now, and gives it away */
         if (by &&
-                !failover_peer_is_up(d, by)) { /* the ring has not told yet that it is there, or takes it for dead */
+                !failover_peer_is_up(
+                        d, by)) { /* the ring has not told yet that it is there, or takes it for dead */
                 failover_vip_set_owner(p, by);
                 p->owner_answers = true;
                 d->dirty = true;
@@ -616,12 +645,14 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
         struct failover_vip *p = &d->vips[vip];
         struct failover_peer *by;
 
-        if (p->state == FAILOVER_BACKUP && !p->owner_answers && (!p->owner || p->owner->phase == FAILOVER_LIVENESS_IDLE)) {
+        if (p->state == FAILOVER_BACKUP && !p->owner_answers &&
+                (!p->owner || p->owner->phase == FAILOVER_LIVENESS_IDLE)) {
                 correct_owner(d, vip, mac); /* else it is none of our business */
                 return;
         }
         by = failover_peer_by_mac(d, mac);
-        if (p->state == FAILOVER_BACKUP && p->owner_answers && by && by == failover_best_candidate(d, vip, NULL)) { /* it has it now */
+        if (p->state == FAILOVER_BACKUP && p->owner_answers && by &&
+                by == failover_best_candidate(d, vip, NULL)) { /* it has it now */
                 failover_vip_set_owner(p, by);
                 return;
         }
@@ -636,7 +667,8 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
                 break;
         case FAILOVER_YIELDING:
                 d->handover_ms = (uint32_t)MIN(now_ms - p->since_ms, (uint64_t)UINT32_MAX - 1);
-                failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by ? by : failover_best_candidate(d, vip, NULL), now_ms);
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED,
+                        by ? by : failover_best_candidate(d, vip, NULL), now_ms);
                 d->handover_ms = UINT32_MAX;
                 break;
         case FAILOVER_PROBING:
@@ -665,9 +697,11 @@ void failover_on_request(struct failover *d, size_t vip, const uint8_t mac[stati
 {
         struct failover_vip *p = &d->vips[vip];
         struct failover_peer *by, *h = p->owner;
-        bool checking_owner = h && h->phase == FAILOVER_LIVENESS_PROBING && concerns(d, vip, h); /* our share of its addresses */
+        bool checking_owner = h && h->phase == FAILOVER_LIVENESS_PROBING &&
+                concerns(d, vip, h); /* our share of its addresses */
 
-        if (p->may_reply_to_successor && failover_peer_by_mac(d, mac) == failover_best_candidate(d, vip, NULL))
+        if (p->may_reply_to_successor &&
+                failover_peer_by_mac(d, mac) == failover_best_candidate(d, vip, NULL))
                 p->may_reply_to_successor = false;
         if (p->state != FAILOVER_PROBING && !checking_owner) /* whoever asks, it is a question */
                 return;

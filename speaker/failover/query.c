@@ -28,18 +28,22 @@ static bool legacy_speaker_may_be_alive(const struct failover *d, uint64_t now_m
         if (!d->conf.use_memberlist)
                 return true;
         for (const struct failover_peer *n = d->peers; n; n = n->hh.next)
-                if (failover_peer_is_legacy(d, n) && (failover_peer_is_up(d, n) || now_ms - n->died_ms < MOVE_MS))
+                if (failover_peer_is_legacy(d, n) &&
+                        (failover_peer_is_up(d, n) || now_ms - n->died_ms < MOVE_MS))
                         return true;
         return false;
 }
 
-bool failover_is_foreign_host(const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+bool failover_is_foreign_host(
+        const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
         const struct failover_vip *p = &d->vips[vip];
 
-        if (p->state != FAILOVER_ACTIVE || failover_peer_by_mac(d, mac) || failover_has_new_peer_without_macs(d, now_ms))
+        if (p->state != FAILOVER_ACTIVE || failover_peer_by_mac(d, mac) ||
+                failover_has_new_peer_without_macs(d, now_ms))
                 return false;
-        return (failover_vip_is_doubted(p, now_ms) && now_ms - p->doubted_ms >= MOVE_MS) || !legacy_speaker_may_be_alive(d, now_ms);
+        return (failover_vip_is_doubted(p, now_ms) && now_ms - p->doubted_ms >= MOVE_MS) ||
+                !legacy_speaker_may_be_alive(d, now_ms);
 }
 
 bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t max, size_t *ret_n)
@@ -68,7 +72,9 @@ size_t failover_get_successors(struct failover *d, const char **names, size_t ma
         size_t n = 0;
 
         for (size_t i = 0; i < d->set->n; i++) {
-                struct failover_peer *successor = failover_state_answers(d->vips[i].state) ? failover_best_candidate(d, i, d->self) : NULL;
+                struct failover_peer *successor = failover_state_answers(d->vips[i].state)
+                        ? failover_best_candidate(d, i, d->self)
+                        : NULL;
 
                 if (!successor || successor->is_successor || n >= max)
                         continue;

@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NEVER     UINT64_MAX
-#define PROBES_PER_TEST      3
+#define NEVER           UINT64_MAX
+#define PROBES_PER_TEST 3
 #define PROBE_GAP_MS    400 /* Interval between probes, and the time to wait for replies to the last probe. */
-#define STEP_MS   100 /* Minimum interval between steps. With many VIPs, each step starts several tests. */
-#define CONFIRM_MS  3000 /* Delay before the test that confirms a first failure. */
-#define RETEST_MS 15000 /* Delay between further tests of a failing VIP. */
+#define STEP_MS         100 /* Minimum interval between steps. With many VIPs, each step starts several tests. */
+#define CONFIRM_MS      3000 /* Delay before the test that confirms a first failure. */
+#define RETEST_MS       15000 /* Delay between further tests of a failing VIP. */
 
 struct selftest_probe { /* One test in progress. */
         struct ip ip;
@@ -90,7 +90,8 @@ static struct selftest_failure_slot *failure_new(struct selftest *t)
         return NULL;
 }
 
-static void record_failure(struct selftest *t, const struct selftest_probe *q, enum selftest_result result, uint64_t now_ms)
+static void record_failure(
+        struct selftest *t, const struct selftest_probe *q, enum selftest_result result, uint64_t now_ms)
 {
         struct selftest_failure_slot *f = failure_of(t, &q->ip);
         bool same = f && f->failure.result == result && strcmp(f->failure.node, q->node) == 0 &&
@@ -116,8 +117,8 @@ static void record_failure(struct selftest *t, const struct selftest_probe *q, e
 static void conclude(struct selftest *t, struct selftest_probe *q, uint64_t now_ms)
 {
         enum selftest_result result = !q->other_replied ? q->owner_replied ? SELFTEST_OK : SELFTEST_NO_REPLY
-                : q->owner_replied                    ? SELFTEST_EXTRA_HOST
-                                              : SELFTEST_WRONG_HOST;
+                : q->owner_replied                      ? SELFTEST_EXTRA_HOST
+                                                        : SELFTEST_WRONG_HOST;
 
         t->conf.result(t->conf.ctx, result);
         if (result == SELFTEST_OK)
@@ -180,8 +181,8 @@ static void test_continue(struct selftest *t, struct selftest_probe *q, uint64_t
         }
 }
 
-void selftest_on_reply(
-        struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link, bool from_owner)
+void selftest_on_reply(struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link,
+        bool from_owner)
 {
         for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX && t->n_tests > 0; i++) {
                 struct selftest_probe *q = &t->tests[i];

@@ -23,7 +23,7 @@ struct aes_key { /* The bytes of one of a keyring key's two variants; borrowed f
 static struct aes_key select_variant(const struct keyring_key *key, bool use_sha256)
 {
         return use_sha256 && key->has_sha256 ? (struct aes_key){ key->sha256, sizeof(key->sha256) }
-                                       : (struct aes_key){ key->bytes, key->n };
+                                             : (struct aes_key){ key->bytes, key->n };
 }
 
 static const EVP_CIPHER *cipher_of(struct aes_key f)
@@ -32,8 +32,8 @@ static const EVP_CIPHER *cipher_of(struct aes_key f)
 }
 
 /* Initialises the cipher and passes it the additional authenticated data. */
-static bool init_cipher(
-        EVP_CIPHER_CTX *ctx, struct aes_key f, const uint8_t *nonce, const struct memberlist_aad *aad, int encrypt)
+static bool init_cipher(EVP_CIPHER_CTX *ctx, struct aes_key f, const uint8_t *nonce,
+        const struct memberlist_aad *aad, int encrypt)
 {
         int n;
 
@@ -61,8 +61,9 @@ static void shrink(struct buf *out, size_t len)
                 out->p[len] = '\0';
 }
 
-int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256, const struct memberlist_aad *aad,
-        const uint8_t nonce[static MEMBERLIST_NONCE_LEN], const uint8_t *plain, size_t n)
+int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256,
+        const struct memberlist_aad *aad, const uint8_t nonce[static MEMBERLIST_NONCE_LEN],
+        const uint8_t *plain, size_t n)
 {
         CLEANUP(ctx_freep) EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
         /* A copy of the header, because @aad may point into @out, which moves when it grows. */
@@ -93,8 +94,8 @@ int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_
 
 /* Decrypts @n bytes of ciphertext into @dst, which has room for all of them. Returns 0, -EBADMSG if the key
  * does not match, or -EIO. */
-static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_key f, const struct memberlist_aad *aad,
-        const uint8_t *bytes, size_t n)
+static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_key f,
+        const struct memberlist_aad *aad, const uint8_t *bytes, size_t n)
 {
         const uint8_t *text = bytes + 1 + MEMBERLIST_NONCE_LEN;
         uint8_t tag[MEMBERLIST_TAG_LEN];

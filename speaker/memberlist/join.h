@@ -10,9 +10,9 @@
 #include "common/base/rng.h"
 #include "speaker/memberlist/swim.h"
 
-#define JOIN_SCAN_INTERVAL_MS      1000 /* Interval between checks of whether each peer is still a member. */
-#define JOIN_RETRY_MIN_MS 1000
-#define JOIN_RETRY_MAX_MS 10000
+#define JOIN_SCAN_INTERVAL_MS 1000 /* Interval between checks of whether each peer is still a member. */
+#define JOIN_RETRY_MIN_MS     1000
+#define JOIN_RETRY_MAX_MS     10000
 /* The retry interval grows by this much per listed peer. In a large cluster, some other member is always
  * dialing the same peer. */
 #define JOIN_RETRY_PER_PEER_MS 50

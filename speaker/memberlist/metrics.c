@@ -29,13 +29,14 @@ static const char *const by_reason[] = { "reason", NULL };
 static const char *const by_state[] = { "state", NULL };
 static const char *const by_result[] = { "result", NULL };
 
-static struct metrics_family *family(struct memberlist *g, enum metric_type type, const char *name, const char *help,
-        const char *const *labels)
+static struct metrics_family *family(struct memberlist *g, enum metric_type type, const char *name,
+        const char *help, const char *const *labels)
 {
         return metrics_family(g->metrics.reg, type, name, help, labels, NULL, 0);
 }
 
-static struct series *unlabeled_series(struct memberlist *g, enum metric_type type, const char *name, const char *help)
+static struct series *unlabeled_series(
+        struct memberlist *g, enum metric_type type, const char *name, const char *help)
 {
         return metrics_series(family(g, type, name, help, NULL), (const char *const[]){ NULL });
 }
@@ -89,7 +90,8 @@ void memberlist_metrics_init(struct memberlist *g)
                 "Claims about this member that it contradicted");
         s->conflicts = unlabeled_series(g, METRIC_COUNTER, "metallb_memberlist_conflicts_total",
                 "Messages by which another address claimed a name that is taken");
-        s->probes = unlabeled_series(g, METRIC_COUNTER, "metallb_memberlist_probes_total", "Probes of members");
+        s->probes =
+                unlabeled_series(g, METRIC_COUNTER, "metallb_memberlist_probes_total", "Probes of members");
         s->probe_failures = unlabeled_series(
                 g, METRIC_COUNTER, "metallb_memberlist_probe_failures_total", "Probes that nobody answered");
         s->health = unlabeled_series(g, METRIC_GAUGE, "metallb_memberlist_health_score",
@@ -128,7 +130,8 @@ void memberlist_metrics_sync(struct memberlist *g)
         s->last_synced = c;
 }
 
-void memberlist_metrics_count_message(struct memberlist *g, unsigned direction, const uint8_t *bytes, size_t n)
+void memberlist_metrics_count_message(
+        struct memberlist *g, unsigned direction, const uint8_t *bytes, size_t n)
 {
         if (n > 0 && bytes[0] < MEMBERLIST_N_MSG_TYPES)
                 series_add(g->metrics.messages[direction][bytes[0]], 1);

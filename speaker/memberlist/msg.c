@@ -94,7 +94,8 @@ int memberlist_msg_decode(struct memberlist_msg *ret, const uint8_t *bytes, size
         int r;
 
         if (n > 0 && bytes[0] == MEMBERLIST_MSG_USER) {
-                *ret = (struct memberlist_msg){ .type = MEMBERLIST_MSG_USER, .payload = { bytes + 1, n - 1 } };
+                *ret = (struct memberlist_msg){ .type = MEMBERLIST_MSG_USER,
+                        .payload = { bytes + 1, n - 1 } };
                 return 0;
         }
         r = memberlist_msg_decode_stream(ret, bytes, n, &used);
@@ -238,7 +239,8 @@ int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e)
 }
 
 /* Decodes a struct at the reader's position. The reader advances only on success. */
-static int read_struct(void *ret, const struct memberlist_field *fields, size_t n_fields, struct memberlist_reader *r)
+static int read_struct(
+        void *ret, const struct memberlist_field *fields, size_t n_fields, struct memberlist_reader *r)
 {
         size_t used = 0;
         int rc = memberlist_unpack(ret, fields, n_fields, r->p + r->offset, r->n - r->offset, &used);
@@ -264,7 +266,8 @@ int memberlist_push_pull_decode(struct memberlist_push_pull *ret, struct memberl
 
         if (rc < 0)
                 return rc;
-        if (h.nodes < 0 || h.nodes > MEMBERLIST_NODES_MAX || h.user_len < 0 || h.user_len > MEMBERLIST_PUSH_PULL_MAX)
+        if (h.nodes < 0 || h.nodes > MEMBERLIST_NODES_MAX || h.user_len < 0 ||
+                h.user_len > MEMBERLIST_PUSH_PULL_MAX)
                 return -EBADMSG;
 
         *r = at;

@@ -15,11 +15,11 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-#define MEMBERLIST_META_MAX   512
-#define MEMBERLIST_VSN_LEN    6
-#define MEMBERLIST_PUSH_PULL_MAX  20971520 /* maximum bytes in a push/pull or user message */
-#define MEMBERLIST_NODES_MAX  1048576 /* maximum entries in a push/pull message */
-#define MEMBERLIST_PACKET_MAX 65507 /* maximum bytes in a datagram */
+#define MEMBERLIST_META_MAX      512
+#define MEMBERLIST_VSN_LEN       6
+#define MEMBERLIST_PUSH_PULL_MAX 20971520 /* maximum bytes in a push/pull or user message */
+#define MEMBERLIST_NODES_MAX     1048576 /* maximum entries in a push/pull message */
+#define MEMBERLIST_PACKET_MAX    65507 /* maximum bytes in a datagram */
 
 enum memberlist_msg_type {
         MEMBERLIST_MSG_PING = 0,
@@ -73,9 +73,15 @@ int memberlist_msg_decode(struct memberlist_msg *ret, const uint8_t *bytes, size
 /* Like memberlist_msg_decode(), but reads from the start of a stream and stores the message length in
  * *ret_used. Returns -EAGAIN if more bytes are needed. Does not handle user messages, which have a length
  * header on streams. */
-int memberlist_msg_decode_stream(struct memberlist_msg *ret, const uint8_t *bytes, size_t n, size_t *ret_used) MUST_CHECK;
+int memberlist_msg_decode_stream(
+        struct memberlist_msg *ret, const uint8_t *bytes, size_t n, size_t *ret_used) MUST_CHECK;
 
-enum memberlist_node_state { MEMBERLIST_STATE_ALIVE, MEMBERLIST_STATE_SUSPECT, MEMBERLIST_STATE_DEAD, MEMBERLIST_STATE_LEFT };
+enum memberlist_node_state {
+        MEMBERLIST_STATE_ALIVE,
+        MEMBERLIST_STATE_SUSPECT,
+        MEMBERLIST_STATE_DEAD,
+        MEMBERLIST_STATE_LEFT
+};
 
 struct memberlist_entry { /* The state of one node in a push/pull message. */
         struct memberlist_bytes name, addr, meta;

@@ -74,7 +74,7 @@ static int store_uint(uint8_t *at, enum memberlist_field_type type, const struct
         if (store_number(v,
                     type == MEMBERLIST_FIELD_U8            ? UINT8_MAX
                             : type == MEMBERLIST_FIELD_U16 ? UINT16_MAX
-                                                : UINT32_MAX,
+                                                           : UINT32_MAX,
                     &n) < 0)
                 return -1;
         if (type == MEMBERLIST_FIELD_U8)
@@ -196,8 +196,8 @@ static inline struct value read_root(const struct reading *r)
 #define msgpack_unpack_user            struct reading
 #include <msgpack/unpack_template.h>
 
-int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
-        size_t *ret_used)
+int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes,
+        size_t n, size_t *ret_used)
 {
         struct parser_context p;
         size_t used = 0;

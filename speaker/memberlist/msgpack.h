@@ -34,14 +34,15 @@ struct memberlist_field {
  * stay zero. Unknown keys are skipped, and for a duplicate key the last value wins. Returns 0 and stores the
  * encoded length in *ret_used. Returns -EAGAIN if the input is truncated, or -EBADMSG if it is not such a
  * struct, a number is out of range or there are too many values. On failure *@ret may be partly filled. */
-int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
-        size_t *ret_used) MUST_CHECK;
+int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes,
+        size_t n, size_t *ret_used) MUST_CHECK;
 
 /* These functions append to @out. An allocation failure is recorded in @out; check it with buf_ok(). */
 void memberlist_pack_map(struct buf *out, unsigned n); /* must be followed by @n key/value pairs */
 void memberlist_pack_key(struct buf *out, const char *name);
 void memberlist_pack_str(struct buf *out, struct memberlist_bytes text); /* never writes nil */
-void memberlist_pack_bytes(struct buf *out, struct memberlist_bytes bytes); /* writes nil if bytes.p is NULL */
+void memberlist_pack_bytes(
+        struct buf *out, struct memberlist_bytes bytes); /* writes nil if bytes.p is NULL */
 void memberlist_pack_uint(struct buf *out, uint32_t v);
 /* Encodes like Go's int: values above 127 use the signed formats. */
 void memberlist_pack_int(struct buf *out, int64_t v);

@@ -9,13 +9,13 @@
 #include "speaker/memberlist/crypto.h"
 #include "speaker/memberlist/lzw.h"
 
-#define CRC_LEN        5 /* type byte and CRC-32 */
-#define STREAM_HEADER_LEN    5 /* type byte and length */
-#define COMPOUND_LEN_SIZE 2 /* size of each part's length field in a compound message */
-#define STREAM_ERR_TOO_LARGE   "Remote node state is larger than limit (20971520)"
-#define STREAM_ERR_NOT_ENCRYPTED   "Encryption is configured but remote state is not encrypted"
-#define STREAM_ERR_ENCRYPTED   "Remote state is encrypted and encryption is not configured"
-#define STREAM_ERR_NO_KEY    "No installed keys could decrypt the message"
+#define CRC_LEN                  5 /* type byte and CRC-32 */
+#define STREAM_HEADER_LEN        5 /* type byte and length */
+#define COMPOUND_LEN_SIZE        2 /* size of each part's length field in a compound message */
+#define STREAM_ERR_TOO_LARGE     "Remote node state is larger than limit (20971520)"
+#define STREAM_ERR_NOT_ENCRYPTED "Encryption is configured but remote state is not encrypted"
+#define STREAM_ERR_ENCRYPTED     "Remote state is encrypted and encryption is not configured"
+#define STREAM_ERR_NO_KEY        "No installed keys could decrypt the message"
 
 const char *packet_drop_reason_name(enum packet_drop_reason d)
 {
@@ -118,7 +118,9 @@ static int compress(struct buf *out, const uint8_t *plain, size_t n)
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
         int r = lzw_encode(&lzw, plain, n);
 
-        return r < 0 ? r : memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
+        return r < 0
+                ? r
+                : memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
 }
 
 /* ---- Datagrams ---- */
@@ -152,7 +154,8 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
         }
         put_label(out, c);
         if (encrypts(c))
-                return memberlist_encrypt(out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256, &aad, nonce, plain, n);
+                return memberlist_encrypt(
+                        out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256, &aad, nonce, plain, n);
         buf_add(out, plain, n);
         return buf_ok(out) ? 0 : -ENOMEM;
 }
@@ -163,8 +166,8 @@ static int drop(enum packet_drop_reason *ret_reason, enum packet_drop_reason rea
         return -EBADMSG;
 }
 
-int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes, size_t n,
-        struct buf *scratch, enum packet_drop_reason *ret_reason)
+int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes,
+        size_t n, struct buf *scratch, enum packet_drop_reason *ret_reason)
 {
         struct memberlist_aad aad = { .label = c->label, .n_label = label_len(c) };
         struct memberlist_bytes plain;
@@ -264,8 +267,8 @@ static int walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsign
                 w, bytes + 1, n - 1, depth + 1);
 }
 
-int packet_for_each_message(const uint8_t *plain, size_t n, void (*on_message)(void *ctx, const uint8_t *bytes, size_t n),
-        void *ctx, unsigned *n_malformed)
+int packet_for_each_message(const uint8_t *plain, size_t n,
+        void (*on_message)(void *ctx, const uint8_t *bytes, size_t n), void *ctx, unsigned *n_malformed)
 {
         struct message_walker w = { on_message, ctx, n_malformed, PACKET_PLAIN_MAX };
 
@@ -406,8 +409,8 @@ static int decode_encrypted(struct memberlist_bytes *ret, const struct packet_co
 }
 
 /* Handles an unencrypted stream message. It has no length header, so it must be parsed to find its end. */
-static int decode_unencrypted(struct memberlist_bytes *ret, const struct packet_conf *c, struct packet_stream *s,
-        const uint8_t *bytes, size_t n, const char **ret_error)
+static int decode_unencrypted(struct memberlist_bytes *ret, const struct packet_conf *c,
+        struct packet_stream *s, const uint8_t *bytes, size_t n, const char **ret_error)
 {
         struct memberlist_bytes lzw;
         size_t len = 0;
@@ -428,8 +431,8 @@ static int decode_unencrypted(struct memberlist_bytes *ret, const struct packet_
         return r;
 }
 
-int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c, struct packet_stream *s,
-        const uint8_t *bytes, size_t n, struct buf *scratch, const char **ret_error)
+int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c,
+        struct packet_stream *s, const uint8_t *bytes, size_t n, struct buf *scratch, const char **ret_error)
 {
         struct memberlist_bytes plain = { NULL, 0 };
         size_t used = 0;

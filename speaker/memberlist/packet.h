@@ -10,10 +10,10 @@
 #include "speaker/memberlist/keyring.h"
 #include "speaker/memberlist/msg.h"
 
-#define PACKET_NONCE_LEN 12
-#define PACKET_LABEL_MAX 255
-#define PACKET_PLAIN_MAX (1 << 20) /* maximum decompressed size of a datagram, in bytes */
-#define PACKET_NESTING_MAX   4 /* maximum nesting depth of compound and compress messages */
+#define PACKET_NONCE_LEN   12
+#define PACKET_LABEL_MAX   255
+#define PACKET_PLAIN_MAX   (1 << 20) /* maximum decompressed size of a datagram, in bytes */
+#define PACKET_NESTING_MAX 4 /* maximum nesting depth of compound and compress messages */
 
 struct packet_conf {
         const char *label; /* At most PACKET_LABEL_MAX bytes. NULL or "": no label. */
@@ -46,13 +46,14 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
 /* Removes the label, encryption and CRC layers from a datagram. *ret_plain is never empty and points into
  * @scratch or @bytes. Compress and compound messages are left to packet_for_each_message(). Returns the key
  * variant (0 or more) as memberlist_decrypt() does, -EBADMSG with the reason in *ret_reason, or -ENOMEM. */
-int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes, size_t n,
-        struct buf *scratch, enum packet_drop_reason *ret_reason) MUST_CHECK;
+int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes,
+        size_t n, struct buf *scratch, enum packet_drop_reason *ret_reason) MUST_CHECK;
 /* Calls @on_message for each message in a plaintext datagram, in order, unpacking compound and compress
  * messages. The message bytes are valid only during the call. A malformed part is counted in *n_malformed and
  * skipped. Returns 0 or -ENOMEM. */
-int packet_for_each_message(const uint8_t *plain, size_t n, void (*on_message)(void *ctx, const uint8_t *bytes, size_t n),
-        void *ctx, unsigned *n_malformed) MUST_CHECK;
+int packet_for_each_message(const uint8_t *plain, size_t n,
+        void (*on_message)(void *ctx, const uint8_t *bytes, size_t n), void *ctx,
+        unsigned *n_malformed) MUST_CHECK;
 
 /* Like packet_encode(), for a stream message. The label is included only if @outbound, meaning that this side
  * opened the connection. */
@@ -75,6 +76,7 @@ struct packet_stream { /* Parser state of one stream. Initialise it to zero, exc
  * Returns -EAGAIN if more bytes are needed (never beyond PACKET_STREAM_MAX), -ENOMEM, or -EBADMSG if the
  * stream is rejected. In that case *ret_error is the text for an error reply, or NULL to close without a
  * reply. */
-int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c, struct packet_stream *s,
-        const uint8_t *bytes, size_t n, struct buf *scratch, const char **ret_error) MUST_CHECK;
+int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c,
+        struct packet_stream *s, const uint8_t *bytes, size_t n, struct buf *scratch,
+        const char **ret_error) MUST_CHECK;
 #define PACKET_STREAM_MAX (MEMBERLIST_PUSH_PULL_MAX + 1024)

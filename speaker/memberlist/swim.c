@@ -10,11 +10,11 @@
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define MEMBERS_MAX 20000
-#define STALL_THRESHOLD_MS     20 /* A timer that fires more than this late means that the process stalled. */
-#define STALL_GRACE_MS    50 /* Extension of a ping timeout after a stall, to read pending datagrams first. */
-#define PROTOCOL_MIN   1
-#define PROTOCOL_MAX   5
+#define MEMBERS_MAX        20000
+#define STALL_THRESHOLD_MS 20 /* A timer that fires more than this late means that the process stalled. */
+#define STALL_GRACE_MS     50 /* Extension of a ping timeout after a stall, to read pending datagrams first. */
+#define PROTOCOL_MIN       1
+#define PROTOCOL_MAX       5
 #define PROTOCOL_CURRENT   2
 /* Sequence numbers start at a random value, so a host that did not receive a ping cannot ack it. */
 #define INITIAL_SEQ_MASK 0x3fffffff
@@ -70,9 +70,13 @@ static void fire(struct swim *s, struct swim_timer *t)
         case SWIM_TIMER_PROBE: swim_probe_due(s); break;
         case SWIM_TIMER_GOSSIP: swim_gossip(s); break;
         case SWIM_TIMER_PUSH_PULL: swim_push_pull_due(s); break;
-        case SWIM_TIMER_FAST_PING: swim_fast_ping_due(s, container_of(t, struct swim_fast_ping_target, timer)); break;
+        case SWIM_TIMER_FAST_PING:
+                swim_fast_ping_due(s, container_of(t, struct swim_fast_ping_target, timer));
+                break;
         case SWIM_TIMER_PING: swim_ping_due(s, container_of(t, struct swim_ping, timer)); break;
-        case SWIM_TIMER_SUSPICION: swim_suspicion_due(s, container_of(t, struct swim_suspect_state, timer)); break;
+        case SWIM_TIMER_SUSPICION:
+                swim_suspicion_due(s, container_of(t, struct swim_suspect_state, timer));
+                break;
         }
 }
 
@@ -88,7 +92,8 @@ void swim_tick(struct swim *s, uint64_t now_ms)
                 if (t->kind >= SWIM_TIMER_FIRST_TIMEOUT && late > STALL_THRESHOLD_MS && !t->extended) {
                         swim_timer_arm(s, t,
                                 s->now_ms +
-                                        (t->kind == SWIM_TIMER_SUSPICION ? s->tuning->probe_timeout : STALL_GRACE_MS));
+                                        (t->kind == SWIM_TIMER_SUSPICION ? s->tuning->probe_timeout
+                                                                         : STALL_GRACE_MS));
                         t->extended = true;
                         continue;
                 }
@@ -104,7 +109,8 @@ static bool conf_is_valid(const struct swim_conf *c)
         size_t n = c->name ? strlen(c->name) : 0;
 
         return n > 0 && n <= SWIM_NAME_MAX && c->tuning && c->send && c->push_pull && c->stream_ping &&
-                c->event && c->advertise.port != 0 && (c->advertise.ip.family == IP_V4 || c->advertise.ip.family == IP_V6) &&
+                c->event && c->advertise.port != 0 &&
+                (c->advertise.ip.family == IP_V4 || c->advertise.ip.family == IP_V6) &&
                 c->tuning->probe_interval > 0;
 }
 
@@ -112,7 +118,8 @@ static int self_new(struct swim *s)
 {
         const struct swim_addr *addr = &s->conf.advertise;
         const uint8_t *delegate_vsn = s->conf.delegate_vsn;
-        const uint8_t vsn[MEMBERLIST_VSN_LEN] = { PROTOCOL_MIN, PROTOCOL_MAX, PROTOCOL_CURRENT, delegate_vsn[0], delegate_vsn[1], delegate_vsn[2] };
+        const uint8_t vsn[MEMBERLIST_VSN_LEN] = { PROTOCOL_MIN, PROTOCOL_MAX, PROTOCOL_CURRENT,
+                delegate_vsn[0], delegate_vsn[1], delegate_vsn[2] };
 
         s->self = swim_node_new(s,
                 &(struct memberlist_msg){ .node = { (const uint8_t *)s->conf.name, strlen(s->conf.name) },

@@ -18,22 +18,22 @@
 #include "speaker/memberlist/swim_internal.h"
 
 #define DEAD_INTERVAL_MIN_MS 200 /* minimum time between two pings to a dead target */
-#define VSN_PMAX      1
-#define PMAX_CRC      5
+#define VSN_PMAX             1
+#define PMAX_CRC             5
 /* If more targets than this are unresponsive, the local link is the likely cause, and extra pings are limited
  * to avoid a packet storm. */
-#define UNRESPONSIVE_FEW  8
-#define QUICK_RETRIES 3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
+#define UNRESPONSIVE_FEW 8
+#define QUICK_RETRIES    3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
 /* The interval of those quick retries, as a fraction of the ack timeout. */
 #define QUICK_RETRY_MS(ms) ((ms)*3 / 4)
 /* Delay from an ack by a dead target to the next ping, which prompts the target's refutation. */
-#define HEAL_PING_DELAY_MS 20
-#define HEAL_QUICK_PINGS     3 /* maximum consecutive pings that are sent early in this way */
+#define HEAL_PING_DELAY_MS          20
+#define HEAL_QUICK_PINGS            3 /* maximum consecutive pings that are sent early in this way */
 #define HEAL_PER_TARGET_INTERVAL_MS 1000 /* minimum time between push/pulls with the same dead target */
-#define HEAL_GLOBAL_INTERVAL_MS 100 /* minimum time between push/pulls with any dead targets */
-#define IN_FLIGHT_MAX 4096
-#define RTT_SHIFT     3
-#define RTT_DECREASE_DIVISOR   8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
+#define HEAL_GLOBAL_INTERVAL_MS     100 /* minimum time between push/pulls with any dead targets */
+#define IN_FLIGHT_MAX               4096
+#define RTT_SHIFT                   3
+#define RTT_DECREASE_DIVISOR        8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
 /* A longer sample moves the estimate by only 1/64, because a stall is more common than a lasting rise in
  * latency. */
 #define RTT_INCREASE_DIVISOR 64
@@ -129,7 +129,8 @@ void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
         /* The dead target has acked before. Put the suspect message first, so that the ack carries the
          * refutation. */
         if (believed_dead(target) && target->n_acks_while_dead > 0)
-                swim_send_pair(s, &target->addr, &suspect, &ping, target->node && target->node->vsn[VSN_PMAX] >= PMAX_CRC);
+                swim_send_pair(s, &target->addr, &suspect, &ping,
+                        target->node && target->node->vsn[VSN_PMAX] >= PMAX_CRC);
         else if (target->node && target->node->state == SWIM_SUSPECT)
                 swim_send_pair(s, &target->addr, &suspect, &ping, target->node->vsn[VSN_PMAX] >= PMAX_CRC);
         else
@@ -167,7 +168,8 @@ void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
                 target->probed_ms = s->now_ms;
                 swim_probe(s, target->node, false);
         }
-        if (first && target->timer.armed && ((!dead && few) || target->timer.due_ms > s->now_ms + s->fast_ping_interval_ms))
+        if (first && target->timer.armed &&
+                ((!dead && few) || target->timer.due_ms > s->now_ms + s->fast_ping_interval_ms))
                 swim_timer_arm(s, &target->timer, s->now_ms);
         if (target->node)
                 swim_emit(s, SWIM_FAST_PING_MISSED, target->node, target->n_missed, NULL);
@@ -178,7 +180,8 @@ void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
 static void heal(struct swim *s, struct swim_fast_ping_target *target)
 {
         if (target->n_acks_while_dead < HEAL_QUICK_PINGS)
-                swim_timer_arm(s, &target->timer, s->now_ms + (target->n_acks_while_dead ? HEAL_PING_DELAY_MS : 0));
+                swim_timer_arm(
+                        s, &target->timer, s->now_ms + (target->n_acks_while_dead ? HEAL_PING_DELAY_MS : 0));
         target->n_acks_while_dead++;
         if (target->heal_push_pull_ms && s->now_ms - target->heal_push_pull_ms < HEAL_PER_TARGET_INTERVAL_MS)
                 return;
@@ -196,9 +199,10 @@ void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
         if (p->kind == SWIM_PING_FAST) {
                 int64_t rtt = (int64_t)((s->now_ms - p->sent_ms) << RTT_SHIFT), was = target->rtt_ms;
 
-                target->rtt_ms =
-                        (uint32_t)(target->acked_round ? was + (rtt - was) / (rtt < was ? RTT_DECREASE_DIVISOR : RTT_INCREASE_DIVISOR)
-                                               : rtt);
+                target->rtt_ms = (uint32_t)(target->acked_round ? was +
+                                        (rtt - was) /
+                                                (rtt < was ? RTT_DECREASE_DIVISOR : RTT_INCREASE_DIVISOR)
+                                                                : rtt);
                 target->indirect_only = false;
                 target->direct_acked_round = MAX(target->direct_acked_round, p->round);
         } else if (p->round > target->direct_acked_round) {
@@ -237,7 +241,8 @@ void swim_fast_ping_node_changed(struct swim *s, struct swim_node *n, bool joine
                 target->node = n;
                 n->fast_ping = target;
         }
-        target->has_addr = swim_addr_of(&target->addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
+        target->has_addr =
+                swim_addr_of(&target->addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
         target->incarnation = n->incarnation;
         if (joined) { /* Earlier misses belong to the time before the member rejoined. */
                 target->n_acks_while_dead = target->n_missed = 0;
@@ -396,7 +401,8 @@ int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, u
         s->fast_ping_timeout_ms = conf->timeout_ms;
         s->fast_ping_stretched_ms = (uint32_t)MIN(stretched, UINT32_MAX);
         HASH_ITER (hh, s->targets, target, next) {
-                struct swim_node *n = target->node ? NULL : swim_node_find(s, target->name, target->hh.keylen);
+                struct swim_node *n =
+                        target->node ? NULL : swim_node_find(s, target->name, target->hh.keylen);
 
                 if (n)
                         swim_fast_ping_node_changed(s, n, false);

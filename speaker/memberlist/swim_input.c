@@ -27,7 +27,8 @@ static void notify_if_dead_or_left(struct swim *s, const struct swim_addr *to, s
         struct swim_node *n = swim_node_find(s, name.p, name.n);
         struct memberlist_msg suspect;
 
-        if (!n || n == s->self || !swim_is_dead_or_left(n) || (n->notified_ms && s->now_ms - n->notified_ms < NOTIFY_INTERVAL_MS))
+        if (!n || n == s->self || !swim_is_dead_or_left(n) ||
+                (n->notified_ms && s->now_ms - n->notified_ms < NOTIFY_INTERVAL_MS))
                 return;
         n->notified_ms = s->now_ms;
         suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);

@@ -16,12 +16,12 @@
 #include "speaker/memberlist/swim_queue.h"
 #include "speaker/memberlist/swim_suspicion.h"
 
-#define SWIM_NAME_MAX    255 /* maximum name length in bytes; Kubernetes allows 253 */
-#define SWIM_QUEUE_MAX   4096 /* maximum queued broadcasts */
-#define SWIM_RELAYS_MAX  1024 /* maximum pings in flight on behalf of other members */
-#define SWIM_PINGS_SLOTS 256
-#define SWIM_TOMBSTONES      64
-#define SWIM_COMPOUND_PARTS_MAX   255 /* a compound message stores its part count in one byte */
+#define SWIM_NAME_MAX           255 /* maximum name length in bytes; Kubernetes allows 253 */
+#define SWIM_QUEUE_MAX          4096 /* maximum queued broadcasts */
+#define SWIM_RELAYS_MAX         1024 /* maximum pings in flight on behalf of other members */
+#define SWIM_PINGS_SLOTS        256
+#define SWIM_TOMBSTONES         64
+#define SWIM_COMPOUND_PARTS_MAX 255 /* a compound message stores its part count in one byte */
 
 enum swim_timer_kind {
         SWIM_TIMER_PROBE, /* the next periodic probe */
@@ -171,8 +171,9 @@ void swim_nodes_reap(struct swim *s);
 void swim_nodes_shuffle(struct swim *s);
 /* Picks up to @k distinct random members that are @eligible, excluding @except and the local member. Returns
  * their number. */
-size_t swim_nodes_pick(struct swim *s, size_t k, bool (*eligible)(const struct swim *, const struct swim_node *),
-        const struct swim_node *except, struct swim_node **ret);
+size_t swim_nodes_pick(struct swim *s, size_t k,
+        bool (*eligible)(const struct swim *, const struct swim_node *), const struct swim_node *except,
+        struct swim_node **ret);
 uint64_t swim_hash(const struct swim *s, const void *name, size_t n);
 bool swim_addr_of(struct swim_addr *ret, struct memberlist_bytes addr, uint16_t port);
 bool swim_is_dead_or_left(const struct swim_node *n);
@@ -192,13 +193,15 @@ void swim_send(struct swim *s, const struct swim_addr *to, const struct memberli
 void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *a,
         const struct memberlist_msg *b, bool crc);
 void swim_broadcast(struct swim *s, struct swim_node *about, const struct memberlist_msg *m);
-struct memberlist_msg swim_self_alive_msg(const struct swim *s); /* Returns the local member's alive message. */
+struct memberlist_msg swim_self_alive_msg(
+        const struct swim *s); /* Returns the local member's alive message. */
 void swim_gossip(struct swim *s);
 void swim_push_pull_due(struct swim *s);
 unsigned swim_push_pull_scale(size_t members);
 bool swim_is_alive(const struct swim *s, const struct swim_node *n); /* predicate for swim_nodes_pick() */
 struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node);
-struct memberlist_msg swim_suspect_msg(const struct swim *s, struct memberlist_bytes node, uint32_t incarnation);
+struct memberlist_msg swim_suspect_msg(
+        const struct swim *s, struct memberlist_bytes node, uint32_t incarnation);
 
 /* swim_probe.c */
 void swim_probe_due(struct swim *s);

@@ -216,11 +216,12 @@ void swim_nodes_shuffle(struct swim *s)
 
 /* Up to this many members, picking scans the whole table, because random draws would miss eligible members
  * too often. */
-#define PICK_SCAN_MAX   64
-#define PICK_DRAWS 300
+#define PICK_SCAN_MAX 64
+#define PICK_DRAWS    300
 
-size_t swim_nodes_pick(struct swim *s, size_t k, bool (*eligible)(const struct swim *, const struct swim_node *),
-        const struct swim_node *except, struct swim_node **ret)
+size_t swim_nodes_pick(struct swim *s, size_t k,
+        bool (*eligible)(const struct swim *, const struct swim_node *), const struct swim_node *except,
+        struct swim_node **ret)
 {
         size_t n = 0, n_eligible = 0;
 

@@ -9,10 +9,10 @@
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define VSN_PMAX       1
-#define PMAX_STREAM    3 /* lowest maximum protocol version that supports TCP pings */
-#define PMAX_NACK      4
-#define PMAX_CRC       5
+#define VSN_PMAX            1
+#define PMAX_STREAM         3 /* lowest maximum protocol version that supports TCP pings */
+#define PMAX_NACK           4
+#define PMAX_CRC            5
 #define INDIRECT_CHECKS_MAX 16
 
 static struct swim_ping **slot_of(struct swim *s, uint32_t seq)
@@ -159,8 +159,8 @@ static void probe_end(struct swim *s, struct swim_ping *p, int health_delta)
 unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq)
 {
         struct swim_node *via[INDIRECT_CHECKS_MAX];
-        size_t n_via =
-                swim_nodes_pick(s, MIN(s->tuning->indirect_checks, INDIRECT_CHECKS_MAX), swim_is_alive, n, via);
+        size_t n_via = swim_nodes_pick(
+                s, MIN(s->tuning->indirect_checks, INDIRECT_CHECKS_MAX), swim_is_alive, n, via);
         unsigned nacks = 0;
 
         for (size_t i = 0; i < n_via; i++) {
@@ -204,7 +204,8 @@ static void probe_due(struct swim *s, struct swim_ping *p)
                         .incarnation = n->incarnation,
                         .node = swim_name_of(n),
                         .from = swim_name_of(s->self) });
-        probe_end(s, p, p->nacks_expected > 0 ? (int)(p->nacks_expected - MIN(p->nacks, p->nacks_expected)) : 1);
+        probe_end(s, p,
+                p->nacks_expected > 0 ? (int)(p->nacks_expected - MIN(p->nacks, p->nacks_expected)) : 1);
 }
 
 /* ---- Pings relayed for other members ---- */

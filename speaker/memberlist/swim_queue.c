@@ -61,7 +61,8 @@ void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
         *slot = NULL;
 }
 
-int swim_queue_add(struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n)
+int swim_queue_add(
+        struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n)
 {
         struct swim_queue_item *i = n > UINT16_MAX ? NULL : malloc(sizeof(*i) + n);
         struct tree_node *last;

@@ -76,8 +76,8 @@ static void report_conflict(struct swim *s, const struct swim_node *n, const str
 static bool alive_is_valid(const struct memberlist_msg *m, struct swim_addr *at)
 {
         return m->vsn.n == MEMBERLIST_VSN_LEN && m->vsn.p[VSN_PMIN] != 0 && m->vsn.p[VSN_PMAX] != 0 &&
-                m->vsn.p[VSN_PMIN] <= m->vsn.p[VSN_PMAX] && m->meta.n <= MEMBERLIST_META_MAX && m->port != 0 &&
-                swim_addr_of(at, m->addr, m->port);
+                m->vsn.p[VSN_PMIN] <= m->vsn.p[VSN_PMAX] && m->meta.n <= MEMBERLIST_META_MAX &&
+                m->port != 0 && swim_addr_of(at, m->addr, m->port);
 }
 
 /* Applies the alive message @m to @n. Returns false, with nothing changed, if out of memory. */
@@ -134,7 +134,8 @@ void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
                 override = true;
         }
         if (n == s->self) {
-                bool is_current = m->incarnation == n->incarnation && bytes_equal(m->meta, n->meta, n->n_meta) &&
+                bool is_current = m->incarnation == n->incarnation &&
+                        bytes_equal(m->meta, n->meta, n->n_meta) &&
                         bytes_equal(m->vsn, n->vsn, sizeof(n->vsn));
 
                 if (m->incarnation < n->incarnation || is_current)
@@ -192,13 +193,15 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
                 return;
         a->timer.kind = SWIM_TIMER_SUSPICION;
         a->node = n;
-        swim_suspicion_init(&a->suspicion, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
+        swim_suspicion_init(
+                &a->suspicion, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
         n->suspect = a;
         a->ping_interval_ms = s->tuning->probe_interval;
         /* For another member's suspicion, ping the suspect after a random delay, so that not all members ping
          * it at once. */
         if (!bytes_equal(m->from, s->self->name, s->self->hh.keylen))
-                a->ping_interval_ms = a->suspicion.min_ms / 4 + rng_below(&s->rng, a->suspicion.min_ms / 2 + 1);
+                a->ping_interval_ms =
+                        a->suspicion.min_ms / 4 + rng_below(&s->rng, a->suspicion.min_ms / 2 + 1);
         a->next_ping_ms = s->now_ms + a->ping_interval_ms;
         suspicion_arm(s, a, false);
         swim_broadcast(s, n, m);

@@ -7,9 +7,9 @@
 #include "speaker/memberlist/swim_internal.h"
 
 #define COMPOUND_HEADER_LEN 2 /* type byte and part count */
-#define COMPOUND_LEN_SIZE 2 /* size of each part's length field */
-#define VSN_PMAX      1
-#define PMAX_CRC      5
+#define COMPOUND_LEN_SIZE   2 /* size of each part's length field */
+#define VSN_PMAX            1
+#define PMAX_CRC            5
 
 struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node)
 {
@@ -23,7 +23,8 @@ struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct m
         };
 }
 
-struct memberlist_msg swim_suspect_msg(const struct swim *s, struct memberlist_bytes node, uint32_t incarnation)
+struct memberlist_msg swim_suspect_msg(
+        const struct swim *s, struct memberlist_bytes node, uint32_t incarnation)
 {
         return (struct memberlist_msg){ .type = MEMBERLIST_MSG_SUSPECT,
                 .incarnation = incarnation,
@@ -64,7 +65,8 @@ static bool send_with_broadcasts(
 {
         struct swim_queue_item *items[SWIM_COMPOUND_PARTS_MAX];
         size_t head = first ? 1 : 0;
-        size_t n = swim_queue_take(&s->queue, budget, COMPOUND_LEN_SIZE, items, SWIM_COMPOUND_PARTS_MAX - head);
+        size_t n =
+                swim_queue_take(&s->queue, budget, COMPOUND_LEN_SIZE, items, SWIM_COMPOUND_PARTS_MAX - head);
 
         if (n + head == 0)
                 return false;
@@ -82,7 +84,8 @@ static bool send_with_broadcasts(
                         compound_add(s, head + i, items[i]->bytes, items[i]->n);
         }
         transmit(s, to, &s->out, crc);
-        swim_queue_mark_sent(&s->queue, items, n, swim_queue_retransmit_limit(s->tuning->retransmit_mult, s->n_nodes));
+        swim_queue_mark_sent(
+                &s->queue, items, n, swim_queue_retransmit_limit(s->tuning->retransmit_mult, s->n_nodes));
         return true;
 }
 
@@ -134,8 +137,8 @@ void swim_broadcast(struct swim *s, struct swim_node *about, const struct member
 {
         buf_reset(&s->msg);
         if (memberlist_msg_encode(&s->msg, m) < 0 ||
-                swim_queue_add(
-                        &s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p, s->msg.len) < 0)
+                swim_queue_add(&s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p,
+                        s->msg.len) < 0)
                 s->queue.dropped++;
         schedule_gossip(s);
 }
@@ -179,7 +182,8 @@ void swim_gossip(struct swim *s)
                 struct swim_addr at;
 
                 if (swim_addr_of(&at, (struct memberlist_bytes){ to[i]->addr, to[i]->n_addr }, to[i]->port) &&
-                        !send_with_broadcasts(s, &at, NULL, remaining_budget(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
+                        !send_with_broadcasts(
+                                s, &at, NULL, remaining_budget(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
                         break;
         }
         if (s->queue.order.n > 0)

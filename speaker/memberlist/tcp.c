@@ -12,11 +12,11 @@
 
 #include "speaker/memberlist/transport_internal.h"
 
-#define LINGER_MS 1000
-#define READ_SIZE 65536
-#define BACKLOG   128
-#define ACCEPT_RETRY_MS  100 /* delay before accepting again after running out of memory */
-#define JOIN_LOG_INTERVAL_MS    60000 /* minimum time between "partial join" log messages */
+#define LINGER_MS            1000
+#define READ_SIZE            65536
+#define BACKLOG              128
+#define ACCEPT_RETRY_MS      100 /* delay before accepting again after running out of memory */
+#define JOIN_LOG_INTERVAL_MS 60000 /* minimum time between "partial join" log messages */
 
 enum memberlist_conn_role { ROLE_INBOUND, ROLE_OUTBOUND_PUSH_PULL, ROLE_OUTBOUND_PING };
 
@@ -69,7 +69,8 @@ static void report_join(struct memberlist *ml, bool ok)
                         F_STR("op", "memberDiscovery"), F_UINT("number of other nodes", n.alive - 1));
         else if (log_limit_ok(&ml->metrics.join_limit, uv_now(ml->loop), JOIN_LOG_INTERVAL_MS, NULL))
                 log_error("partial join", F_STR("component", "Memberlist"), F_STR("op", "memberDiscovery"),
-                        F_UINT("joined", ml->joins.n - join_count_missing(&ml->joins)), F_UINT("expected", ml->joins.n),
+                        F_UINT("joined", ml->joins.n - join_count_missing(&ml->joins)),
+                        F_UINT("expected", ml->joins.n),
                         F_STR("error", "a peer does not take part in the ring; it is tried again"));
 }
 
@@ -89,9 +90,9 @@ static void conn_close(struct memberlist_conn *c)
         uv_close((uv_handle_t *)&c->timer, on_closed);
         if (c->join && !ml->closing) {
                 join_done(&ml->joins, &c->peer,
-                        c->succeeded            ? JOIN_OK
+                        c->succeeded           ? JOIN_OK
                                 : c->connected ? JOIN_EXCHANGE_FAILED
-                                         : JOIN_UNREACHABLE,
+                                               : JOIN_UNREACHABLE,
                         uv_now(ml->loop));
                 report_join(ml, c->succeeded);
         }
@@ -284,8 +285,9 @@ static void reject_stream(struct memberlist_conn *c, const char *message)
 
         series_add(c->ml->metrics.rejected_streams, 1);
         if (message)
-                memberlist_warn(c->ml, MEMBERLIST_WARN_PEER, "memberlist: a connection with %s is of no use: %s",
-                        ip_format(&c->peer.ip, ip), message);
+                memberlist_warn(c->ml, MEMBERLIST_WARN_PEER,
+                        "memberlist: a connection with %s is of no use: %s", ip_format(&c->peer.ip, ip),
+                        message);
         if (message && c->role == ROLE_INBOUND) {
                 m.error = (struct memberlist_bytes){ (const uint8_t *)message, strlen(message) };
                 if (send_msg(c, &m) == 0)
@@ -311,8 +313,8 @@ static void process_input(struct memberlist_conn *c)
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         struct memberlist_bytes plain;
         const char *message = NULL;
-        int r = packet_decode_stream(
-                &plain, &c->ml->packet_conf, &c->stream, (const uint8_t *)c->in.p, c->in.len, &scratch, &message);
+        int r = packet_decode_stream(&plain, &c->ml->packet_conf, &c->stream, (const uint8_t *)c->in.p,
+                c->in.len, &scratch, &message);
 
         if (r == -EAGAIN)
                 return;
@@ -329,7 +331,8 @@ static void process_input(struct memberlist_conn *c)
                         conn_close(c);
                 return;
         }
-        if (c->role == ROLE_OUTBOUND_PUSH_PULL && plain.p[0] == MEMBERLIST_MSG_ERR && r > 0 && c->key_variant == 0)
+        if (c->role == ROLE_OUTBOUND_PUSH_PULL && plain.p[0] == MEMBERLIST_MSG_ERR && r > 0 &&
+                c->key_variant == 0)
                 redial_with_peer_key(c);
         else
                 c->succeeded = handle_response(c, plain) == 0;
@@ -389,7 +392,8 @@ static bool may_accept(struct memberlist_conn *c)
         int len = sizeof(sa);
 
         return !c->ml->conf.paused && uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len) == 0 &&
-                memberlist_addr_from_sockaddr(&c->peer, (struct sockaddr *)&sa) && c->ml->n_inbound <= MEMBERLIST_CONNS_MAX &&
+                memberlist_addr_from_sockaddr(&c->peer, (struct sockaddr *)&sa) &&
+                c->ml->n_inbound <= MEMBERLIST_CONNS_MAX &&
                 count_inbound_from(c->ml, &c->peer.ip) <= MEMBERLIST_CONNS_PER_IP;
 }
 
@@ -488,7 +492,8 @@ static int dial(struct memberlist_conn *c, const struct swim_addr *to, uint64_t 
         return uv_tcp_connect(&c->connect, &c->tcp, (struct sockaddr *)&sa, on_connected);
 }
 
-int memberlist_tcp_push_pull(struct memberlist *ml, const struct swim_addr *to, bool join, uint64_t timeout_ms)
+int memberlist_tcp_push_pull(
+        struct memberlist *ml, const struct swim_addr *to, bool join, uint64_t timeout_ms)
 {
         struct memberlist_conn *c;
         int r;
@@ -507,8 +512,8 @@ int memberlist_tcp_push_pull(struct memberlist *ml, const struct swim_addr *to, 
         return r;
 }
 
-int memberlist_tcp_ping(
-        struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq, uint64_t timeout_ms)
+int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq,
+        uint64_t timeout_ms)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
         struct memberlist_msg m = { .type = MEMBERLIST_MSG_PING,

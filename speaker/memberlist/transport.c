@@ -14,7 +14,7 @@
 #include "speaker/memberlist/transport_internal.h"
 
 #define EVENTS_PER_BATCH 256 /* events delivered before the loop polls the sockets again */
-#define EVENTS_MAX     4096 /* Queue limit. On overflow, the caller is told to re-read all members. */
+#define EVENTS_MAX       4096 /* Queue limit. On overflow, the caller is told to re-read all members. */
 
 struct memberlist_queued_event {
         struct memberlist_queued_event *next;
@@ -120,7 +120,8 @@ static void finish_leave(struct memberlist *ml)
 {
         void (*left)(void *ctx) = ml->on_left;
 
-        if (!ml->leaving || ml->leave_finished || (uv_now(ml->loop) < ml->leave_due_ms && !swim_leave_done(ml->swim)))
+        if (!ml->leaving || ml->leave_finished ||
+                (uv_now(ml->loop) < ml->leave_due_ms && !swim_leave_done(ml->swim)))
                 return;
         ml->leave_finished = true;
         log_info("left memberlist cluster", F_STR("component", "Memberlist"));
@@ -299,7 +300,8 @@ static int create_swim(struct memberlist *ml)
         struct swim_conf c = {
                 .name = ml->name,
                 .advertise = { ml->conf.advertise, ml->conf.port },
-                .delegate_vsn = { ml->conf.delegate_vsn[0], ml->conf.delegate_vsn[1], ml->conf.delegate_vsn[2] },
+                .delegate_vsn = { ml->conf.delegate_vsn[0], ml->conf.delegate_vsn[1],
+                        ml->conf.delegate_vsn[2] },
                 .tuning = &ml->conf.tuning,
                 /* Always reserve room for encryption, because a key may be set at any time. */
                 .label_and_crypt_overhead =
@@ -333,7 +335,8 @@ static int validate_conf(const struct memberlist_conf *c, struct err *e)
         return 0;
 }
 
-int memberlist_new(struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf, struct err *e)
+int memberlist_new(
+        struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf, struct err *e)
 {
         CLEANUP(destroyp) struct memberlist *ml = NULL;
         struct memberlist *owned;

@@ -20,7 +20,7 @@
 /* Limit on concurrent inbound connections, and separately on outbound connections. */
 #define MEMBERLIST_CONNS_MAX    128
 #define MEMBERLIST_CONNS_PER_IP 32 /* limit on inbound connections from one IP address */
-#define MEMBERLIST_BUFFERED_MAX     (32u << 20) /* limit on the bytes buffered by all connections together */
+#define MEMBERLIST_BUFFERED_MAX (32u << 20) /* limit on the bytes buffered by all connections together */
 #define MEMBERLIST_PEERS_MAX    20000
 
 struct memberlist;
@@ -47,8 +47,8 @@ struct memberlist_conf { /* memberlist_new() copies this struct. */
 
 /* Creates the member and binds its sockets. Returns 0, or -EINVAL, -ENOMEM or a socket error, with a message
  * in @e. After a failure, run the loop once more before closing it. */
-int memberlist_new(
-        struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf, struct err *e) MUST_CHECK;
+int memberlist_new(struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf,
+        struct err *e) MUST_CHECK;
 /* Starts a member that was created paused. Messages received before this call were discarded. A second call
  * does nothing. */
 void memberlist_start(struct memberlist *ml);
@@ -67,7 +67,8 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
 bool memberlist_initial_join_done(const struct memberlist *ml);
 
 int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n) MUST_CHECK;
-void memberlist_send_alive_to(struct memberlist *ml, const char *const *names, size_t n); /* see swim_send_alive_to() */
+void memberlist_send_alive_to(
+        struct memberlist *ml, const char *const *names, size_t n); /* see swim_send_alive_to() */
 void memberlist_push_pull_with(struct memberlist *ml, const char *name); /* see swim_push_pull_with() */
 int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_conf *conf) MUST_CHECK;
 /* Replaces the keyring with a copy of @keys. */

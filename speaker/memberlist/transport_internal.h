@@ -24,7 +24,8 @@ enum memberlist_warning {
 struct memberlist_metrics {
         struct metrics *reg; /* NULL: metrics are disabled */
         struct series *members[4]; /* indexed by enum swim_status */
-        struct series *messages[2][MEMBERLIST_N_MSG_TYPES]; /* indexed by direction (0 in, 1 out) and message type */
+        struct series *
+                messages[2][MEMBERLIST_N_MSG_TYPES]; /* indexed by direction (0 in, 1 out) and message type */
         struct series *bytes[2][2]; /* indexed by direction (0 in, 1 out) and transport (0 UDP, 1 TCP) */
         struct series *drops[PACKET_N_DROPS];
         struct series *unsent, *malformed, *rejected_streams;
@@ -75,7 +76,8 @@ struct memberlist {
 };
 
 /* transport.c */
-void memberlist_on_handle_closed(struct memberlist *ml); /* Call this when a handle counted in n_open has closed. */
+void memberlist_on_handle_closed(
+        struct memberlist *ml); /* Call this when a handle counted in n_open has closed. */
 /* Delivers pending events and rearms the timer. Call this at the end of every libuv callback. */
 void memberlist_finish_callback(struct memberlist *ml);
 
@@ -85,7 +87,8 @@ struct packet_conf memberlist_packet_conf_for(const struct memberlist *ml, const
 /* udp.c */
 /* If n_open was incremented, the handle is open and must be closed even after a failure. */
 int memberlist_udp_open(struct memberlist *ml) MUST_CHECK;
-void memberlist_udp_send(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc);
+void memberlist_udp_send(
+        struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc);
 
 /* tcp.c */
 /* The handle may stay open after a failure, as with memberlist_udp_open(). */
@@ -103,10 +106,12 @@ void memberlist_tcp_close_all(struct memberlist *ml);
 void memberlist_metrics_init(struct memberlist *ml);
 /* Copies the SWIM counters to the registry, at most once per second. */
 void memberlist_metrics_sync(struct memberlist *ml);
-void memberlist_metrics_count_message(struct memberlist *ml, unsigned direction, const uint8_t *bytes, size_t n);
+void memberlist_metrics_count_message(
+        struct memberlist *ml, unsigned direction, const uint8_t *bytes, size_t n);
 /* Queues a warning for delivery at the end of the libuv callback. Each kind is limited to one per minute,
  * regardless of which peer causes it. */
-void memberlist_warn(struct memberlist *ml, enum memberlist_warning kind, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void memberlist_warn(struct memberlist *ml, enum memberlist_warning kind, const char *fmt, ...)
+        PRINTF_LIKE(3, 4);
 /* Delivers the queued warning. The warning callback may close the member. */
 void memberlist_flush_warning(struct memberlist *ml);
 

@@ -14,8 +14,8 @@
 #include "speaker/memberlist/transport_internal.h"
 
 #define DATAGRAM_MAX 65536
-#define BATCH    8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
-#define RCVBUF   (2 << 20)
+#define BATCH        8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
+#define RCVBUF       (2 << 20)
 
 bool memberlist_addr_from_sockaddr(struct swim_addr *ret, const struct sockaddr *sa)
 {
@@ -68,7 +68,8 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
         swim_handle_packet(a->ml->swim, a->from, bytes, n, uv_now(a->ml->loop));
 }
 
-static void handle_datagram(struct memberlist *ml, const struct swim_addr *from, const uint8_t *bytes, size_t n)
+static void handle_datagram(
+        struct memberlist *ml, const struct swim_addr *from, const uint8_t *bytes, size_t n)
 {
         struct udp_receive_ctx a = { ml, from };
         struct memberlist_bytes plain;
@@ -142,7 +143,8 @@ int memberlist_udp_open(struct memberlist *ml)
         ml->udp_in = malloc((size_t)DATAGRAM_MAX * BATCH);
         if (!ml->udp_in)
                 return -ENOMEM;
-        r = uv_udp_init_ex(ml->loop, &ml->udp, (at.ip.family == IP_V6 ? AF_INET6 : AF_INET) | UV_UDP_RECVMMSG);
+        r = uv_udp_init_ex(
+                ml->loop, &ml->udp, (at.ip.family == IP_V6 ? AF_INET6 : AF_INET) | UV_UDP_RECVMMSG);
         if (r < 0)
                 return r;
         ml->udp.data = ml;
@@ -167,7 +169,8 @@ static void count_message(void *ctx, const uint8_t *bytes, size_t n)
         memberlist_metrics_count_message(ctx, 1, bytes, n);
 }
 
-void memberlist_udp_send(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
+void memberlist_udp_send(
+        struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
         struct packet_conf layers = memberlist_packet_conf_for(ml, &to->ip);
         uint8_t nonce[PACKET_NONCE_LEN];

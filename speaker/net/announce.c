@@ -20,12 +20,12 @@
 
 #define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
 /* When rate-limited, wait for this many milliseconds' worth of tokens instead of waking for every frame. */
-#define STEP_MS  10
-#define ITEM_TOKENS_MAX     2000 /* cost of the largest item (two frames), in thousandths of a frame */
-#define RETRY_MS 10 /* initial delay before a failed send is retried */
-#define RETRY_DOUBLINGS   4u /* how many times the retry delay doubles */
-#define RETRIES_MAX    6 /* After this many retries, a VIP moves on to its other interfaces. */
-#define N_PHASES    (ANNOUNCE_ROUNDS + 1)
+#define STEP_MS         10
+#define ITEM_TOKENS_MAX 2000 /* cost of the largest item (two frames), in thousandths of a frame */
+#define RETRY_MS        10 /* initial delay before a failed send is retried */
+#define RETRY_DOUBLINGS 4u /* how many times the retry delay doubles */
+#define RETRIES_MAX     6 /* After this many retries, a VIP moves on to its other interfaces. */
+#define N_PHASES        (ANNOUNCE_ROUNDS + 1)
 
 enum announce_priority { /* The ready queues, highest priority first. */
         PRIO_VIP_FIRST,
@@ -98,7 +98,8 @@ int announce_new(struct announce **ret, const struct announce_conf *conf)
 {
         struct announce *a;
 
-        if (conf->refresh_ms < 1000 || conf->rate_s < 10 || !conf->rng || !conf->may_announce || !conf->primary_iface)
+        if (conf->refresh_ms < 1000 || conf->rate_s < 10 || !conf->rng || !conf->may_announce ||
+                !conf->primary_iface)
                 return -EINVAL;
         a = calloc(1, sizeof(*a));
         if (!a)
@@ -212,7 +213,8 @@ static void start_burst(struct announce *a, struct announce_job both[static 2])
         }
 }
 
-static struct announce_job *jobs_new(const struct ip *ip, unsigned ifindex) /* @ifindex is 0 for the jobs of a VIP. */
+static struct announce_job *jobs_new(
+        const struct ip *ip, unsigned ifindex) /* @ifindex is 0 for the jobs of a VIP. */
 {
         struct announce_job *both = calloc(2, sizeof(*both));
 
@@ -389,21 +391,24 @@ static bool iface_owns_pair(const struct announce_job *iface, const struct annou
 }
 
 /* Returns the forms that @j must send for a pair in its current phase, or 0 for none. */
-static unsigned forms_to_send(
-        const struct announce *a, const struct announce_job *j, const struct ip *ip, unsigned ifindex, bool is_primary)
+static unsigned forms_to_send(const struct announce *a, const struct announce_job *j, const struct ip *ip,
+        unsigned ifindex, bool is_primary)
 {
         unsigned all = ip->family == IP_V4 ? ANNOUNCE_AS_REQUEST | ANNOUNCE_AS_REPLY : ANNOUNCE_AS_REQUEST;
 
-        if ((j->phase < N_PHASES && j->secondary == is_primary) || !a->conf.may_announce(a->conf.ctx, ip, ifindex))
+        if ((j->phase < N_PHASES && j->secondary == is_primary) ||
+                !a->conf.may_announce(a->conf.ctx, ip, ifindex))
                 return 0;
         if (j->secondary || j->phase > 1)
                 return all;
         return j->phase == 0 ? ANNOUNCE_AS_REQUEST : all & ~(unsigned)ANNOUNCE_AS_REQUEST;
 }
 
-static bool next_iface(const struct announce *a, struct announce_job *vip, unsigned *budget, struct announce_item *ret)
+static bool next_iface(
+        const struct announce *a, struct announce_job *vip, unsigned *budget, struct announce_item *ret)
 {
-        unsigned primary = a->conf.primary_iface(a->conf.ctx, &vip->ip), from = vip->ifindex + !vip->retry_pair;
+        unsigned primary = a->conf.primary_iface(a->conf.ctx, &vip->ip),
+                 from = vip->ifindex + !vip->retry_pair;
 
         for (size_t i = iface_position(a, vip->ip.family, vip->secondary ? from : MAX(from, primary));
                 i < a->ifaces.n && a->ifaces.v[i]->ip.family == vip->ip.family && *budget > 0; i++) {
@@ -423,7 +428,8 @@ static bool next_iface(const struct announce *a, struct announce_job *vip, unsig
         return false;
 }
 
-static bool next_vip(const struct announce *a, struct announce_job *iface, unsigned *budget, struct announce_item *ret)
+static bool next_vip(
+        const struct announce *a, struct announce_job *iface, unsigned *budget, struct announce_item *ret)
 {
         size_t i = vip_position(a, &iface->ip);
 
@@ -447,7 +453,8 @@ static bool next_vip(const struct announce *a, struct announce_job *iface, unsig
 }
 
 /* Finds the next pair in @j's current phase. Returns false if the phase is complete or @budget is used up. */
-static bool next_pair(const struct announce *a, struct announce_job *j, unsigned *budget, struct announce_item *ret)
+static bool next_pair(
+        const struct announce *a, struct announce_job *j, unsigned *budget, struct announce_item *ret)
 {
         bool found;
 

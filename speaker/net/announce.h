@@ -31,10 +31,10 @@
 #include "common/base/ip.h"
 #include "common/base/rng.h"
 
-#define ANNOUNCE_ROUNDS  5
-#define ANNOUNCE_GAP_MS  1100
-#define ANNOUNCE_FIRST_ROUND_FACTOR   10
-#define ANNOUNCE_BUCKET_S 20
+#define ANNOUNCE_ROUNDS             5
+#define ANNOUNCE_GAP_MS             1100
+#define ANNOUNCE_FIRST_ROUND_FACTOR 10
+#define ANNOUNCE_BUCKET_S           20
 
 struct announce;
 

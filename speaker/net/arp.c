@@ -42,7 +42,8 @@ static struct ip from_bytes(const uint8_t b[static 4])
         return ip;
 }
 
-enum frame_result arp_classify(struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
+enum frame_result arp_classify(
+        struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
 {
         struct frame_info info = { .target.family = IP_NONE };
         struct arp_msg m;
@@ -71,7 +72,8 @@ enum frame_result arp_classify(struct frame_info *ret, const uint8_t *frame, siz
         return FRAME_OK;
 }
 
-void arp_build_reply(uint8_t out[static ARP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6])
+void arp_build_reply(
+        uint8_t out[static ARP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6])
 {
         struct arp_msg m = { .op = ARP_REPLY };
 

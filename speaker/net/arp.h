@@ -29,10 +29,12 @@ void arp_build(uint8_t out[static ARP_FRAME_LEN], const struct arp_msg *m);
  * - A request or reply claims its sender protocol address (RFC 5227 section 2.4).
  * - A request with sender protocol address zero is a probe (RFC 5227 section 2.1.1) and claims nothing.
  * - A sender protocol address that no host can have (multicast, broadcast, 127.0.0.0/8) is malformed. */
-enum frame_result arp_classify(struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6]);
+enum frame_result arp_classify(
+        struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6]);
 
 /* Builds the unicast reply to the request in @info: "info->target is at @mac". */
-void arp_build_reply(uint8_t out[static ARP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6]);
+void arp_build_reply(
+        uint8_t out[static ARP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6]);
 /* Builds a broadcast gratuitous ARP. The sender and target protocol addresses are @ip (RFC 5227 section 3),
  * and the target hardware address is broadcast, as in MetalLB. @op is ARP_REQUEST or ARP_REPLY; both are
  * needed because some hosts and switches learn from only one. */

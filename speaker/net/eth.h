@@ -9,8 +9,8 @@
 #define ETH_HEADER_LEN 14 /* destination MAC, source MAC and EtherType */
 /* IEEE 802.3 minimum length without the frame check sequence. Shorter frames are padded. */
 #define ETH_FRAME_MIN 60
-#define ETH_TYPE_ARP       0x0806
-#define ETH_TYPE_IPV6      0x86dd
+#define ETH_TYPE_ARP  0x0806
+#define ETH_TYPE_IPV6 0x86dd
 
 static inline uint16_t eth_get_be16(const uint8_t *p)
 {

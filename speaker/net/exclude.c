@@ -21,8 +21,8 @@
 /* Matcher limits. Only lookarounds and similar constructs make the DFA matcher recurse, and only recursion
  * uses heap memory. */
 #define MATCH_LIMIT 10000
-#define DEPTH_MAX 100
-#define HEAP_KIB  256
+#define DEPTH_MAX   100
+#define HEAP_KIB    256
 
 struct exclude {
         pcre2_match_data *data; /* receives the match position, which is not used */

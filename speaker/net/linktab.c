@@ -308,10 +308,11 @@ static bool link_parse(struct linktab_link *l, const uint8_t *p, size_t left)
 
 static bool links_equal(const struct linktab_link *a, const struct linktab_link *b)
 {
-        return a->notify_seq == b->notify_seq && strcmp(a->name, b->name) == 0 && eth_mac_equal(a->mac, b->mac) &&
-                a->flags == b->flags && a->type == b->type && a->mtu == b->mtu && a->master == b->master &&
-                a->in_vrf == b->in_vrf && a->in_bond == b->in_bond && a->lower == b->lower &&
-                a->l2_parent == b->l2_parent && a->vlan == b->vlan;
+        return a->notify_seq == b->notify_seq && strcmp(a->name, b->name) == 0 &&
+                eth_mac_equal(a->mac, b->mac) && a->flags == b->flags && a->type == b->type &&
+                a->mtu == b->mtu && a->master == b->master && a->in_vrf == b->in_vrf &&
+                a->in_bond == b->in_bond && a->lower == b->lower && a->l2_parent == b->l2_parent &&
+                a->vlan == b->vlan;
 }
 
 static void clear_addrs(struct linktab_link *l)
@@ -340,7 +341,8 @@ void linktab_propagate_notify(struct linktab *t)
         do { /* One pass per level of stacking, and the kernel allows eight levels. */
                 more = false;
                 for (size_t i = 0; i < t->n; i++) {
-                        struct linktab_link *l = t->v[i], *lower = l->lower ? find(t, l->lower) : NULL, *master;
+                        struct linktab_link *l = t->v[i], *lower = l->lower ? find(t, l->lower) : NULL,
+                                            *master;
 
                         if (!l->notify_pending && lower && lower->notify_pending)
                                 more = l->notify_pending = true;
@@ -513,8 +515,8 @@ static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         result->changed = true;
 }
 
-static int apply_message(
-        struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len, struct linktab_result *result)
+static int apply_message(struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len,
+        struct linktab_result *result)
 {
         if (h->nlmsg_flags & NLM_F_DUMP_INTR)
                 result->needs_dump = true;

@@ -136,7 +136,8 @@ static void leave(struct mcast *g, const struct mcast_entry *j)
 }
 
 /* Joins or rejoins @desired as needed and returns its entry. @old is the existing entry, or NULL. */
-static struct mcast_entry reconcile_membership(struct mcast *g, const struct mcast_membership *desired, const struct mcast_entry *old)
+static struct mcast_entry reconcile_membership(
+        struct mcast *g, const struct mcast_membership *desired, const struct mcast_entry *old)
 {
         struct mcast_entry j = { .m = *desired, .socket = old ? old->socket : NO_SOCKET };
 
@@ -254,8 +255,8 @@ static void start_sync(struct mcast *g)
         (void)uv_queue_work(g->loop, &g->work, sync_work, after_sync);
 }
 
-int mcast_new(struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
-        void *ctx)
+int mcast_new(
+        struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code), void *ctx)
 {
         struct mcast *g = calloc(1, sizeof(*g));
 

@@ -13,8 +13,8 @@
 
 #include "common/base/ip.h"
 
-#define MCAST_MEMBERSHIPS_MAX        16384 /* limit on memberships; any excess is counted as failed */
-#define MCAST_PER_SOCKET_MAX 300 /* limit on the memberships of one socket */
+#define MCAST_MEMBERSHIPS_MAX 16384 /* limit on memberships; any excess is counted as failed */
+#define MCAST_PER_SOCKET_MAX  300 /* limit on the memberships of one socket */
 
 struct mcast;
 

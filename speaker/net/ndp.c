@@ -7,7 +7,7 @@
 #define OPTIONS   (ICMP6 + 24)
 #define NDP_FIXED 24 /* length of the fixed fields: type, code, checksum, flags and target */
 #define NEXT_ICMP 58
-#define HOP_LIMIT      255
+#define HOP_LIMIT 255
 
 enum { OPT_SOURCE = 1, OPT_TARGET = 2 };
 
@@ -130,7 +130,8 @@ static struct ip from_bytes(const uint8_t b[static 16])
         return ip;
 }
 
-enum frame_result ndp_classify(struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
+enum frame_result ndp_classify(
+        struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
 {
         struct frame_info info = { .target.family = IP_NONE };
         struct ndp_msg m;
@@ -141,7 +142,8 @@ enum frame_result ndp_classify(struct frame_info *ret, const uint8_t *frame, siz
         probe = memcmp(m.src, unspecified, 16) == 0;
         memcpy(info.sender_mac, m.has_lladdr ? m.lladdr : m.eth_src, 6);
         memcpy(info.eth_src, m.eth_src, 6);
-        if (!eth_mac_is_unicast(info.sender_mac) || eth_mac_equal(info.sender_mac, mac) || eth_mac_equal(m.eth_src, mac))
+        if (!eth_mac_is_unicast(info.sender_mac) || eth_mac_equal(info.sender_mac, mac) ||
+                eth_mac_equal(m.eth_src, mac))
                 return FRAME_BAD_SENDER;
         if (!(m.eth_dst[0] & 1) && !eth_mac_equal(m.eth_dst, mac))
                 return FRAME_OTHER_HOST;
@@ -155,7 +157,8 @@ enum frame_result ndp_classify(struct frame_info *ret, const uint8_t *frame, siz
         return FRAME_OK;
 }
 
-static void build_advertisement(uint8_t *out, const struct ip *ip, const uint8_t *mac, const struct frame_info *to)
+static void build_advertisement(
+        uint8_t *out, const struct ip *ip, const uint8_t *mac, const struct frame_info *to)
 {
         struct ndp_msg m = { .type = NDP_ADVERT, .flags = NDP_OVERRIDE, .has_lladdr = true };
 
@@ -174,12 +177,14 @@ static void build_advertisement(uint8_t *out, const struct ip *ip, const uint8_t
         (void)ndp_build(out, &m); /* The length is always NDP_FRAME_LEN, because the option is present. */
 }
 
-void ndp_build_reply(uint8_t out[static NDP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6])
+void ndp_build_reply(
+        uint8_t out[static NDP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6])
 {
         build_advertisement(out, &info->target, mac, info);
 }
 
-void ndp_build_announcement(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6])
+void ndp_build_announcement(
+        uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6])
 {
         build_advertisement(out, ip, mac, NULL);
 }

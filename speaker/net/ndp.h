@@ -57,12 +57,15 @@ size_t ndp_build(uint8_t out[static NDP_FRAME_LEN], const struct ndp_msg *m);
  * - An advertisement claims its target address.
  * - A frame sent to another host's MAC gives FRAME_OTHER_HOST. Unicast frames to @mac (reachability probes)
  *   are accepted. */
-enum frame_result ndp_classify(struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6]);
+enum frame_result ndp_classify(
+        struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6]);
 
 /* Build the reply to a solicitation and an unsolicited advertisement, respectively. Both write NDP_FRAME_LEN
  * bytes. */
-void ndp_build_reply(uint8_t out[static NDP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6]);
-void ndp_build_announcement(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6]);
+void ndp_build_reply(
+        uint8_t out[static NDP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6]);
+void ndp_build_announcement(
+        uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6]);
 
 /* Returns the solicited-node group of @ip: ff02::1:ffXX:XXXX with the low 24 bits of @ip (RFC 4291 section
  * 2.7.1). */

@@ -9,8 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
-#define USABLE_STATES        (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
+#define DATAGRAM_MAX  32768 /* the largest datagram that the kernel sends in a dump */
+#define USABLE_STATES (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
 
 static void parse_entry(const uint8_t *p, size_t left, neigh_cb on_entry, void *ctx)
 {
@@ -76,8 +76,8 @@ static int dump_table(int fd, neigh_cb on_entry, void *ctx)
                 struct nlmsghdr h;
                 struct ndmsg body;
         } request = { .h = { .nlmsg_len = sizeof(request),
-                          .nlmsg_type = RTM_GETNEIGH,
-                          .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP } };
+                              .nlmsg_type = RTM_GETNEIGH,
+                              .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP } };
         struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
         uint8_t bytes[DATAGRAM_MAX];
         int r = 0;

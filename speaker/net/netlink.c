@@ -21,9 +21,9 @@
 #define BATCH 500
 /* The same limit during an address dump. kube-ipvs0 may have thousands of addresses, none of them
  * relevant. */
-#define BATCH_ADDRS  16
-#define BATCH_TIME_MAX_MS      20 /* Time limit of one batch, because the kernel may delay each read. */
-#define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
+#define BATCH_ADDRS       16
+#define BATCH_TIME_MAX_MS 20 /* Time limit of one batch, because the kernel may delay each read. */
+#define DATAGRAM_MAX      32768 /* the largest datagram that the kernel sends in a dump */
 
 enum netlink_dump_phase { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
 
@@ -182,7 +182,8 @@ static struct netlink_monitor *monitor_free(struct netlink_monitor *l)
 }
 DEFINE_CLEANUP(struct netlink_monitor, monitor_free);
 
-int netlink_monitor_new(struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx, struct err *e)
+int netlink_monitor_new(
+        struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx, struct err *e)
 {
         CLEANUP(monitor_freep) struct netlink_monitor *l = calloc(1, sizeof(*l));
         struct sockaddr_nl local = { .nl_family = AF_NETLINK,

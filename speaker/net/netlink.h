@@ -14,8 +14,8 @@ struct netlink_monitor;
 /* Opens the socket and requests the first dump. @on_change is called from the loop when the table is first
  * complete, and after every later change. Pointers into the table are valid until the next such call. Returns
  * 0, or a negative error code with a message in @e. */
-int netlink_monitor_new(struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx,
-        struct err *e) MUST_CHECK;
+int netlink_monitor_new(struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx),
+        void *ctx, struct err *e) MUST_CHECK;
 void netlink_monitor_close(struct netlink_monitor *l, void (*closed)(void *ctx), void *ctx);
 /* Returns the table (borrowed), or NULL until the first dump is complete. */
 const struct linktab *netlink_monitor_table(const struct netlink_monitor *l);

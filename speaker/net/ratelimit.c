@@ -54,7 +54,9 @@ static struct ratelimit_bucket *bucket_of(struct ratelimit *l, uint64_t mac, uin
                 if (row[i].last_seen_ms < oldest->last_seen_ms)
                         oldest = &row[i];
         }
-        *oldest = (struct ratelimit_bucket){ .mac = mac, .last_seen_ms = now_ms, .tokens = (uint64_t)l->rate_s * 1000 };
+        *oldest = (struct ratelimit_bucket){
+                .mac = mac, .last_seen_ms = now_ms, .tokens = (uint64_t)l->rate_s * 1000
+        };
         return oldest;
 }
 

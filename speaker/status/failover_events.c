@@ -13,7 +13,8 @@ void failover_events_init(struct failover_events *r, const char *node, struct me
 {
         static const char *const cause[] = { "cause", NULL }, *const none[] = { NULL };
         static const double takeover_buckets[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 1, 2, 5, 10, 30 };
-        static const double handover_buckets[] = { 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5, 30 };
+        static const double handover_buckets[] = { 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5,
+                30 };
         struct metrics_family *f;
 
         *r = (struct failover_events){ .node = node };
@@ -43,7 +44,8 @@ void failover_events_init(struct failover_events *r, const char *node, struct me
                 ARRAY_LEN(takeover_buckets));
         r->detection = metrics_series(f, (const char *const[]){ NULL });
         f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_takeover_asking_seconds",
-                "Part of it from the first question to the LAN.", none, takeover_buckets, ARRAY_LEN(takeover_buckets));
+                "Part of it from the first question to the LAN.", none, takeover_buckets,
+                ARRAY_LEN(takeover_buckets));
         r->takeover = metrics_series(f, (const char *const[]){ NULL });
         f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_handover_seconds",
                 "From giving an address away to hearing its next owner; until then this node answers.", none,
@@ -64,8 +66,8 @@ static void record_service_event(void *ctx, const struct view_service_ref *h)
                 EVENT_WARNING, warning->reason, "%s", warning->message);
 }
 
-static void report_other_responder(struct failover_events *r, struct view *view, const struct failover_event *ev, const char *reason,
-        const char *message)
+static void report_other_responder(struct failover_events *r, struct view *view,
+        const struct failover_event *ev, const char *reason, const char *message)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct failover_warning warning = { r, reason, message };
@@ -87,11 +89,13 @@ static void report_blocked(struct failover_events *r, struct view *view, const s
         (void)snprintf(message, sizeof(message),
                 "node \"%s\" does not take over %s from node \"%s\": %s on the LAN", r->node,
                 ip_format(&ev->ip, ip), ev->node ? ev->node : "unknown",
-                ev->cause == FAILOVER_CAUSE_OWNER_DIED ? "gossip does not reach it, but it answers" : "it answers, too");
+                ev->cause == FAILOVER_CAUSE_OWNER_DIED ? "gossip does not reach it, but it answers"
+                                                       : "it answers, too");
         report_other_responder(r, view, ev, "announceHeld", message);
 }
 
-static void report_handover_stalled(struct failover_events *r, struct view *view, const struct failover_event *ev)
+static void report_handover_stalled(
+        struct failover_events *r, struct view *view, const struct failover_event *ev)
 {
         char message[256], ip[IP_TEXT_MAX];
         struct failover_warning warning = { r, "announceKept", message };
@@ -100,7 +104,8 @@ static void report_handover_stalled(struct failover_events *r, struct view *view
                 "node \"%s\" still answers for %s: node \"%s\" is to, and has not begun", r->node,
                 ip_format(&ev->ip, ip), ev->node ? ev->node : "unknown");
         log_warn("an address is not taken over by the node whose it is", F_STR("reason", message),
-                F_STR("event", warning.reason), F_STR("ip", ip), F_STR("announcer", ev->node ? ev->node : ""));
+                F_STR("event", warning.reason), F_STR("ip", ip),
+                F_STR("announcer", ev->node ? ev->node : ""));
         if (r->events)
                 view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
@@ -134,7 +139,8 @@ void failover_events_report(struct failover_events *r, struct view *view, const 
         case FAILOVER_EVENT_BLOCKED: report_blocked(r, view, ev); break;
         case FAILOVER_EVENT_HANDOVER_DELAYED: report_handover_stalled(r, view, ev); break;
         case FAILOVER_EVENT_CONFLICT: report_conflict(r, view, ev); break;
-        case FAILOVER_EVENT_REASSIGNED: break; /* The blocked takeover was reported earlier; its end needs no report. */
+        case FAILOVER_EVENT_REASSIGNED:
+                break; /* The blocked takeover was reported earlier; its end needs no report. */
         }
 }
 
@@ -155,7 +161,8 @@ static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)
         return false;
 }
 
-static void report_selftest_failure(struct failover_events *r, struct view *view, const struct selftest_failure *w)
+static void report_selftest_failure(
+        struct failover_events *r, struct view *view, const struct selftest_failure *w)
 {
         char message[448], observed[64] = "nobody answered", ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct failover_warning warning = { r, "selfTestFailed", message };
@@ -167,14 +174,16 @@ static void report_selftest_failure(struct failover_events *r, struct view *view
         (void)snprintf(message, sizeof(message), "asked on the LAN for %s, which node \"%s\" announces: %s",
                 ip_format(&w->ip, ip), w->node, observed);
         log_warn("the LAN does not answer for an address as it should", F_STR("reason", message),
-                F_STR("event", warning.reason), F_STR("ip", ip), F_STR("heard", selftest_result_name(w->result)),
+                F_STR("event", warning.reason), F_STR("ip", ip),
+                F_STR("heard", selftest_result_name(w->result)),
                 F_STR("mac", w->result == SELFTEST_NO_REPLY ? "" : mac), F_STR("interface", w->link),
                 F_STR("announcer", w->node));
         if (r->events)
                 view_each_service_of(view, &w->ip, record_service_event, &warning);
 }
 
-void failover_events_report_selftest(struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n)
+void failover_events_report_selftest(
+        struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n)
 {
         struct ip *ips = calloc(n + 1, sizeof(*ips));
         char ip[IP_TEXT_MAX];

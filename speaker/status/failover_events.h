@@ -23,6 +23,7 @@ void failover_events_init(struct failover_events *r, const char *node, struct me
 void failover_events_fini(struct failover_events *r);
 /* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
  * those that have recovered. */
-void failover_events_report_selftest(struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n);
+void failover_events_report_selftest(
+        struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n);
 /* Reports one event of the failover state machine. */
 void failover_events_report(struct failover_events *r, struct view *view, const struct failover_event *ev);

@@ -29,9 +29,9 @@
 #include "speaker/status/l2object.h"
 #include "speaker/status/l2sweep.h"
 
-#define RESOURCE  "servicel2statuses"
-#define IN_FLIGHT 8
-#define OBSERVE_TIMEOUT_MS   30000
+#define RESOURCE           "servicel2statuses"
+#define IN_FLIGHT          8
+#define OBSERVE_TIMEOUT_MS 30000
 #define LOG_INTERVAL_MS    3600000
 #define REJECTED_RETRY_MS  600000 /* Wait before retrying a write that was rejected for one object only. */
 /* Maximum number of Services that a sweep selects by name. With more, it lists the objects of all
@@ -40,7 +40,7 @@
 /* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
  * expensive. */
 #define FULL_SWEEP_INTERVAL_MS 30000
-#define EXPECT_DELETED   1 /* Value of l2status_entry.expected while waiting to observe a deletion. */
+#define EXPECT_DELETED         1 /* Value of l2status_entry.expected while waiting to observe a deletion. */
 
 struct l2status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
@@ -96,7 +96,8 @@ struct l2status_writer {
         uint64_t retain_until_ms;
         uint64_t pause_until_ms;
         uint64_t retry_rejected_ms; /* When rejected entries are retried; 0 if there are none. */
-        struct permission_state permissions[ACTION_DELETE + 1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
+        struct permission_state permissions[ACTION_DELETE +
+                1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
@@ -193,13 +194,16 @@ static enum l2status_action next_action(const struct l2status_entry *e)
                 return ACTION_NONE;
         if (!e->announced || !cached)
                 return e->announced ? ACTION_CREATE : cached ? ACTION_DELETE : ACTION_NONE;
-        if (cached->has_status && cached->identity_hash != l2object_hash_identity(w->node, e->ns, service_name(e)))
+        if (cached->has_status &&
+                cached->identity_hash != l2object_hash_identity(w->node, e->ns, service_name(e)))
                 /* These status fields are immutable, so the object is deleted and recreated. */
                 return ACTION_DELETE;
         if (w->uid && cached->owner_hash != l2object_hash_owner(w->uid))
                 return ACTION_SET_OWNER;
-        if (!cached->has_status || !cached->is_sorted || !(cached->status_names_service || e->status_written) ||
-                cached->interfaces_hash != l2object_hash_interfaces((const char *const *)e->interfaces, e->n_interfaces))
+        if (!cached->has_status || !cached->is_sorted ||
+                !(cached->status_names_service || e->status_written) ||
+                cached->interfaces_hash !=
+                        l2object_hash_interfaces((const char *const *)e->interfaces, e->n_interfaces))
                 return ACTION_SET_STATUS;
         return ACTION_NONE;
 }
@@ -263,7 +267,8 @@ static void on_timer(uv_timer_t *t)
                 return;
         if (w->paused && now >= w->pause_until_ms)
                 w->paused = false;
-        for (struct l2status_entry *e; (e = TAILQ_FIRST(&w->expecting)) != NULL && now >= e->expected_until_ms;) {
+        for (struct l2status_entry *e;
+                (e = TAILQ_FIRST(&w->expecting)) != NULL && now >= e->expected_until_ms;) {
                 set_expectation(e, 0);
                 enqueue_or_free(e);
         }
@@ -298,7 +303,8 @@ static bool is_permanent_error(int code)
 
 static void log_permanent_error(struct l2status_writer *w, int code, const char *message)
 {
-        if (is_permanent_error(code) && log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
+        if (is_permanent_error(code) &&
+                log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
                 log_warn("ServiceL2Status objects cannot be kept up to date; nothing else depends on them",
                         F_STR("reason", message), F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
@@ -327,9 +333,9 @@ static void release_ref(struct l2status_writer *w)
                 closed(ctx);
 }
 
-static int send_request(struct l2status_writer *w, struct kube_request **ret, const char *method, const char *name,
-        const char *sub, const struct buf *body, void (*on_done)(void *ctx, const struct kube_response *res),
-        void *ctx)
+static int send_request(struct l2status_writer *w, struct kube_request **ret, const char *method,
+        const char *name, const char *sub, const struct buf *body,
+        void (*on_done)(void *ctx, const struct kube_response *res), void *ctx)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         bool is_patch = strcmp(method, "PATCH") == 0;
@@ -374,7 +380,9 @@ static uint64_t parse_response(const struct kube_response *res, struct buf *name
 /* Makes the entry wait for the watch to deliver @expected, unless the cache already shows that state. */
 static void expect_write(struct l2status_entry *e, uint64_t expected)
 {
-        bool observed = expected == EXPECT_DELETED ? !e->cached : e->cached && hash_version(e->cached->resource_version) == expected;
+        bool observed = expected == EXPECT_DELETED
+                ? !e->cached
+                : e->cached && hash_version(e->cached->resource_version) == expected;
 
         set_expectation(e, observed ? 0 : expected);
         /* If the write succeeded but the cached object never changed, a policy is reverting the write. Treat
@@ -384,7 +392,8 @@ static void expect_write(struct l2status_entry *e, uint64_t expected)
 
 /* Handles the response to the last request of an action. If @code is 0, the watch is expected to deliver
  * @expected. */
-static void finish_write(struct l2status_entry *e, int code, uint64_t expected, const struct kube_response *res)
+static void finish_write(
+        struct l2status_entry *e, int code, uint64_t expected, const struct kube_response *res)
 {
         struct l2status_writer *w = e->w;
 
@@ -415,7 +424,8 @@ static void on_written(void *ctx, const struct kube_response *res)
         int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_SET_STATUS], res);
 
         if (code == ERR_MISSING && e->cached)
-                finish_write(e, 0, EXPECT_DELETED, res); /* The object was deleted; wait for the watch to confirm that. */
+                finish_write(e, 0, EXPECT_DELETED,
+                        res); /* The object was deleted; wait for the watch to confirm that. */
         else
                 finish_write(e, code, parse_response(res, NULL), res);
 }
@@ -445,8 +455,8 @@ static void on_created(void *ctx, const struct kube_response *res)
                 e->status_written = true;
                 l2object_status_patch(&body, &a);
                 if (e->announced && name.len > 0 && buf_ok(&name) &&
-                        send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written, e) ==
-                                0) {
+                        send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written,
+                                e) == 0) {
                         w->in_flight--;
                         release_ref(w);
                         return;
@@ -534,7 +544,8 @@ static void process_queue(struct l2status_writer *w)
                                 enqueue_or_free(e);
                         }
                 } else if (!e && s) {
-                        if (send_request(w, &s->request, "DELETE", s->name, NULL, NULL, on_stale_deleted, s) < 0) {
+                        if (send_request(w, &s->request, "DELETE", s->name, NULL, NULL, on_stale_deleted, s) <
+                                0) {
                                 pause_writing(w, 0);
                                 continue;
                         }
@@ -625,7 +636,8 @@ static void start_sweep(struct l2status_writer *w)
         w->sweep_at_ms = 0;
         if (n == 0 && !full)
                 return;
-        if (full && !w->needs_full_sweep && w->last_full_sweep_ms != 0 && now - w->last_full_sweep_ms < FULL_SWEEP_INTERVAL_MS) {
+        if (full && !w->needs_full_sweep && w->last_full_sweep_ms != 0 &&
+                now - w->last_full_sweep_ms < FULL_SWEEP_INTERVAL_MS) {
                 schedule_sweep(w, w->last_full_sweep_ms + FULL_SWEEP_INTERVAL_MS - now);
                 return;
         }
@@ -660,7 +672,8 @@ static bool has_service(const struct object *o)
 
 static void unlink_object(struct l2status_writer *w, const struct object *old)
 {
-        struct l2status_entry *e = entry_find(w, l2object_of(old)->service_ns, l2object_of(old)->service_name);
+        struct l2status_entry *e =
+                entry_find(w, l2object_of(old)->service_ns, l2object_of(old)->service_name);
 
         if (!e || e->cached != old)
                 return;
@@ -673,7 +686,8 @@ static void unlink_object(struct l2status_writer *w, const struct object *old)
 
 static void link_object(struct l2status_writer *w, const struct object *old, const struct object *updated)
 {
-        struct l2status_entry *e = entry_get_or_create(w, l2object_of(updated)->service_ns, l2object_of(updated)->service_name);
+        struct l2status_entry *e =
+                entry_get_or_create(w, l2object_of(updated)->service_ns, l2object_of(updated)->service_name);
 
         if (!e)
                 return; /* Out of memory. The object is ignored until it changes again. */
@@ -714,7 +728,8 @@ static void mark_synced(struct l2status_writer *w)
         if (w->synced || w->closing)
                 return;
         w->synced = true;
-        for (struct l2status_entry *e = TAILQ_FIRST(&w->queue); e && w->on_new_announcement; e = TAILQ_NEXT(e, link))
+        for (struct l2status_entry *e = TAILQ_FIRST(&w->queue); e && w->on_new_announcement;
+                e = TAILQ_NEXT(e, link))
                 /* Nothing is written before the first sync, so every new announcement is still in the
                  * queue. */
                 if (is_new_announcement(e))

@@ -19,9 +19,10 @@
 #include "speaker/status/strictarp.h"
 
 #define DEBOUNCE_MS 2000
-#define KERNEL_CHECK_MS  30000 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
-#define JITTER_PER_MEMBER_MS  100 /* Each memberlist member adds this much to the range of the random delay. */
-#define SUBNETS_MAX 16
+#define KERNEL_CHECK_MS \
+        30000 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
+#define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
+#define SUBNETS_MAX          16
 
 enum node_reporter_section { SECTION_IFACES, SECTION_MEMBERS, SECTION_SELF, SECTION_KERNEL, N_SECTIONS };
 
@@ -92,8 +93,10 @@ static void on_timer(uv_timer_t *t)
 
 static void section_changed(struct node_reporter *s, enum node_reporter_section section, struct arena *a)
 {
-        bool is_cluster_wide = section == SECTION_MEMBERS || section == SECTION_KERNEL; /* All nodes see these changes at the same time. */
-        uint64_t jitter_ms = is_cluster_wide ? rng_below(&s->rng, s->report.n_members * JITTER_PER_MEMBER_MS) : 0;
+        bool is_cluster_wide = section == SECTION_MEMBERS ||
+                section == SECTION_KERNEL; /* All nodes see these changes at the same time. */
+        uint64_t jitter_ms =
+                is_cluster_wide ? rng_below(&s->rng, s->report.n_members * JITTER_PER_MEMBER_MS) : 0;
 
         (void)arena_free(s->arenas[section]);
         s->arenas[section] = a;
@@ -172,7 +175,7 @@ static struct nodereport_address convert_selftest_failure(
         struct nodereport_address to = { .ip = w->ip,
                 .reason = w->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
                         : w->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY
-                                                    : NODEREPORT_EXTRA_REPLY,
+                                                           : NODEREPORT_EXTRA_REPLY,
                 .iface = arena_dup(a, w->link),
                 .node = arena_dup(a, w->node),
                 .since_s = to_unix_s(s, w->since_ms) };
@@ -276,13 +279,15 @@ static int check_kernel(const struct node_reporter *s, struct strictarp *found)
         int r;
 
         for (size_t i = 0; i < s->report.n_links; i++) {
-                not_strict[i] = s->report.links[i].up && strictarp_is_off(all, read_arp_ignore(s->report.links[i].name));
+                not_strict[i] = s->report.links[i].up &&
+                        strictarp_is_off(all, read_arp_ignore(s->report.links[i].name));
                 any |= not_strict[i];
         }
         n = any ? s->conf.unannounced_ips(s->conf.ctx, ips, STRICTARP_MAX) : 0;
         r = n > 0 ? netlink_find_local(indexes, ips, n) : 0;
         for (size_t i = 0; i < n && r == 0; i++)
-                if (indexes[i] != 0 && kernel_would_reply(s, not_strict, &ips[i]) && if_indextoname(indexes[i], link))
+                if (indexes[i] != 0 && kernel_would_reply(s, not_strict, &ips[i]) &&
+                        if_indextoname(indexes[i], link))
                         strictarp_add(found, link, &ips[i]);
         return r;
 }

@@ -13,7 +13,8 @@
 void service_events_init(struct service_events *r, const char *node, struct metrics *reg)
 {
         static const char *const announced[] = { "ip", "node", "protocol", "service", NULL };
-        static const char *const reason[] = { "reason", NULL }, *const eligible_label[] = { "able_nodes", NULL };
+        static const char *const reason[] = { "reason", NULL },
+                                 *const eligible_label[] = { "able_nodes", NULL };
 
         *r = (struct service_events){ .node = node };
         r->announced = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_announced",
@@ -25,7 +26,8 @@ void service_events_init(struct service_events *r, const char *node, struct metr
                 "Addresses of Services that this node announced and then did not, by reason.", reason, NULL,
                 0);
         r->candidates = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses_by_candidates",
-                "Addresses of Services by how many nodes are able to announce them.", eligible_label, NULL, 0);
+                "Addresses of Services by how many nodes are able to announce them.", eligible_label, NULL,
+                0);
 }
 
 /* Appends the address's interfaces as a JSON array, such as ["eth0","eth1"], or ["*"] for all interfaces. */
@@ -48,7 +50,8 @@ static void add_ip(struct buf *b, const struct ip *ip)
         buf_add_json(b, ip_format(ip, text));
 }
 
-static void update_announced_gauge(const struct service_events *r, const char *service, const struct view_address *a)
+static void update_announced_gauge(
+        const struct service_events *r, const char *service, const struct view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
@@ -59,12 +62,13 @@ static void update_announced_gauge(const struct service_events *r, const char *s
                 metrics_drop(r->announced, ip, r->node, PROTOCOL, service);
 }
 
-void service_events_record_assigned(struct service_events *r, const char *ns, const char *name, const char *uid)
+void service_events_record_assigned(
+        struct service_events *r, const char *ns, const char *name, const char *uid)
 {
         if (r->events)
-                events_record(r->events, &(struct event_object){ "v1", "Service", ns, name, uid }, EVENT_NORMAL,
-                        "nodeAssigned", "announcing from node \"%s\" with protocol \"" PROTOCOL "\"",
-                        r->node);
+                events_record(r->events, &(struct event_object){ "v1", "Service", ns, name, uid },
+                        EVENT_NORMAL, "nodeAssigned",
+                        "announcing from node \"%s\" with protocol \"" PROTOCOL "\"", r->node);
 }
 
 static bool is_newly_announced(const struct view_address *a)
@@ -80,7 +84,8 @@ static bool same_pool_and_ifaces(const struct view_address *a, const struct view
 
 /* Logs one line for the address at index @at and all other newly announced addresses with the same pool and
  * interfaces. */
-static void log_announced_group(const struct service_events *r, const struct view_change *c, size_t at, const char *service)
+static void log_announced_group(
+        const struct service_events *r, const struct view_change *c, size_t at, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT, interfaces = BUF_INIT;
         const struct view_address *first = &c->addresses[at];
@@ -101,7 +106,8 @@ static void log_announced_group(const struct service_events *r, const struct vie
                 F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
 }
 
-static void report_announced(struct service_events *r, const struct view_change *c, const char *service, bool already_recorded)
+static void report_announced(
+        struct service_events *r, const struct view_change *c, const char *service, bool already_recorded)
 {
         bool any = false;
 
@@ -143,8 +149,8 @@ static void log_withdrawn(const struct view_address *a, const char *service)
 
 /* Appends the message of the announceFailed event, followed by the interface names. For missing interfaces,
  * the message is upstream MetalLB's. */
-static void format_failure(
-        struct buf *b, const struct service_events *r, const struct view_address *a, const char *ip, bool missing)
+static void format_failure(struct buf *b, const struct service_events *r, const struct view_address *a,
+        const char *ip, bool missing)
 {
         if (missing)
                 buf_addf(b,
@@ -158,8 +164,8 @@ static void format_failure(
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
 
-static void report_failed(const struct service_events *r, const struct view_change *c, const struct view_address *a,
-        const char *service)
+static void report_failed(const struct service_events *r, const struct view_change *c,
+        const struct view_address *a, const char *service)
 {
         CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, message = BUF_INIT;
         bool missing = a->reason == ELECT_NO_INTERFACE && a->n_interfaces > 0;
@@ -198,14 +204,16 @@ static const char *skip_message(enum elect_reason reason)
         }
 }
 
-static void log_not_announced(const struct service_events *r, const char *service, const struct view_address *a)
+static void log_not_announced(
+        const struct service_events *r, const char *service, const struct view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
         if (a->reason == ELECT_IP_NOT_ALLOWED)
                 log_error("IP allocated by controller not allowed by config", F_STR("service", service),
-                        F_STR("ip", ip), F_STR("protocol", PROTOCOL), F_STR("reason", skip_message(a->reason)));
+                        F_STR("ip", ip), F_STR("protocol", PROTOCOL),
+                        F_STR("reason", skip_message(a->reason)));
         else if (a->reason == ELECT_SHARED_WITH_SELECTOR)
                 log_warn("not announced", F_STR("event", "skipping should announce l2"),
                         F_STR("service", service), F_STR("ip", ip), F_STR("reason", skip_message(a->reason)));
@@ -229,7 +237,8 @@ void service_events_report_reasons(const struct service_events *r, const struct 
         buf_addf(&name, "%s/%s", c->ns, c->name);
         if (c->no_address_reason == ELECT_INVALID_IP)
                 log_error("invalid IP allocated by controller", F_STR("service", buf_str(&name)),
-                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(c->no_address_reason)));
+                        F_STR("protocol", PROTOCOL),
+                        F_STR("reason", elect_reason_message(c->no_address_reason)));
         for (size_t i = 0; i < c->n; i++) {
                 const struct view_address *a = &c->addresses[i];
 
@@ -243,7 +252,8 @@ void service_events_report_reasons(const struct service_events *r, const struct 
         }
 }
 
-void service_events_report_change(struct service_events *r, const struct view_change *c, bool already_recorded)
+void service_events_report_change(
+        struct service_events *r, const struct view_change *c, bool already_recorded)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
         const char *service;

@@ -54,15 +54,16 @@ void view_set_candidates(struct view *v, struct view_vip *p, struct candidate_li
         p->candidates = list;
 }
 
-static int node_reachability(
-        struct view *v, const struct view_vip *p, const struct elect_input *in, size_t node, enum node_meta_reach *ret)
+static int node_reachability(struct view *v, const struct view_vip *p, const struct elect_input *in,
+        size_t node, enum node_meta_reach *ret)
 {
         struct ifset *names;
         int r = view_interfaces_of(v, in, node, &names);
 
         if (r < 0)
                 return r;
-        *ret = v->reachability(v->reachability_ctx, in->nodes[node].name, &p->ip, ifset_names(names), ifset_count(names));
+        *ret = v->reachability(
+                v->reachability_ctx, in->nodes[node].name, &p->ip, ifset_names(names), ifset_count(names));
         ifset_unref(&v->interfaces, names);
         return 0;
 }
@@ -92,10 +93,11 @@ static int by_number(const void *a, const void *b)
 
 /* Replaces the second half of the list with the most reachable of the remaining nodes, out of @n_all
  * candidates in total. The list stays in rank order. */
-static int prefer_reachable(struct view *v, const struct view_vip *p, const struct elect_input *in, size_t n_all,
-        size_t *chosen, size_t n)
+static int prefer_reachable(struct view *v, const struct view_vip *p, const struct elect_input *in,
+        size_t n_all, size_t *chosen, size_t n)
 {
-        size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 }, at = N_BY_RANK;
+        size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 },
+                                                                                               at = N_BY_RANK;
         enum node_meta_reach reach = NODE_META_REACHABLE;
         int r = 0;
 
@@ -120,7 +122,8 @@ static int prefer_reachable(struct view *v, const struct view_vip *p, const stru
         return 0;
 }
 
-int view_build_candidates(struct view *v, struct view_vip *p, const struct elect_input *in, size_t n_candidates)
+int view_build_candidates(
+        struct view *v, struct view_vip *p, const struct elect_input *in, size_t n_candidates)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         struct ifset *interfaces[CANDIDATE_LIST_MAX] = { NULL };
@@ -135,8 +138,8 @@ int view_build_candidates(struct view *v, struct view_vip *p, const struct elect
                 return r;
         for (size_t i = 0; i < n && r == 0; i++) {
                 r = view_interfaces_of(v, in, chosen[i], &interfaces[i]);
-                entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name, ifset_names(interfaces[i]),
-                        ifset_count(interfaces[i]) };
+                entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name,
+                        ifset_names(interfaces[i]), ifset_count(interfaces[i]) };
         }
         if (r == 0)
                 r = candidate_list_get(&list, &v->candidate_lists, entries, n);

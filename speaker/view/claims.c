@@ -205,8 +205,8 @@ int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms
         update_endpoint_state(v, s, now_ms);
         for (c = s->claims; c; c = c->next)
                 view_mark_vip(v, c->vip);
-        view_count_reason(
-                v, &s->counted, reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : VIEW_UNCOUNTED);
+        view_count_reason(v, &s->counted,
+                reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : VIEW_UNCOUNTED);
         view_mark_report(v, s);
         return 0;
 }

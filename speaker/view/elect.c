@@ -19,7 +19,8 @@ static int fill_input(struct view *v, const struct view_vip *p, const struct clu
         for (const struct view_claim *c = p->claims; c; c = c->next_in_vip)
                 n++;
         if (view_scratch_reserve(&v->claims, n, sizeof(struct elect_claim)) < 0 ||
-                view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) < 0 ||
+                view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) <
+                        0 ||
                 view_scratch_reserve(&v->local, n * bitmap_words, sizeof(uint64_t)) < 0 ||
                 view_scratch_reserve(&v->ranks, t->n_nodes, sizeof(struct elect_node_result)) < 0)
                 return -ENOMEM;
@@ -32,8 +33,8 @@ static int fill_input(struct view *v, const struct view_vip *p, const struct clu
 
                 claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool,
                         (const struct elect_l2adv **)v->l2advs.p + n * pool->n_l2advs, local);
-                for (const struct view_endpointslice_ref *slot = c->s->endpointslices; slot && claims[n].local_policy;
-                        slot = slot->next)
+                for (const struct view_endpointslice_ref *slot = c->s->endpointslices;
+                        slot && claims[n].local_policy; slot = slot->next)
                         claim_mark_local_endpoints(v->cluster, slot->o, local);
                 if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
                         *key = c->s->claims->ip;
@@ -61,7 +62,8 @@ static enum elect_reason claim_outcome(const struct view *v, const struct elect_
         return res->chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_NOT_OWNER;
 }
 
-static void store_result(struct view *v, struct view_vip *p, const struct elect_result *res, struct ifset *interfaces)
+static void store_result(
+        struct view *v, struct view_vip *p, const struct elect_result *res, struct ifset *interfaces)
 {
         const bool elected = res->chosen != SIZE_MAX && res->chosen == cluster_tables(v->cluster)->self_index;
 
@@ -131,8 +133,7 @@ int view_elect_vip(struct view *v, struct view_vip *p)
                         return r;
         }
         for (struct view_claim *c = p->claims; c; c = c->next_in_vip)
-                c->reason =
-                        pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
+                c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, p, &res, interfaces);
         return 0;
 }

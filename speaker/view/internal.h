@@ -23,7 +23,8 @@ struct view_claim { /* A claim: one IP address in the status of one Service. */
         struct ifset *reported_interfaces; /* The interfaces last reported to on_change. */
         enum view_state state; /* The state last reported to on_change. */
         enum elect_reason reason, counted;
-        enum elect_node_status local_reason; /* The value of view_address.local_reason last reported to on_change. */
+        enum elect_node_status
+                local_reason; /* The value of view_address.local_reason last reported to on_change. */
 };
 
 struct view_service { /* A Service, or a placeholder for a Service that only EndpointSlices refer to. */

@@ -13,7 +13,8 @@
 struct link_health_entry {
         struct link_state_iface link; /* A copy whose subnets point into this module's own allocation. */
         uint64_t confirm_ms; /* Time from which a failure of the interface counts. */
-        uint64_t forget_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
+        uint64_t
+                forget_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
 };
 
 void link_health_fini(struct link_health *t)
@@ -37,8 +38,8 @@ static bool is_failed(const struct link_state_iface *l)
 
 /* Appends @l to @to, and copies its subnets to @subnet_buf. @was is the interface's previous entry, or NULL
  * if the interface is new. */
-static void add_entry(
-        struct link_health *to, const struct link_state_iface *l, const struct link_health_entry *was, struct ip_prefix **subnet_buf)
+static void add_entry(struct link_health *to, const struct link_state_iface *l,
+        const struct link_health_entry *was, struct ip_prefix **subnet_buf)
 {
         const struct link_state_iface *from = was && l->arp <= LINK_STATE_NO_CARRIER ? &was->link : l;
         struct link_health_entry *k = &to->links[to->n++];
@@ -108,7 +109,8 @@ int link_health_set(struct link_health *t, const struct link_state_iface *links,
                         was->link.n_subnets = 0;
                 removed.arp = removed.ndp = LINK_STATE_DOWN;
                 add_entry(&now, &removed, was, &subnet_buf);
-                now.links[now.n - 1].forget_ms = was->forget_ms ? was->forget_ms : now_ms + LINK_HEALTH_RETAIN_MS;
+                now.links[now.n - 1].forget_ms =
+                        was->forget_ms ? was->forget_ms : now_ms + LINK_HEALTH_RETAIN_MS;
                 n_removed++;
         }
         free(t->links);
@@ -147,7 +149,8 @@ static bool is_on_subnet(const struct link_state_iface *l, const struct ip *ip)
         return false;
 }
 
-enum link_state link_health_state(const struct link_health *t, const struct ip *ip, const char *const *names, size_t n)
+enum link_state link_health_state(
+        const struct link_health *t, const struct ip *ip, const char *const *names, size_t n)
 {
         enum link_state best = LINK_STATE_DOWN, best_on_subnet = LINK_STATE_DOWN;
         bool has_subnet = false;

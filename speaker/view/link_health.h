@@ -12,7 +12,7 @@
 #include "speaker/failover/link_state.h"
 
 #define LINK_HEALTH_DEBOUNCE_MS 3000
-#define LINK_HEALTH_RETAIN_MS 300000
+#define LINK_HEALTH_RETAIN_MS   300000
 
 /* Zero-initialize before use. Until the first link_health_set(), every VIP counts as usable. */
 struct link_health {
@@ -24,7 +24,8 @@ struct link_health {
 
 /* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @t to its initial
  * state. */
-int link_health_set(struct link_health *t, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
+int link_health_set(
+        struct link_health *t, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 void link_health_fini(struct link_health *t);
 /* Advances the time. Returns true if the results of link_health_state() may have changed. */
 bool link_health_tick(struct link_health *t, uint64_t now_ms);
@@ -32,7 +33,8 @@ bool link_health_tick(struct link_health *t, uint64_t now_ms);
 uint64_t link_health_deadline(const struct link_health *t);
 /* Returns the best state among the interfaces that may announce @ip: the interfaces in @names or, if @n is 0,
  * all interfaces outside a VRF. */
-enum link_state link_health_state(const struct link_health *t, const struct ip *ip, const char *const *names, size_t n);
+enum link_state link_health_state(
+        const struct link_health *t, const struct ip *ip, const char *const *names, size_t n);
 
 /* True if a packet socket has failed to open and no packet socket is open on any interface. */
 bool link_health_no_sockets(const struct link_state_iface *links, size_t n);

@@ -80,7 +80,8 @@ int view_next_desired(struct view *v, struct desired **ret)
         CLEANUP(desired_freep) struct desired *d = NULL;
 
         if (v->changes_left == 0) {
-                if (view_desired(v, &d) < 0 || view_scratch_reserve(&v->changed, d->n / FULL_SET_DIVISOR, sizeof(struct ip)) < 0)
+                if (view_desired(v, &d) < 0 ||
+                        view_scratch_reserve(&v->changed, d->n / FULL_SET_DIVISOR, sizeof(struct ip)) < 0)
                         return -ENOMEM;
                 v->changes_left = d->n / FULL_SET_DIVISOR;
         } else {

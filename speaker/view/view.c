@@ -266,9 +266,11 @@ static bool endpointslice_is_relevant(const struct object *o)
 int view_update_endpointslice(struct view *v, const struct object *old, const struct object *now)
 {
         bool wanted = endpointslice_is_relevant(now);
-        struct view_service *from =
-                endpointslice_is_relevant(old) ? get_service(v, old->ns, endpointslice_of(old)->service, false) : NULL;
-        struct view_service *to = wanted ? get_service(v, now->ns, endpointslice_of(now)->service, true) : NULL;
+        struct view_service *from = endpointslice_is_relevant(old)
+                ? get_service(v, old->ns, endpointslice_of(old)->service, false)
+                : NULL;
+        struct view_service *to =
+                wanted ? get_service(v, now->ns, endpointslice_of(now)->service, true) : NULL;
         struct view_endpointslice_ref **at = from ? find_endpointslice_ref(from, old) : NULL;
         struct view_endpointslice_ref *slot = at ? *at : NULL;
 
@@ -336,7 +338,8 @@ int view_update_links(struct view *v, const struct link_state_iface *links, size
 static bool cannot_become_active(const struct view *v, const struct view_vip *p, enum link_state link_state)
 {
         return link_state < LINK_STATE_UNKNOWN &&
-                (!v->use_candidate_lists || p->n_candidates == 1 || (link_state == LINK_STATE_DOWN && p->interfaces));
+                (!v->use_candidate_lists || p->n_candidates == 1 ||
+                        (link_state == LINK_STATE_DOWN && p->interfaces));
 }
 
 /* Sets the state of an address that this node should announce, according to the state of its interfaces. */
@@ -396,7 +399,8 @@ static struct view_address address_of(const struct view *v, const struct view_cl
 
 static bool is_different(const struct view_claim *c, const struct view_address *a)
 {
-        return a->was != a->now || (a->now != VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
+        return a->was != a->now ||
+                (a->now != VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
 }
 
 static void record_reported(struct view *v, struct view_claim *c, const struct view_address *a)
@@ -427,7 +431,8 @@ static int report_service(struct view *v, struct view_service *s,
         if (view_scratch_reserve(&v->addresses, n, sizeof(*addresses)) < 0)
                 return -ENOMEM;
         addresses = v->addresses.p;
-        for (struct view_claim *list = s->claims, *next = s->dropped; list || next; list = next, next = NULL) {
+        for (struct view_claim *list = s->claims, *next = s->dropped; list || next;
+                list = next, next = NULL) {
                 for (struct view_claim *c = list; c; c = c->next) {
                         addresses[change.n] = address_of(v, c);
                         addresses[change.n].reason_changed = c->vip &&
@@ -452,7 +457,8 @@ static int report_service(struct view *v, struct view_service *s,
 /* True if nothing refers to the entry any longer and the entry is on no work list. */
 static bool service_is_unused(const struct view_service *s)
 {
-        return !s->o && !s->endpointslices && !s->claims && !s->dropped && !s->dirty && !s->needs_report && !s->in_grace;
+        return !s->o && !s->endpointslices && !s->claims && !s->dropped && !s->dirty && !s->needs_report &&
+                !s->in_grace;
 }
 
 static bool awaits_election(const struct view_service *s)
@@ -542,8 +548,9 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
 static void update_node_eligibility(struct view *v)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
-        bool ineligible =
-                v->use_candidate_lists && (t->self_index == SIZE_MAX || elect_node_eligibility(&t->nodes[t->self_index]) != ELECT_ELIGIBLE);
+        bool ineligible = v->use_candidate_lists &&
+                (t->self_index == SIZE_MAX ||
+                        elect_node_eligibility(&t->nodes[t->self_index]) != ELECT_ELIGIBLE);
 
         v->desired_changed |= ineligible != v->node_ineligible;
         v->node_ineligible = ineligible;
@@ -598,8 +605,8 @@ size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
         return n;
 }
 
-void view_each_service_of(
-        struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx)
+void view_each_service_of(struct view *v, const struct ip *ip,
+        void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx)
 {
         struct view_vip *p;
 
@@ -643,7 +650,8 @@ void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owne
         set_active(v, p, false);
 }
 
-void view_each_active_vip(const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx)
+void view_each_active_vip(
+        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx)
 {
         for (size_t i = 0; i < v->n_sorted; i++) {
                 const struct view_vip *p = v->sorted[i];
@@ -656,7 +664,8 @@ void view_each_active_vip(const struct view *v, void (*fn)(void *ctx, const stru
                 for (const struct view_claim *c = p->claims; c; c = c->next_in_vip) {
                         m.ns = c->s->key;
                         m.name = c->s->name;
-                        if (c->reason == ELECT_ANNOUNCED || (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
+                        if (c->reason == ELECT_ANNOUNCED ||
+                                (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
                                 fn(ctx, &m);
                 }
         }

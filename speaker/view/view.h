@@ -59,13 +59,16 @@ DEFINE_CLEANUP(struct view, view_free);
  * view lacks @now, and the caller should pass that object again. A deletion never fails. */
 int view_update_service(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
 int view_update_endpointslice(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int view_update_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int view_update_pool(
+        struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 int view_update_l2adv(
         struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int view_update_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int view_update_node(
+        struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 /* Records the complete list of this node's interfaces. Returns 0 or -ENOMEM. After -ENOMEM, as before the
  * first call, all interfaces are assumed to be usable. */
-int view_update_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
+int view_update_links(
+        struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Tells the view that the results of view_conf.members have changed. */
 void view_members_changed(struct view *v);
 /* Records that this node now answers for @ip. The call may precede the Service that claims the address, and
@@ -88,7 +91,8 @@ struct view_address { /* The state of one IP address of a Service. */
         enum view_state was, now;
         /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
         enum elect_reason reason;
-        enum elect_node_status local_reason; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
+        enum elect_node_status
+                local_reason; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
         bool reason_changed; /* reason or local_reason differs from the last report. */
         /* The elected node, or the node that owns the address instead; NULL if there is none. */
         const char *winner;
@@ -142,7 +146,8 @@ struct view_active_vip { /* One VIP that this node answers for, and one Service 
 };
 /* Calls @fn for each active VIP and each of its Services. The Services of one VIP are consecutive. @fn must
  * not update the view. */
-void view_each_active_vip(const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx);
+void view_each_active_vip(
+        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx);
 /* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip);
 
@@ -153,8 +158,8 @@ size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max);
 struct view_service_ref { /* A Service that claims an address. Valid only during the callback. */
         const char *ns, *name, *uid;
 };
-void view_each_service_of(
-        struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx);
+void view_each_service_of(struct view *v, const struct ip *ip,
+        void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx);
 
 struct view_counts {
         /* Number of Service addresses for each reason. A Service without an address counts once. */

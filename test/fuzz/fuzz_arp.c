@@ -30,7 +30,8 @@ static void check_reply(const uint8_t *frame, size_t len)
                 return;
         arp_build_reply(out, &h, local_mac);
         require(arp_parse(&m, out, sizeof(out)) == 0 && m.op == ARP_REPLY);
-        require(eth_mac_equal(m.eth_dst, h.sender_mac) && eth_mac_equal(m.eth_src, local_mac) && eth_mac_equal(m.sha, local_mac));
+        require(eth_mac_equal(m.eth_dst, h.sender_mac) && eth_mac_equal(m.eth_src, local_mac) &&
+                eth_mac_equal(m.sha, local_mac));
         require(memcmp(m.spa, h.target.b, 4) == 0 && memcmp(m.tpa, h.sender.b, 4) == 0);
         /* The requester must read the reply as an announcement of the address. */
         if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&h.target))
@@ -51,7 +52,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 require(memcmp(out, exact, 42) == 0);
                 require(arp_parse(&again, out, sizeof(out)) == 0 && memcmp(&m, &again, sizeof(m)) == 0);
         } else {
-                require(arp_classify(&(struct frame_info){ .target.family = 0 }, exact, size, local_mac) == FRAME_MALFORMED);
+                require(arp_classify(&(struct frame_info){ .target.family = 0 }, exact, size, local_mac) ==
+                        FRAME_MALFORMED);
         }
         check_reply(exact, size);
         free(exact);

@@ -44,12 +44,15 @@ static char *input_to_pem(const uint8_t *data, size_t size)
 
 static void check_validation(const struct cert_set *s)
 {
-        const struct cert_params t = { .dns = "a.b.svc", .alt_dns = "c.b.svc", .now_s = NOW, .lifetime_s = 86400 };
+        const struct cert_params t = {
+                .dns = "a.b.svc", .alt_dns = "c.b.svc", .now_s = NOW, .lifetime_s = 86400
+        };
         struct cert_result v;
 
         cert_validate(&v, s, &t);
         require((v.renewal == CERT_RENEW_NONE) == (v.reason[0] == '\0'));
-        require(v.renewal != CERT_RENEW_NONE || (v.is_usable && v.renew_at_s > NOW && v.renew_at_s < v.not_after_s));
+        require(v.renewal != CERT_RENEW_NONE ||
+                (v.is_usable && v.renew_at_s > NOW && v.renew_at_s < v.not_after_s));
         require(!v.is_usable || v.not_after_s > NOW);
         require(!v.is_usable || cert_is_trusted(s->ca_crt, s->tls_crt, NOW));
         require(ERR_peek_error() == 0);
@@ -63,7 +66,8 @@ static void check_secret_round_trip(const struct cert_set *s)
         struct cert_set back;
 
         cert_objects_secret_body(&body, "ns", "name", NULL, s);
-        require(json_parse(&json, buf_str(&body), body.len) == 0 && cert_objects_secret_decode(&o, json) == 0);
+        require(json_parse(&json, buf_str(&body), body.len) == 0 &&
+                cert_objects_secret_decode(&o, json) == 0);
         back = cert_objects_secret_certs(o);
         require(back.tls_crt ? strcmp(back.tls_crt, s->tls_crt) == 0 : *s->tls_crt == '\0');
         buf_fini(&body);

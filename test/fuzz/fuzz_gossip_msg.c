@@ -9,7 +9,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const uint8_t *input_start, *input_end; /* Bounds of the input. Decoded pointers must lie within these bounds. */
+static const uint8_t *input_start,
+        *input_end; /* Bounds of the input. Decoded pointers must lie within these bounds. */
 
 static void require(bool condition)
 {
@@ -31,8 +32,10 @@ static void require_same_msg(const struct memberlist_msg *a, const struct member
 {
         require(a->type == b->type && a->seq == b->seq && a->incarnation == b->incarnation);
         require(a->port == b->port && a->source_port == b->source_port && a->nack == b->nack);
-        require(bytes_equal(a->node, b->node) && bytes_equal(a->from, b->from) && bytes_equal(a->addr, b->addr));
-        require(bytes_equal(a->meta, b->meta) && bytes_equal(a->vsn, b->vsn) && bytes_equal(a->payload, b->payload));
+        require(bytes_equal(a->node, b->node) && bytes_equal(a->from, b->from) &&
+                bytes_equal(a->addr, b->addr));
+        require(bytes_equal(a->meta, b->meta) && bytes_equal(a->vsn, b->vsn) &&
+                bytes_equal(a->payload, b->payload));
         require(bytes_equal(a->source_addr, b->source_addr) && bytes_equal(a->source_node, b->source_node));
         require(bytes_equal(a->error, b->error));
 }
@@ -49,7 +52,8 @@ static void check_msg(const uint8_t *bytes, size_t n)
         require(r == 0 || r == -EBADMSG || r == -ENOTSUP);
         if (r < 0)
                 return;
-        require_in_input(m.node), require_in_input(m.from), require_in_input(m.addr), require_in_input(m.meta), require_in_input(m.vsn), require_in_input(m.payload);
+        require_in_input(m.node), require_in_input(m.from), require_in_input(m.addr),
+                require_in_input(m.meta), require_in_input(m.vsn), require_in_input(m.payload);
         require_in_input(m.source_addr), require_in_input(m.source_node), require_in_input(m.error);
         require(m.type != MEMBERLIST_MSG_ALIVE || m.vsn.n == MEMBERLIST_VSN_LEN);
         require(memberlist_msg_encode(&out, &m) == 0);
@@ -67,18 +71,21 @@ static void check_push_pull(const uint8_t *bytes, size_t n)
 
         if (memberlist_push_pull_decode(&head, &r) < 0)
                 return;
-        require(head.n_entries <= MEMBERLIST_NODES_MAX && head.user_len <= MEMBERLIST_PUSH_PULL_MAX && r.offset <= n);
+        require(head.n_entries <= MEMBERLIST_NODES_MAX && head.user_len <= MEMBERLIST_PUSH_PULL_MAX &&
+                r.offset <= n);
         for (size_t i = 0; i < head.n_entries && memberlist_entry_decode(&e, &r) == 0; i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
                 struct memberlist_reader again = { 0 };
 
-                require_in_input(e.name), require_in_input(e.addr), require_in_input(e.meta), require_in_input(e.vsn);
+                require_in_input(e.name), require_in_input(e.addr), require_in_input(e.meta),
+                        require_in_input(e.vsn);
                 require(r.offset <= n && (e.vsn.n == 0 || e.vsn.n == MEMBERLIST_VSN_LEN));
                 require(memberlist_entry_encode(&out, &e) == 0);
                 again.p = (uint8_t *)out.p;
                 again.n = out.len;
                 require(memberlist_entry_decode(&back, &again) == 0 && again.offset == out.len);
-                require(bytes_equal(e.name, back.name) && bytes_equal(e.addr, back.addr) && bytes_equal(e.meta, back.meta));
+                require(bytes_equal(e.name, back.name) && bytes_equal(e.addr, back.addr) &&
+                        bytes_equal(e.meta, back.meta));
                 require(bytes_equal(e.vsn, back.vsn) && e.port == back.port && e.state == back.state);
                 require(e.incarnation == back.incarnation);
         }

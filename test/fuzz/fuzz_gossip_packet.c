@@ -22,7 +22,8 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 
         require(n > 0 && bytes[0] != MEMBERLIST_MSG_COMPOUND && bytes[0] != MEMBERLIST_MSG_COMPRESS);
         *(size_t *)ctx += n;
-        require(memberlist_msg_decode(&m, bytes, n) <= 0); /* fuzz_gossip_msg.c checks messages in more detail. */
+        require(memberlist_msg_decode(&m, bytes, n) <=
+                0); /* fuzz_gossip_msg.c checks messages in more detail. */
 }
 
 static void split_messages(const uint8_t *bytes, size_t n)
@@ -41,7 +42,8 @@ static void check_open(const struct packet_conf *c, const uint8_t *bytes, size_t
         enum packet_drop_reason reason = PACKET_N_DROPS;
         int r = packet_decode(&plain, c, bytes, n, &scratch, &reason);
 
-        require(r == 0 ? reason == PACKET_OK : r == -EBADMSG && reason != PACKET_OK && reason < PACKET_N_DROPS);
+        require(r == 0 ? reason == PACKET_OK
+                       : r == -EBADMSG && reason != PACKET_OK && reason < PACKET_N_DROPS);
         if (r == 0)
                 split_messages(plain.p, plain.n);
 }

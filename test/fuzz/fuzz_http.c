@@ -27,7 +27,8 @@ static void check_body(const char *p, size_t len)
         }
         require(r < 0 ? r_byte == r : at == (size_t)r);
         require(http_chunks_done(&a) == http_chunks_done(&b));
-        require(at_once.len == bytewise.len && at_once.len <= 4096 && strcmp(buf_str(&at_once), buf_str(&bytewise)) == 0);
+        require(at_once.len == bytewise.len && at_once.len <= 4096 &&
+                strcmp(buf_str(&at_once), buf_str(&bytewise)) == 0);
         buf_fini(&at_once);
         buf_fini(&bytewise);
 }

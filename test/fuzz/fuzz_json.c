@@ -154,7 +154,8 @@ static void decode(size_t kind, const cJSON *json)
                 require(r == ERR_MALFORMED && json_str_at(json, "metadata.name", "")[0] == '\0');
                 return;
         }
-        require(o->name[0] != '\0' && strlen(o->ns) + strlen(o->uid) + strlen(o->resource_version) < SIZE_MAX);
+        require(o->name[0] != '\0' &&
+                strlen(o->ns) + strlen(o->uid) + strlen(o->resource_version) < SIZE_MAX);
         walk_pairs(&o->labels);
         walk_pairs(&o->annotations);
         kinds[kind].walk(o);

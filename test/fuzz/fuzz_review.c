@@ -45,8 +45,10 @@ static const struct {
         { WEBHOOK_SERVICES, service_decode,
                 "{\"metadata\":{\"name\":\"s\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96."
                 "0.1\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]}}}" },
-        { WEBHOOK_NAMESPACES, metadata_decode, "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}" },
-        { WEBHOOK_BGP_PEERS, bgppeer_decode, "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"bfdProfile\":\"used\"}}" },
+        { WEBHOOK_NAMESPACES, metadata_decode,
+                "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}" },
+        { WEBHOOK_BGP_PEERS, bgppeer_decode,
+                "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"bfdProfile\":\"used\"}}" },
 };
 
 struct fixture {

@@ -39,7 +39,9 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
                 /* No object may exceed the limit, and a truncated object has exactly the limit's size. */
                 abort();
         s->n++;
-        s->hash = hash_bytes(hash_bytes(hash_bytes(s->hash, &len, sizeof(len)), &truncated, sizeof(truncated)), bytes, len);
+        s->hash =
+                hash_bytes(hash_bytes(hash_bytes(s->hash, &len, sizeof(len)), &truncated, sizeof(truncated)),
+                        bytes, len);
         peek_names(&p, bytes, len);
         if (!truncated && json_parse(&tree, bytes, len) == 0) {
                 if (!cJSON_IsObject(tree))
@@ -49,7 +51,8 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
         return 0;
 }
 
-static void run(struct run_result *s, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
+static void run(
+        struct run_result *s, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
 {
         struct stream *st = NULL;
         const char *metadata;
@@ -91,7 +94,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         at_once.max = chunked.max = 1 + (size_t)data[1] * 16;
         run(&at_once, mode, data + 2, size - 2, NULL);
         run(&chunked, mode, data + 2, size - 2, &rng);
-        if (at_once.n != chunked.n || at_once.hash != chunked.hash || at_once.feed_result != chunked.feed_result || at_once.end_result != chunked.end_result)
+        if (at_once.n != chunked.n || at_once.hash != chunked.hash ||
+                at_once.feed_result != chunked.feed_result || at_once.end_result != chunked.end_result)
                 abort();
         return 0;
 }

@@ -184,7 +184,8 @@ static int cmd_join(struct program *p, char *args)
         char *rest = args, *token;
 
         while ((token = strsep(&rest, " ")))
-                if (*token && p->n_peers < ARRAY_LEN(p->peers) && parse_addr(&p->peers[p->n_peers++], token) < 0)
+                if (*token && p->n_peers < ARRAY_LEN(p->peers) &&
+                        parse_addr(&p->peers[p->n_peers++], token) < 0)
                         return -EINVAL;
         return memberlist_set_peers(p->ml, p->peers, p->n_peers);
 }
@@ -193,7 +194,9 @@ static int cmd_join(struct program *p, char *args)
 static int cmd_fast_ping(struct program *p, char *args)
 {
         const char *names[256];
-        struct swim_fast_ping_conf w = { .names = names, .interval_ms = 100, .timeout_ms = 80, .max_per_s = 200 };
+        struct swim_fast_ping_conf w = {
+                .names = names, .interval_ms = 100, .timeout_ms = 80, .max_per_s = 200
+        };
         char *rest = args, *token;
 
         while ((token = strsep(&rest, " ")))

@@ -51,7 +51,8 @@ static void add_rule(uint32_t syscall_nr, char rule_type, uint32_t value)
         if (checks_arg) {
                 /* Load the lower 32 bits of the first argument. */
                 emit(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args), 0, 0);
-                emit(BPF_JMP | (rule_type == '=' ? BPF_JEQ : BPF_JSET) | BPF_K, value, rule_type == '&', rule_type == '=');
+                emit(BPF_JMP | (rule_type == '=' ? BPF_JEQ : BPF_JSET) | BPF_K, value, rule_type == '&',
+                        rule_type == '=');
         }
         emit(BPF_RET | BPF_K, rule_type == '!' ? SECCOMP_RET_ERRNO | value : SECCOMP_RET_ALLOW, 0, 0);
         if (checks_arg)

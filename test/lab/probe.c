@@ -46,7 +46,8 @@ struct addr {
 
 struct target {
         struct addr addr;
-        uint64_t sent, answered, duplicated; /* Numbers of requests sent, answered, and answered by two MACs. */
+        uint64_t sent, answered,
+                duplicated; /* Numbers of requests sent, answered, and answered by two MACs. */
         /* Times in ns of the current request, the first reply and the latest reply. */
         uint64_t sent_at, first_at, last_at;
         /* Time in ns of the first request that is still unanswered; 0 if there is none. */
@@ -356,7 +357,8 @@ static void print_targets(uint64_t rounds, uint64_t longest_pause)
                         t->first_at ? ms(t->first_at - start_ns) : -1.0,
                         t->last_at ? ms(t->last_at - start_ns) : -1.0, ms(t->longest_silence),
                         t->longest_silence_at ? ms(t->longest_silence_at - start_ns) : 0.0,
-                        t->longest_duplicate_at ? ms(t->longest_duplicate_at - start_ns) : 0.0, t->unsolicited);
+                        t->longest_duplicate_at ? ms(t->longest_duplicate_at - start_ns) : 0.0,
+                        t->unsolicited);
                 for (size_t e = 0; e < t->n_events; e++) {
                         printf("%s{\"ms\": %.3f, \"unsolicited\": %s, \"mac\": ", e ? ", " : "",
                                 ms(t->events[e].at - start_ns), t->events[e].unsolicited ? "true" : "false");
@@ -413,7 +415,8 @@ static int compare_latency(unsigned count)
 
 static int watch(double total_ms, double every_ms)
 {
-        uint64_t end = start_ns + (uint64_t)(total_ms * 1e6), step = (uint64_t)(every_ms * 1e6), due = start_ns;
+        uint64_t end = start_ns + (uint64_t)(total_ms * 1e6), step = (uint64_t)(every_ms * 1e6),
+                 due = start_ns;
         uint64_t rounds = 0, last = start_ns, longest = 0;
 
         while (now_ns() < end && !stop_requested) {

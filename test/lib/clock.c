@@ -75,7 +75,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
         if (!is_virtual_clock(id) && id != CLOCK_BOOTTIME)
                 return (int)syscall(CALL_CLOCK, id, t);
         ns = !is_virtual_clock(id) ? real_ns(id)
-                        : base_ns[id] + (real_ns(CLOCK_MONOTONIC) - start_ns) / CLOCK_SLOWDOWN +
+                                   : base_ns[id] + (real_ns(CLOCK_MONOTONIC) - start_ns) / CLOCK_SLOWDOWN +
                         atomic_load(&skipped_ns);
         ns += id == CLOCK_BOOTTIME ? atomic_load(&suspended_ns) : 0;
         t->tv_sec = ns / NS_PER_S;

@@ -130,7 +130,8 @@ void http_handler_stop(struct http_handler *h)
 double http_handler_counter(struct http_handler *h, const char *family, const char *label, const char *value)
 {
         const char *labels[] = { label, NULL };
-        struct metrics_family *f = metrics_family(h->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
+        struct metrics_family *f =
+                metrics_family(h->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
 
         return series_value(metrics_series(f, label ? (const char *const[]){ value, NULL } : NULL));
 }
@@ -165,7 +166,8 @@ void http_handler_start_tls(struct http_handler *h, struct http_server_conf conf
         http_handler_keypair_free(&p);
 }
 
-void http_handler_read_big(struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations)
+void http_handler_read_big(
+        struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations)
 {
         CLEANUP(freep) char *got = NULL;
         int size = 65536;

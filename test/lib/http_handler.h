@@ -11,7 +11,7 @@
 #include "test/lib/tcp_client.h"
 
 #define HTTP_HANDLER_BIG_SIZE ((size_t)1024 * 1024)
-#define GET(path) "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
+#define GET(path)             "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
 
 struct http_handler {
         uv_loop_t loop;
@@ -34,11 +34,13 @@ void http_handler_stop(struct http_handler *h);
 void http_handler_reply_all(struct http_handler *h); /* Replies to all pending requests. */
 /* Sends @request, such as GET("/big"), and runs @iterations loop iterations without reading. Then reads the
  * large response and verifies it. */
-void http_handler_read_big(struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations);
+void http_handler_read_big(
+        struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations);
 
 void http_handler_on_request(void *ctx, struct http_server_request *r);
 void http_handler_on_closed(void *ctx);
-bool http_handler_one_pending(void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
+bool http_handler_one_pending(
+        void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
 bool http_handler_one_aborted(void *ctx);
 
 /* Returns the value of one of the server's counters. @label is NULL for a counter without labels. */

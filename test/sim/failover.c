@@ -14,14 +14,14 @@
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
-#define JOIN_MS          5000
-#define LEAVE_MS         1200
-#define HAND_OVER_MS     150
-#define STALL_MS         250
-#define TICK_MS          100
-#define REFRESH_MS       30000
+#define JOIN_MS              5000
+#define LEAVE_MS             1200
+#define HAND_OVER_MS         150
+#define STALL_MS             250
+#define TICK_MS              100
+#define REFRESH_MS           30000
 #define API_SKEW_MS          20 /* spread of the times at which members see an API change */
-#define CONTROL_LOOP_MS           200 /* maximum delay of the control loop after it learns the membership */
+#define CONTROL_LOOP_MS      200 /* maximum delay of the control loop after it learns the membership */
 
 struct lan_frame {
         enum { LAN_PROBE, LAN_CLAIM } what;
@@ -88,8 +88,8 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
         if (m->cluster->s->trace)
                 printf("%8.3f n%u: %s address %u, %s, %s (%s, detected %u asked %u)\n",
                         (double)m->cluster->s->now_ms / 1000, m->k, types[ev->type], ev->ip.b[3] - 1,
-                        failover_cause_name(ev->cause), ev->node ? ev->node : "-", failover_state_name(ev->state),
-                        ev->detected_ms, ev->probed_ms);
+                        failover_cause_name(ev->cause), ev->node ? ev->node : "-",
+                        failover_state_name(ev->state), ev->detected_ms, ev->probed_ms);
 }
 
 /* ---- Between SWIM and failover ---- */
@@ -127,7 +127,8 @@ static void sync_to_swim(struct sim_failover_member *m)
 
         if (failover_get_fast_ping_peers(m->failover, names, s->conf.n, &n))
                 exit_on_error(swim_fast_ping_set(s->nodes[m->k].swim,
-                        &(struct swim_fast_ping_conf){ names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S },
+                        &(struct swim_fast_ping_conf){
+                                names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S },
                         s->now_ms));
         free(names);
         disputed = failover_take_conflicting_peer(m->failover);
@@ -139,7 +140,9 @@ static void sync_to_swim(struct sim_failover_member *m)
 
 static enum failover_peer_status status_of(enum swim_status s)
 {
-        return s == SWIM_DEAD ? FAILOVER_PEER_DEAD : s == SWIM_LEFT ? FAILOVER_PEER_LEFT : FAILOVER_PEER_ALIVE;
+        return s == SWIM_DEAD    ? FAILOVER_PEER_DEAD
+                : s == SWIM_LEFT ? FAILOVER_PEER_LEFT
+                                 : FAILOVER_PEER_ALIVE;
 }
 
 static void update_peer(struct sim_failover_member *m, const struct swim_member *about)
@@ -170,7 +173,9 @@ static void on_event(void *layer, const struct swim_event *ev)
         case SWIM_JOIN:
         case SWIM_LEAVE:
         case SWIM_UPDATE: update_peer(m, ev->member); break;
-        case SWIM_FAST_PING_MISSED: failover_on_ping_missed(m->failover, ev->member->name, ev->n_missed, now); break;
+        case SWIM_FAST_PING_MISSED:
+                failover_on_ping_missed(m->failover, ev->member->name, ev->n_missed, now);
+                break;
         case SWIM_FAST_PING_RECOVERED: failover_on_ping_answered(m->failover, ev->member->name, now); break;
         case SWIM_SUSPECTED:
         case SWIM_REFUTED:
@@ -304,7 +309,8 @@ static void on_tick(void *layer, uint64_t now_ms)
         for (size_t v = 0; m->set && v < m->cluster->n_vips; v++) {
                 if (now_ms < m->next_announce_ms[v])
                         continue;
-                if (failover_get_state(m->failover, v) == FAILOVER_ACTIVE) /* the same condition as engine_should_announce() */
+                if (failover_get_state(m->failover, v) ==
+                        FAILOVER_ACTIVE) /* the same condition as engine_should_announce() */
                         send_frame(m, -1, LAN_CLAIM, v);
                 m->next_announce_ms[v] = now_ms +
                         (++m->announced[v] < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
@@ -420,14 +426,16 @@ bool sim_failover_answers(const struct sim_failover *d, unsigned k, size_t vip)
 {
         const struct sim_failover_member *m = d->members[k];
 
-        return m && m->set && sim_is_running(d->s, k) && failover_state_answers(failover_get_state(m->failover, vip));
+        return m && m->set && sim_is_running(d->s, k) &&
+                failover_state_answers(failover_get_state(m->failover, vip));
 }
 
 bool sim_failover_ready(const struct sim_failover *d, unsigned k)
 {
         const struct sim_failover_member *m = d->members[k];
 
-        return m && m->set && sim_is_running(d->s, k) && !m->leaving_ms && !is_excluded(d->excluded | m->excluded, k);
+        return m && m->set && sim_is_running(d->s, k) && !m->leaving_ms &&
+                !is_excluded(d->excluded | m->excluded, k);
 }
 
 void sim_failover_exclude(struct sim_failover *d, unsigned k, bool excluded, uint64_t late, uint64_t late_ms)
@@ -438,8 +446,8 @@ void sim_failover_exclude(struct sim_failover *d, unsigned k, bool excluded, uin
 
                 if (!m)
                         continue;
-                m->exclusion_due_ms =
-                        d->s->now_ms + 1 + rng_below(&d->rng, API_SKEW_MS) + (late >> i % 64 & 1 ? late_ms : 0);
+                m->exclusion_due_ms = d->s->now_ms + 1 + rng_below(&d->rng, API_SKEW_MS) +
+                        (late >> i % 64 & 1 ? late_ms : 0);
                 sim_wake(d->s, i);
         }
 }

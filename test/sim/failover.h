@@ -11,7 +11,7 @@
 #include "test/sim/sim.h"
 
 #define SIM_FAILOVER_VIPS     4
-#define SIM_FAILOVER_LAN_CUTS     4 /* maximum simultaneous LAN partitions */
+#define SIM_FAILOVER_LAN_CUTS 4 /* maximum simultaneous LAN partitions */
 #define SIM_FAILOVER_SEGMENTS (1u << SIM_FAILOVER_LAN_CUTS)
 /* From this size on, the cluster starts fully formed, because so many members would not all join at the same
  * moment. */
@@ -58,7 +58,8 @@ extern const struct sim_layer sim_failover_layer;
 void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64_t seed);
 void sim_failover_fini(struct sim_failover *d);
 void sim_failover_leave(struct sim_failover *d, unsigned k); /* starts a graceful shutdown, as SIGTERM does */
-bool sim_failover_leave_done(const struct sim_failover *d, unsigned k); /* true if the process would exit now */
+bool sim_failover_leave_done(
+        const struct sim_failover *d, unsigned k); /* true if the process would exit now */
 /* True if node @k is running and answers for the VIP. */
 bool sim_failover_answers(const struct sim_failover *d, unsigned k, size_t vip);
 /* True if node @k is running, has the candidate lists, is not excluded and is not leaving. */

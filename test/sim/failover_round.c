@@ -26,11 +26,11 @@
  * expire. */
 #define OUTAGE_LONG_MS 30000
 /* Additional outage per member: a node that reaches no peer sends its probes this far apart. */
-#define PROBE_MS       8000
-#define FOREIGN_RECHECK_MS    6000 /* The time to probe a foreign host that has a VIP three more times. */
+#define PROBE_MS            8000
+#define FOREIGN_RECHECK_MS  6000 /* The time to probe a foreign host that has a VIP three more times. */
 #define SPLIT_BRAIN_MS      500 /* split brain after a LAN partition heals */
 #define SPLIT_BRAIN_LONG_MS 12000
-#define REFRESH_MAX_MS 33000
+#define REFRESH_MAX_MS      33000
 /* Maximum time from the successor's announcement until the previous owner stops answering. Also the maximum
  * outage in a handover. */
 #define HAND_OVER_MS 20
@@ -137,7 +137,10 @@ static uint64_t max_outage_ms(const struct schedule *r, unsigned segment)
                 return HAND_OVER_MS + network_slack_ms(r);
         /* A node that cannot reach the owner by gossip but sees it on the LAN waits for one more second of
          * silence. An owner that it never knew as a member is treated as a foreign host. */
-        return OUTAGE_MS + (r->n_cuts > 0 ? (r->started_in_partition ? FOREIGN_RECHECK_MS : FAILOVER_BLOCK_TIMEOUT_MS) + OUTAGE_MS : 0) +
+        return OUTAGE_MS +
+                (r->n_cuts > 0 ? (r->started_in_partition ? FOREIGN_RECHECK_MS : FAILOVER_BLOCK_TIMEOUT_MS) +
+                                        OUTAGE_MS
+                               : 0) +
                 network_slack_ms(r);
 }
 
@@ -149,7 +152,8 @@ static uint64_t max_split_brain_ms(const struct schedule *r)
 
         if ((r->n_cuts > 0 && r->started_in_partition) || r->excluded_in_lan_cut)
                 return SPLIT_BRAIN_LONG_MS + REFRESH_MAX_MS;
-        return is_isolated_fault(r) && !part_healed ? SPLIT_BRAIN_MS + network_slack_ms(r) : SPLIT_BRAIN_LONG_MS;
+        return is_isolated_fault(r) && !part_healed ? SPLIT_BRAIN_MS + network_slack_ms(r)
+                                                    : SPLIT_BRAIN_LONG_MS;
 }
 
 static void observe(struct schedule *r, size_t vip, unsigned segment)
@@ -162,7 +166,8 @@ static void observe(struct schedule *r, size_t vip, unsigned segment)
         for (unsigned k = 0; k < r->s->conf.n; k++)
                 answering += sim_failover_segment(d, k) == segment && sim_failover_answers(d, k, vip);
         for (unsigned i = 0; i < d->n_candidates; i++)
-                eligible += sim_failover_segment(d, d->candidates[vip][i]) == segment && sim_failover_ready(d, d->candidates[vip][i]);
+                eligible += sim_failover_segment(d, d->candidates[vip][i]) == segment &&
+                        sim_failover_ready(d, d->candidates[vip][i]);
         *split_brain = answering < 2 ? 0 : *split_brain ? *split_brain : now;
         *outage = answering > 0 || eligible == 0 ? 0 : *outage ? *outage : now;
 }
@@ -213,14 +218,16 @@ static void check(struct schedule *r)
                         uint64_t split_brain = r->split_brain_ms[v][g], outage = r->outage_ms[v][g];
 
                         if (split_brain)
-                                r->worst_split_brain = MAX(r->worst_split_brain, now - MAX(split_brain, r->fault_ms));
+                                r->worst_split_brain =
+                                        MAX(r->worst_split_brain, now - MAX(split_brain, r->fault_ms));
                         if (outage)
                                 r->worst_outage = MAX(r->worst_outage, now - MAX(outage, r->fault_ms));
                         if (split_brain && now - MAX(split_brain, r->fault_ms) > max_split_brain_ms(r))
                                 report_failure(r, "two answer for address %zu on one LAN since %.3f s", v,
                                         (double)split_brain / 1000);
                         if (outage && now - MAX(outage, r->fault_ms) > max_outage_ms(r, g))
-                                report_failure(r, "nobody answers for address %zu since %.3f s, and a node could", v,
+                                report_failure(r,
+                                        "nobody answers for address %zu since %.3f s, and a node could", v,
                                         (double)outage / 1000);
                 }
         check_leaver(r);
@@ -254,8 +261,8 @@ static void check_end(struct schedule *r)
                                 first = r->d.candidates[v][i];
                 for (unsigned k = 0; k < r->s->conf.n; k++)
                         if (sim_failover_answers(&r->d, k, v) != (k == first))
-                                report_failure(r, "in the end n%u %s for address %zu; n%u is first in line", k,
-                                        k == first ? "does not answer" : "answers", v, first);
+                                report_failure(r, "in the end n%u %s for address %zu; n%u is first in line",
+                                        k, k == first ? "does not answer" : "answers", v, first);
         }
 }
 
@@ -454,7 +461,8 @@ static void plan_faults(struct schedule *r)
                         add_cut(r, a, duration_ms);
                 else
                         add_action(r, a, permanent ? UINT64_MAX : duration_ms);
-                at += apart ? (spans_later_faults ? 0 : duration_ms) + SETTLED_MS + 1000 + rng_below(&r->rng, 1000)
+                at += apart ? (spans_later_faults ? 0 : duration_ms) + SETTLED_MS + 1000 +
+                                rng_below(&r->rng, 1000)
                             : rng_below(&r->rng, rng_below(&r->rng, 2) ? 1000 : 15000);
         }
         if (!large && rng_below(&r->rng, 3) == 0)

@@ -135,13 +135,15 @@ WRAP(void, failover_liveness_tick, struct failover *d, struct failover_peer *n, 
 {
         if (injected != FAILOVER_NO_PROBES) {
                 __real_failover_liveness_tick(d, n, now_ms);
-        } else if (n != d->self && !n->down && (n->missed >= FAILOVER_MISSED_PINGS || n->status == FAILOVER_PEER_DEAD)) {
+        } else if (n != d->self && !n->down &&
+                (n->missed >= FAILOVER_MISSED_PINGS || n->status == FAILOVER_PEER_DEAD)) {
                 n->down = true;
                 d->dirty = true;
         }
 }
 
-WRAP(void, failover_on_announcement, struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+WRAP(void, failover_on_announcement, struct failover *d, size_t vip, const uint8_t mac[static 6],
+        uint64_t now_ms)
 {
         if (injected != FAILOVER_IGNORE_CLAIMS)
                 __real_failover_on_announcement(d, vip, mac, now_ms);
@@ -154,7 +156,8 @@ WRAP(void, failover_on_ping_missed, struct failover *d, const char *name, unsign
 }
 
 /* A claim seen on the LAN never makes a node release a VIP. */
-WRAP(void, failover_vip_lose, struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms)
+WRAP(void, failover_vip_lose, struct failover *d, size_t vip, enum failover_cause why,
+        struct failover_peer *to, uint64_t now_ms)
 {
         if (injected != FAILOVER_NEVER_RELEASES)
                 __real_failover_vip_lose(d, vip, why, to, now_ms);
@@ -173,5 +176,6 @@ WRAP(void, failover_vip_tick, struct failover *d, size_t vip, uint64_t now_ms)
 WRAP(bool, node_meta_shares_subnet, const struct node_meta *m, const char *const *interfaces, size_t n,
         const struct node_meta *other)
 {
-        return injected != FAILOVER_NO_HANDOVER_WAIT && __real_node_meta_shares_subnet(m, interfaces, n, other);
+        return injected != FAILOVER_NO_HANDOVER_WAIT &&
+                __real_node_meta_shares_subnet(m, interfaces, n, other);
 }

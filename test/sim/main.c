@@ -82,5 +82,6 @@ int main(int argc, char **argv)
                 return sim_run_schedule(strtoull(seed, NULL, 10), members, trace);
         if (failover_seed)
                 return sim_failover_run_schedule(strtoull(failover_seed, NULL, 10), members, trace);
-        return run(sim_run_schedule, "", first, rounds) || run(sim_failover_run_schedule, " of duties", first, failover_rounds);
+        return run(sim_run_schedule, "", first, rounds) ||
+                run(sim_failover_run_schedule, " of duties", first, failover_rounds);
 }

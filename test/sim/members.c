@@ -334,7 +334,9 @@ void sim_set_fast_ping(struct sim *s, unsigned k, const unsigned *targets, unsig
         }
         at->n_targets = n;
         if (at->swim &&
-                swim_fast_ping_set(at->swim, &(struct swim_fast_ping_conf){ names, n, SIM_FAST_PING_MS, SIM_FAST_PING_TIMEOUT_MS, 200 },
+                swim_fast_ping_set(at->swim,
+                        &(struct swim_fast_ping_conf){
+                                names, n, SIM_FAST_PING_MS, SIM_FAST_PING_TIMEOUT_MS, 200 },
                         s->now_ms) < 0)
                 sim_alloc(SIZE_MAX, 1);
         update_wake_time(s, at);

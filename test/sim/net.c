@@ -112,7 +112,9 @@ void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, un
                 return;
         p = packet_new(s, kind, from, to, bytes, n);
         p->seq = seq;
-        enqueue_packet(s, p, kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK ? stream_delay(s) : 2 * delay(s) + stream_delay(s));
+        enqueue_packet(s, p,
+                kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK ? stream_delay(s)
+                                                                   : 2 * delay(s) + stream_delay(s));
 }
 
 void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_t n)

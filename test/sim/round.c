@@ -38,7 +38,7 @@ struct expectation { /* Something that must have happened by due_ms, unless anot
         unsigned observer, subject, slot;
 };
 
-#define ACTIONS_MAX  32
+#define ACTIONS_MAX      32
 #define EXPECTATIONS_MAX 1024
 
 struct view { /* One member's view of another, according to its events. */
@@ -75,9 +75,9 @@ static void PRINTF_LIKE(2, 3) report_failure(struct schedule *r, const char *fmt
 
 /* ---- Invariants checked at every event ---- */
 
-#define LEAVE_EXIT_MS  4000 /* how long a member may keep running after it starts to leave */
-#define MERGE_MS 2500 /* time for a small cluster to merge after a partition heals */
-#define GRACE_MS 15000 /* after a fault ends, it may cause a death for this long */
+#define LEAVE_EXIT_MS 4000 /* how long a member may keep running after it starts to leave */
+#define MERGE_MS      2500 /* time for a small cluster to merge after a partition heals */
+#define GRACE_MS      15000 /* after a fault ends, it may cause a death for this long */
 
 static uint32_t highest_incarnation(struct sim *s, unsigned x)
 {
@@ -118,9 +118,10 @@ static void check_death(struct schedule *r, const struct sim_node *y, unsigned x
                 s->now_ms - s->nodes[x].silent_ms < s->tuning.suspicion_mult * s->tuning.probe_interval)
                 report_failure(r, "%s declares n%u dead, silent since %.3f s only", y->name, x,
                         (double)s->nodes[x].silent_ms / 1000);
-        if (is_participating(s, y->k) && is_participating(s, x) && s->loss <= 50 && s->now_ms - stable_since > GRACE_MS)
-                report_failure(r, "%s declares n%u dead, which runs and is reachable since %.3f s", y->name, x,
-                        (double)stable_since / 1000);
+        if (is_participating(s, y->k) && is_participating(s, x) && s->loss <= 50 &&
+                s->now_ms - stable_since > GRACE_MS)
+                report_failure(r, "%s declares n%u dead, which runs and is reachable since %.3f s", y->name,
+                        x, (double)stable_since / 1000);
 }
 
 static void on_event(void *ctx, struct sim *s, struct sim_node *y, const struct swim_event *ev)
@@ -151,13 +152,14 @@ static void on_event(void *ctx, struct sim *s, struct sim_node *y, const struct 
 
 /* ---- Expectations with a deadline ---- */
 
-static void expect(
-        struct schedule *r, enum expectation_kind kind, unsigned y, unsigned x, unsigned slot, uint64_t within_ms)
+static void expect(struct schedule *r, enum expectation_kind kind, unsigned y, unsigned x, unsigned slot,
+        uint64_t within_ms)
 {
         uint64_t now = r->s->now_ms;
 
         if (r->n_expectations < EXPECTATIONS_MAX)
-                r->expectations[r->n_expectations++] = (struct expectation){ kind, now, now + within_ms, y, x, slot };
+                r->expectations[r->n_expectations++] =
+                        (struct expectation){ kind, now, now + within_ms, y, x, slot };
 }
 
 static bool still_applies(const struct schedule *r, const struct expectation *p)
@@ -206,8 +208,8 @@ static void check_merged(struct schedule *r, const struct expectation *p)
                                 MAX(s->nodes[y].disturbed_ms, s->nodes[x].disturbed_ms) > p->since_ms)
                                 continue;
                         if (status_of(s, y, x, &known) >= SWIM_DEAD)
-                                report_failure(r, "n%u does not know n%u, which it reaches since %.3f s", y, x,
-                                        (double)p->since_ms / 1000);
+                                report_failure(r, "n%u does not know n%u, which it reaches since %.3f s", y,
+                                        x, (double)p->since_ms / 1000);
                 }
 }
 
@@ -224,8 +226,8 @@ static void check_expectation(struct schedule *r, const struct expectation *p)
         switch (p->kind) {
         case MISSED:
                 if (y->first_miss_ms[p->slot] == 0 && alive)
-                        report_failure(r, "%s watches n%u, silent since %.3f s, and does not miss it", y->name, p->subject,
-                                (double)p->since_ms / 1000);
+                        report_failure(r, "%s watches n%u, silent since %.3f s, and does not miss it",
+                                y->name, p->subject, (double)p->since_ms / 1000);
                 break;
         case MISSED_THRICE:
                 if (y->third_miss_ms[p->slot] == 0 && alive)
@@ -234,8 +236,8 @@ static void check_expectation(struct schedule *r, const struct expectation *p)
                 break;
         case HEALED:
                 if (!alive)
-                        report_failure(r, "%s watches n%u, which is back since %.3f s, and does not know", y->name,
-                                p->subject, (double)p->since_ms / 1000);
+                        report_failure(r, "%s watches n%u, which is back since %.3f s, and does not know",
+                                y->name, p->subject, (double)p->since_ms / 1000);
                 break;
         case SEEN_AS_LEFT: check_left(r, p); break;
         case MERGED: check_merged(r, p); break;
@@ -320,7 +322,8 @@ static void accuse(struct schedule *r, unsigned x)
         struct sim *s = r->s;
         struct memberlist_bytes name = { (const uint8_t *)s->nodes[x].name, strlen(s->nodes[x].name) };
         /* a forged leave message or a replayed suspicion */
-        const struct memberlist_msg m = { .type = rng_below(&r->rng, 2) ? MEMBERLIST_MSG_SUSPECT : MEMBERLIST_MSG_DEAD,
+        const struct memberlist_msg m = { .type = rng_below(&r->rng, 2) ? MEMBERLIST_MSG_SUSPECT
+                                                                        : MEMBERLIST_MSG_DEAD,
                 .incarnation = highest_incarnation(s, x),
                 .node = name,
                 .from = name };
@@ -362,7 +365,8 @@ static void begin_fault(struct schedule *r, struct action *a)
         case META:
                 for (size_t i = 0; i < sizeof(meta); i++)
                         meta[i] = (uint8_t)rng_next(&r->rng);
-                if (sim_is_running(s, a->k) && swim_set_meta(s->nodes[a->k].swim, meta, sizeof(meta), s->now_ms) == 0)
+                if (sim_is_running(s, a->k) &&
+                        swim_set_meta(s->nodes[a->k].swim, meta, sizeof(meta), s->now_ms) == 0)
                         sim_wake(s, a->k);
                 break;
         case ACCUSE:
@@ -439,7 +443,8 @@ static unsigned pick_victim(struct schedule *r)
         const struct sim *s = r->s;
         unsigned k = (unsigned)rng_below(&r->rng, s->conf.n);
 
-        for (unsigned i = 0, prefer_target = (unsigned)rng_below(&r->rng, 2); prefer_target && i < s->conf.n; i++) {
+        for (unsigned i = 0, prefer_target = (unsigned)rng_below(&r->rng, 2); prefer_target && i < s->conf.n;
+                i++) {
                 const struct sim_node *y = &s->nodes[(k + i) % s->conf.n];
 
                 if (y->n_targets > 0)
@@ -543,7 +548,8 @@ static void check_view(struct schedule *r, unsigned y, const bool *participating
 
                 seen[x] = true;
                 if (participating[x] && m.status != SWIM_ALIVE)
-                        report_failure(r, "in the end n%u holds n%u for %s", y, x, alive ? "suspect" : "gone");
+                        report_failure(
+                                r, "in the end n%u holds n%u for %s", y, x, alive ? "suspect" : "gone");
                 else if (!participating[x] && alive)
                         report_failure(r, "in the end n%u holds n%u for alive", y, x);
         }

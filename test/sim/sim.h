@@ -12,10 +12,10 @@
 #include "speaker/memberlist/join.h"
 #include "speaker/memberlist/swim.h"
 
-#define SIM_WHEEL   4096 /* maximum delay of a packet, in milliseconds */
-#define SIM_CUTS    8
-#define SIM_FAST_PING_TARGETS 8 /* maximum fast ping targets per member */
-#define SIM_FAST_PING_MS   100 /* fast ping interval */
+#define SIM_WHEEL                4096 /* maximum delay of a packet, in milliseconds */
+#define SIM_CUTS                 8
+#define SIM_FAST_PING_TARGETS    8 /* maximum fast ping targets per member */
+#define SIM_FAST_PING_MS         100 /* fast ping interval */
 #define SIM_FAST_PING_TIMEOUT_MS 100 /* fast ping ack timeout */
 /* A join that has not connected by then counts as failed. A real kernel would retry the connection. */
 #define SIM_DIAL_MS 1000
@@ -117,7 +117,8 @@ bool sim_is_running(const struct sim *s, unsigned k); /* true if the node is up 
 /* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
 int sim_run_schedule(uint64_t seed, unsigned members, bool trace);
 unsigned sim_schedule_members(uint64_t seed);
-void sim_print_timings(unsigned percent); /* Prints all timings, using @percent of the usual number of rounds. */
+void sim_print_timings(
+        unsigned percent); /* Prints all timings, using @percent of the usual number of rounds. */
 /* Prints one row of the timings: the outage after an owner dies. */
 void sim_measure_outage(unsigned members, unsigned rounds);
 void sim_measure_fast_ping_cost(unsigned members);

@@ -40,7 +40,8 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
 
         TREE_FOREACH (n, &p->free[f]) {
                 const struct ipam_free_range *s = container_of(n, struct ipam_free_range, node);
-                struct ip first = ip_from_u128(ipam_family_at(f), s->first), end = ip_from_u128(ipam_family_at(f), s->last);
+                struct ip first = ip_from_u128(ipam_family_at(f), s->first),
+                          end = ip_from_u128(ipam_family_at(f), s->last);
                 const struct ipam_range *r = ipam_range_at(m, &first);
 
                 MUST(ipam_u128_cmp(s->first, s->last) <= 0);
@@ -48,7 +49,8 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
                         "span outside its range");
                 MUST_MSG(!p->spec->avoid_buggy || (!ip_is_buggy(&first) && !ip_is_buggy(&end)),
                         "span ends buggy");
-                MUST_MSG(!ipam_pool_check_reserved(m, p, &first) && !ipam_pool_check_reserved(m, p, &end), "span ends withheld");
+                MUST_MSG(!ipam_pool_check_reserved(m, p, &first) && !ipam_pool_check_reserved(m, p, &end),
+                        "span ends withheld");
                 for (struct tree_node *u = ipam_reserved_search(m, &first); u; u = tree_next(u)) {
                         const struct ip *ip = &container_of(u, struct ipam_reserved_ip, by_ip)->ip;
 
@@ -57,9 +59,10 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
                         MUST_MSG(p->spec->avoid_buggy && ip_is_buggy(ip), "free and used");
                 }
                 if (last && last->order == s->order)
-                        MUST_MSG(
-                                ipam_u128_cmp(ipam_u128_add(last->last, ipam_u128_of(1)), s->first) < 0, "spans not joined");
-                sum = ipam_u128_add_sat(sum, ipam_count_usable(p->spec, ipam_family_at(f), s->first, s->last));
+                        MUST_MSG(ipam_u128_cmp(ipam_u128_add(last->last, ipam_u128_of(1)), s->first) < 0,
+                                "spans not joined");
+                sum = ipam_u128_add_sat(
+                        sum, ipam_count_usable(p->spec, ipam_family_at(f), s->first, s->last));
                 last = s;
         }
         /* The size of ::/0 does not fit into 128 bits, so its count is not checked. */
@@ -94,7 +97,8 @@ static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
                 TREE_FOREACH (k, &p->free[f]) {
                         const struct ipam_free_range *s = container_of(k, struct ipam_free_range, node);
 
-                        MUST_MSG(ipam_u128_cmp(at, s->first) < 0 || ipam_u128_cmp(at, s->last) > 0, "held and free");
+                        MUST_MSG(ipam_u128_cmp(at, s->first) < 0 || ipam_u128_cmp(at, s->last) > 0,
+                                "held and free");
                 }
         }
         MUST(count_services(m, p) == p->n_services);

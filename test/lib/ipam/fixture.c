@@ -94,7 +94,8 @@ static void add_list(struct buf *b, const char *text)
         buf_addc(b, '\'');
 }
 
-static void parse_pool_args(struct buf *meta, struct buf *spec, struct buf *allocation, char *args, int64_t *age)
+static void parse_pool_args(
+        struct buf *meta, struct buf *spec, struct buf *allocation, char *args, int64_t *age)
 {
         const char *sep = "", *arg, *v;
 
@@ -206,8 +207,8 @@ static void cmd_nodes(struct ipam_fixture *w, char *args)
         w->n_nodes = 0;
         while ((arg = strsep(&args, " ")))
                 if (*arg)
-                        ck_assert_msg(
-                                w->n_nodes < IPAM_FIXTURE_NODES_MAX && ip_parse(&w->nodes[w->n_nodes++], arg) == 0,
+                        ck_assert_msg(w->n_nodes < IPAM_FIXTURE_NODES_MAX &&
+                                        ip_parse(&w->nodes[w->n_nodes++], arg) == 0,
                                 "no address: %s", arg);
         ck_assert_int_ge(ipam_set_nodes(w->m, w->nodes, w->n_nodes), 0);
 }
@@ -442,7 +443,8 @@ void ipam_fixture_show_assigned(struct ipam_fixture *w, const char *key)
         if (!ipam_get_assignment(w->m, key, &assigned) || assigned.n == 0)
                 buf_adds(&w->out, " -");
         for (size_t i = 0; i < assigned.n; i++)
-                buf_addf(&w->out, "%s%s@%s", i ? "," : " ", ip_format(&assigned.ips[i], ip), assigned.pools[i]);
+                buf_addf(&w->out, "%s%s@%s", i ? "," : " ", ip_format(&assigned.ips[i], ip),
+                        assigned.pools[i]);
 }
 
 void ipam_fixture_show_pools(struct ipam_fixture *w)

@@ -36,7 +36,8 @@ static void store_ingress(struct ipam_fixture_svc *s, const struct plan *p)
 /* Removes the deprecated pool annotation, as the real patch does whenever it writes the current one. */
 static void drop_old_pool(struct ipam_fixture_svc *s)
 {
-        char *at = strstr(s->annotations, "'" PLAN_OLD_POOL_ANNOTATION "'"), *end = at ? strchr(at, ',') : NULL;
+        char *at = strstr(s->annotations, "'" PLAN_OLD_POOL_ANNOTATION "'"),
+             *end = at ? strchr(at, ',') : NULL;
 
         if (end)
                 memmove(at, end + 1, strlen(end));
@@ -147,8 +148,9 @@ void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
         struct plan p;
 
         if (o)
-                ck_assert_int_eq(plan_service(&p, a, w->m, &w->conf,
-                                         &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms),
+                ck_assert_int_eq(
+                        plan_service(&p, a, w->m, &w->conf,
+                                &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms),
                         0);
         else
                 ck_assert_int_eq(plan_deleted(&p, a, w->m, key, w->now_ms), 0);

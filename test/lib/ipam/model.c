@@ -147,7 +147,8 @@ static bool requests_other_families(const struct model_svc *s)
 
 bool model_request_is_invalid(const struct model_svc *s)
 {
-        return s->families >= MODEL_UNKNOWN || model_keeps_nothing(s) || s->bad_ips || requests_other_families(s);
+        return s->families >= MODEL_UNKNOWN || model_keeps_nothing(s) || s->bad_ips ||
+                requests_other_families(s);
 }
 
 bool model_may_share(const struct model_svc *a, const struct model_svc *b)
@@ -162,13 +163,15 @@ bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bo
         int pool_index = model_pool_of(m, ip);
 
         if (pool_index != MODEL_NONE)
-                return model_pool_allows(m, &m->pools[pool_index], s) && !(m->pools[pool_index].buggy && model_is_buggy(ip));
+                return model_pool_allows(m, &m->pools[pool_index], s) &&
+                        !(m->pools[pool_index].buggy && model_is_buggy(ip));
         for (int i = 0; i < MODEL_POOLS; i++) {
                 const struct model_pool *p = &m->pools[i];
 
                 if (!p->exists || !p->is_invalid)
                         continue;
-                if (!strict || covers(p, ip) || (s->was_pool_annotation == i && s->n_was > 0 && s->was[0] == ip))
+                if (!strict || covers(p, ip) ||
+                        (s->was_pool_annotation == i && s->n_was > 0 && s->was[0] == ip))
                         return true;
         }
         return false;
@@ -208,7 +211,8 @@ static bool is_external_of(const struct model_svc *t, const struct model_svc *s,
 bool model_is_external(const struct model *m, int ip)
 {
         for (int i = 0; i < MODEL_SVCS; i++)
-                if ((m->svcs[i].exists && m->svcs[i].external == ip) || in_other_class_status(&m->svcs[i], ip))
+                if ((m->svcs[i].exists && m->svcs[i].external == ip) ||
+                        in_other_class_status(&m->svcs[i], ip))
                         return true;
         return false;
 }
@@ -241,8 +245,8 @@ static bool has_family(const struct model *m, const struct model_svc *s, bool v6
 
                 if ((s->now[i] >= MODEL_V6) == v6 &&
                         (s->pool == MODEL_NONE || s->pool == pool_index ||
-                                (pool_index == MODEL_NONE && s->pool < MODEL_POOLS && m->pools[s->pool].exists &&
-                                        m->pools[s->pool].is_invalid)))
+                                (pool_index == MODEL_NONE && s->pool < MODEL_POOLS &&
+                                        m->pools[s->pool].exists && m->pools[s->pool].is_invalid)))
                         return true;
         }
         return false;

@@ -27,7 +27,8 @@ static void read_request(struct request *q, struct arena *a, struct ipam_fixture
         ck_assert_msg(q->error == REQUEST_OK, "%s", q->error_message);
 }
 
-static void show_rejections(struct ipam_fixture *w, const char *before, const struct ipam_rejection_list *rejections)
+static void show_rejections(
+        struct ipam_fixture *w, const char *before, const struct ipam_rejection_list *rejections)
 {
         char text[IPAM_MESSAGE_MAX];
 
@@ -37,7 +38,8 @@ static void show_rejections(struct ipam_fixture *w, const char *before, const st
         buf_addf(&w->out, " %s %s", before, ipam_format_rejections(rejections, text));
 }
 
-static int claim(struct ipam_fixture *w, const char *key, const struct ip *ips, size_t n, struct ipam_rejection_list *rejections)
+static int claim(struct ipam_fixture *w, const char *key, const struct ip *ips, size_t n,
+        struct ipam_rejection_list *rejections)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct request q;
@@ -47,7 +49,8 @@ static int claim(struct ipam_fixture *w, const char *key, const struct ip *ips, 
 }
 
 /* Claims the Service's current addresses and then allocates, like plan_service(). */
-static int allocate(struct ipam_fixture *w, const char *key, struct ipam_rejection_list *lost, struct ipam_rejection_list *rejections)
+static int allocate(struct ipam_fixture *w, const char *key, struct ipam_rejection_list *lost,
+        struct ipam_rejection_list *rejections)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct ipam_assignment assigned;
@@ -76,8 +79,8 @@ static void do_alloc(struct ipam_fixture *w, const char *key)
                 if (codes[i].code == r)
                         show_rejections(w, codes[i].word, &rejections);
         ck_assert_msg(r == 0 || rejections.n > 0, "%s: refused (%d) without a reason", key, r);
-        ck_assert_msg(
-                r != ERR_FULL || strcmp(ipam_rejection_label(&rejections), "notAllowed") != 0, "%s: a wrong word", key);
+        ck_assert_msg(r != ERR_FULL || strcmp(ipam_rejection_label(&rejections), "notAllowed") != 0,
+                "%s: a wrong word", key);
 }
 
 static void do_claim(struct ipam_fixture *w, const char *key, char *args)

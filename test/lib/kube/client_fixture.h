@@ -31,7 +31,8 @@ struct client_fixture {
         struct kube *k;
         struct request_result results[REQUESTS_MAX];
         unsigned n_closed;
-        struct fake_conn *pending[REQUESTS_MAX]; /* Connections whose requests the handler has not answered yet. */
+        struct fake_conn
+                *pending[REQUESTS_MAX]; /* Connections whose requests the handler has not answered yet. */
         unsigned n_pending, max_pending;
         struct buf log; /* One "GET /path\n" line per request. */
         struct buf last_headers, last_body;
@@ -101,8 +102,8 @@ static inline UNUSED void on_closed(void *ctx)
 
 /* ---- fixture setup and request helpers ---- */
 
-static inline UNUSED void client_fixture_open_conf(
-        struct client_fixture *w, fake_handler handler, const struct kube_limits *limits, const struct kube_conf *more)
+static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fake_handler handler,
+        const struct kube_limits *limits, const struct kube_conf *more)
 {
         struct kube_conf conf = *more;
         struct err e = { "" };
@@ -118,7 +119,8 @@ static inline UNUSED void client_fixture_open_conf(
         free(conf.server);
 }
 
-static inline UNUSED void client_fixture_open(struct client_fixture *w, fake_handler handler, const struct kube_limits *limits)
+static inline UNUSED void client_fixture_open(
+        struct client_fixture *w, fake_handler handler, const struct kube_limits *limits)
 {
         client_fixture_open_conf(w, handler, limits, &(struct kube_conf){ .server = NULL });
 }

@@ -114,7 +114,8 @@ void controller_fixture_put_pool(struct controller_fixture *s, const char *name,
         fake_cluster_put(s->api, "ipaddresspools", text);
 }
 
-void controller_fixture_put_service(struct controller_fixture *s, const char *name, const char *type, const char *status)
+void controller_fixture_put_service(
+        struct controller_fixture *s, const char *name, const char *type, const char *status)
 {
         char text[512];
 

@@ -34,7 +34,8 @@ void controller_fixture_restart(struct controller_fixture *s);
 void controller_fixture_fini(struct controller_fixture *s);
 
 void controller_fixture_put_pool(struct controller_fixture *s, const char *name, const char *range);
-void controller_fixture_put_service(struct controller_fixture *s, const char *name, const char *type, const char *status);
+void controller_fixture_put_service(
+        struct controller_fixture *s, const char *name, const char *type, const char *status);
 /* Returns the Service's first ingress IP, or "" if there is none. */
 const char *service_ip(const struct controller_fixture *s, const char *name);
 /* Returns @field of the object's condition of @type, or "" if there is no such condition. */

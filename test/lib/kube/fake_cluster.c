@@ -82,7 +82,8 @@ static void put_text(char *out, size_t cap, const char *text)
 
 /* ---- object store ---- */
 
-static struct entry *find(const struct fake_cluster *f, const char *resource, const char *ns, const char *name)
+static struct entry *find(
+        const struct fake_cluster *f, const char *resource, const char *ns, const char *name)
 {
         for (size_t i = 0; i < f->n_objects; i++) {
                 struct entry *e = &f->objects[i];
@@ -205,8 +206,10 @@ static void respond(struct fake_cluster *f, struct fake_conn *c, int fault, int 
         if (fault == FAKE_CLUSTER_LOSE_RESPONSE) {
                 fake_reset(c);
         } else if (fault == FAKE_CLUSTER_DELAY_RESPONSE) {
-                f->delayed_responses = grow(f->delayed_responses, f->n_delayed_responses, sizeof(*f->delayed_responses));
-                f->delayed_responses[f->n_delayed_responses++] = (struct delayed_response){ c, status, strdup(body) };
+                f->delayed_responses =
+                        grow(f->delayed_responses, f->n_delayed_responses, sizeof(*f->delayed_responses));
+                f->delayed_responses[f->n_delayed_responses++] =
+                        (struct delayed_response){ c, status, strdup(body) };
         } else {
                 fake_reply(c, status, "Content-Type: application/json\r\n", body);
         }
@@ -229,7 +232,8 @@ static void respond_denied(struct fake_cluster *f, struct fake_conn *c, int faul
         static const char policy[] =
                 "services \\\"a\\\" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: no";
         static const char *const messages[] = {
-                [-FAKE_CLUSTER_WEBHOOK_403] = "admission webhook \\\"policy.example\\\" denied the request: no",
+                [-FAKE_CLUSTER_WEBHOOK_403] =
+                        "admission webhook \\\"policy.example\\\" denied the request: no",
                 [-FAKE_CLUSTER_POLICY_403] = policy,
                 [-FAKE_CLUSTER_POLICY_422] = policy,
                 [-FAKE_CLUSTER_SCHEMA_422] =
@@ -358,8 +362,8 @@ static void write_object(struct fake_cluster *f, struct fake_conn *c, int fault,
         respond_object(f, c, fault, 200, store(f, q->resource, next));
 }
 
-static void create(struct fake_cluster *f, struct fake_conn *c, int fault, const struct fake_cluster_request *q,
-        const struct fake_request *http)
+static void create(struct fake_cluster *f, struct fake_conn *c, int fault,
+        const struct fake_cluster_request *q, const struct fake_request *http)
 {
         cJSON *body = NULL;
 
@@ -433,8 +437,8 @@ unsigned fake_cluster_requests(const struct fake_cluster *f, const char *method,
 static void delay_request(struct fake_cluster *f, struct fake_conn *c, const struct fake_request *http)
 {
         f->delayed_requests = grow(f->delayed_requests, f->n_delayed_requests, sizeof(*f->delayed_requests));
-        f->delayed_requests[f->n_delayed_requests++] = (struct delayed_request){ c, strdup(http->method), strdup(http->target),
-                strdup(http->headers), strdup(http->body) };
+        f->delayed_requests[f->n_delayed_requests++] = (struct delayed_request){ c, strdup(http->method),
+                strdup(http->target), strdup(http->headers), strdup(http->body) };
 }
 
 static void apply_request(struct fake_cluster *f, struct fake_conn *c, int fault,
@@ -472,7 +476,8 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
         fault = f->fault ? f->fault(f->fault_ctx, &q) : FAKE_CLUSTER_NONE;
         if (fault > 0) {
                 respond_status(f, c, FAKE_CLUSTER_NONE, fault);
-        } else if (fault == FAKE_CLUSTER_WEBHOOK_403 || (fault <= FAKE_CLUSTER_POLICY_403 && fault >= FAKE_CLUSTER_SCHEMA_422)) {
+        } else if (fault == FAKE_CLUSTER_WEBHOOK_403 ||
+                (fault <= FAKE_CLUSTER_POLICY_403 && fault >= FAKE_CLUSTER_SCHEMA_422)) {
                 respond_denied(f, c, fault);
         } else if (fault == FAKE_CLUSTER_RESET) {
                 fake_reset(c);
@@ -508,8 +513,8 @@ static void delayed_request_free(struct delayed_request *w)
 void fake_cluster_release(struct fake_cluster *f)
 {
         for (size_t i = 0; i < f->n_delayed_responses; i++) {
-                fake_reply(f->delayed_responses[i].c, f->delayed_responses[i].status, "Content-Type: application/json\r\n",
-                        f->delayed_responses[i].body);
+                fake_reply(f->delayed_responses[i].c, f->delayed_responses[i].status,
+                        "Content-Type: application/json\r\n", f->delayed_responses[i].body);
                 free(f->delayed_responses[i].body);
         }
         f->n_delayed_responses = 0;

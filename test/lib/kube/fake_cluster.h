@@ -17,7 +17,8 @@ enum fake_cluster_fault {
         FAKE_CLUSTER_NONE = 0,
         FAKE_CLUSTER_RESET = -1, /* Reset the connection without applying the request. */
         FAKE_CLUSTER_LOSE_RESPONSE = -2, /* Apply the request, then reset the connection. */
-        FAKE_CLUSTER_DELAY_RESPONSE = -3, /* Apply the request now, but respond only at fake_cluster_release(). */
+        FAKE_CLUSTER_DELAY_RESPONSE =
+                -3, /* Apply the request now, but respond only at fake_cluster_release(). */
         FAKE_CLUSTER_DELAY_REQUEST = -5, /* Apply the request and respond only at fake_cluster_release(). */
         FAKE_CLUSTER_WEBHOOK_403 = -4, /* 403 with the message of an admission webhook. */
         FAKE_CLUSTER_POLICY_403 = -6, /* 403 with the message of a ValidatingAdmissionPolicy. */

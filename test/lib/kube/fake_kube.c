@@ -300,8 +300,8 @@ static void reply_status(struct fake_conn *c, int status)
         (void)snprintf(body, sizeof(body),
                 "{\"kind\":\"Status\",\"status\":\"Failure\",\"code\":%d,\"message\":\"%s\"}", abs(status),
                 status == FAKE_KUBE_WEBHOOK_403 ? "admission webhook \\\"w\\\" denied the request: no"
-                        : status == 403 ? FAKE_RBAC_DENIAL
-                                        : message);
+                        : status == 403         ? FAKE_RBAC_DENIAL
+                                                : message);
         fake_reply(c, abs(status), "", body);
 }
 
@@ -638,7 +638,8 @@ void fake_kube_open_authorized_watch(struct kube *client)
                 abort();
 }
 
-void fake_kube_fail(struct fake_kube *k, const char *method, const char *substring, int status, unsigned times)
+void fake_kube_fail(
+        struct fake_kube *k, const char *method, const char *substring, int status, unsigned times)
 {
         (void)snprintf(k->fail_method, sizeof(k->fail_method), "%s", method);
         (void)snprintf(k->fail_target, sizeof(k->fail_target), "%s", substring);

@@ -48,7 +48,8 @@ void fake_kube_close_watches(struct fake_kube *k); /* Ends every watch by closin
 void fake_kube_open_authorized_watch(struct kube *client);
 /* Responds with @status to the next @times requests of @method whose path or query contains @substring.
  * Status 0 never responds. Status 200 returns the unchanged object, as if a policy had reverted the write. */
-void fake_kube_fail(struct fake_kube *k, const char *method, const char *substring, int status, unsigned times);
+void fake_kube_fail(
+        struct fake_kube *k, const char *method, const char *substring, int status, unsigned times);
 /* Removes @fields from the status of every object stored from now on, like a CRD whose schema lacks those
  * fields. @fields is NULL-terminated and borrowed. */
 void fake_kube_prune(struct fake_kube *k, const char *const *fields);

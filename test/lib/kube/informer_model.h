@@ -56,7 +56,8 @@ struct model {
         unsigned rv, oldest_rv; /* resourceVersions before @oldest_rv have been compacted. */
         /* resourceVersion that the server's watch cache has reached; 0 means that the cache is up to date. */
         unsigned watch_cache_rv;
-        unsigned current_rv[NAMES]; /* Current resourceVersion of each object; 0 if the object does not exist. */
+        unsigned current_rv
+                [NAMES]; /* Current resourceVersion of each object; 0 if the object does not exist. */
         struct change log[LOG];
         unsigned n_log;
         struct {
@@ -123,7 +124,10 @@ static inline UNUSED void add_object(const struct model *m, struct buf *b, int n
 
 static inline UNUSED void add_event(const struct model *m, struct buf *b, const struct change *c)
 {
-        buf_addf(b, "{\"type\":\"%s\",\"object\":", c->deleted ? "DELETED" : c->created ? "ADDED" : "MODIFIED");
+        buf_addf(b, "{\"type\":\"%s\",\"object\":",
+                c->deleted           ? "DELETED"
+                        : c->created ? "ADDED"
+                                     : "MODIFIED");
         add_object(m, b, c->name, c->rv);
         buf_adds(b, "}\n");
 }
@@ -151,8 +155,9 @@ static inline UNUSED void change_object(struct model *m, int name, bool delete)
                 return;
         ck_assert_uint_lt(m->n_log, LOG);
         m->rv++;
-        m->log[m->n_log++] =
-                (struct change){ .rv = m->rv, .name = name, .deleted = delete, .created = m->current_rv[name] == 0 };
+        m->log[m->n_log++] = (struct change){
+                .rv = m->rv, .name = name, .deleted = delete, .created = m->current_rv[name] == 0
+        };
         m->current_rv[name] = delete ? 0 : m->rv;
 }
 
@@ -195,7 +200,8 @@ static inline UNUSED unsigned list_version(struct model *m, const char *target)
 
 /* Serves one page of a list. A continue token is "<object index>.<resourceVersion of the list>", so that
  * every page shows the objects as of the first page's resourceVersion. */
-static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const char *target, enum fault fault)
+static inline UNUSED void serve_list(
+        struct model *m, struct fake_conn *c, const char *target, enum fault fault)
 {
         unsigned limit = number_after(target, "limit="), at = number_after(target, "continue="), n = 0;
         const char *dot = strstr(target, "continue=");
@@ -356,7 +362,8 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
                 ck_assert_str_eq("", m->reported_rv[name]);
         if (now) {
                 ck_assert_str_ne(now->resource_version, m->reported_rv[name]);
-                ck_assert(!old || strtoul(now->resource_version, NULL, 10) > strtoul(old->resource_version, NULL, 10));
+                ck_assert(!old ||
+                        strtoul(now->resource_version, NULL, 10) > strtoul(old->resource_version, NULL, 10));
                 ck_assert_ptr_eq(informer_get(m->inf, "ns", o->name), now);
         } else {
                 bool deleted_since = false;
@@ -367,7 +374,8 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
                 ck_assert_msg(deleted_since, "a delete of n%d was invented", name);
                 ck_assert_ptr_null(informer_get(m->inf, "ns", o->name));
         }
-        (void)snprintf(m->reported_rv[name], sizeof(m->reported_rv[name]), "%s", now ? now->resource_version : "");
+        (void)snprintf(
+                m->reported_rv[name], sizeof(m->reported_rv[name]), "%s", now ? now->resource_version : "");
         if (m->close_when == CLOSE_IN_CHANGE)
                 close_informer(m);
         alloc_fault_resume(paused);

@@ -21,7 +21,8 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
         case DATAPLANE_FAILOVER:
                 b->n_taken += ev->failover->type == FAILOVER_EVENT_ACQUIRED;
                 b->n_resumed += ev->failover->cause == FAILOVER_CAUSE_RESUMED;
-                if (ev->failover->type != FAILOVER_EVENT_CONFLICT || !failover_state_answers(ev->failover->state))
+                if (ev->failover->type != FAILOVER_EVENT_CONFLICT ||
+                        !failover_state_answers(ev->failover->state))
                         break;
                 b->n_conflicts++;
                 b->conflict = *ev->failover;
@@ -158,7 +159,8 @@ struct desired *dataplane_fixture_desired(const char *interface, const char *con
         return d;
 }
 
-static void publish(struct dataplane_fixture *b, bool probe_first, const char *interface, const char *const *texts)
+static void publish(
+        struct dataplane_fixture *b, bool probe_first, const char *interface, const char *const *texts)
 {
         struct desired *d = dataplane_fixture_desired(interface, texts);
 
@@ -175,7 +177,8 @@ void dataplane_fixture_publish(struct dataplane_fixture *b, const char *interfac
         publish(b, false, interface, texts);
 }
 
-void dataplane_fixture_publish_probe_first(struct dataplane_fixture *b, const char *interface, const char *const *texts)
+void dataplane_fixture_publish_probe_first(
+        struct dataplane_fixture *b, const char *interface, const char *const *texts)
 {
         publish(b, true, interface, texts);
 }
@@ -191,8 +194,8 @@ static uint64_t now_ms(void)
         return uv_hrtime() / 1000000;
 }
 
-void dataplane_fixture_until(
-        struct dataplane_fixture *b, bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what)
+void dataplane_fixture_until(struct dataplane_fixture *b,
+        bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what)
 {
         for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end;) {
                 if (done(b, arg))
@@ -241,7 +244,8 @@ void dataplane_fixture_request(int fd, const char *vip, const char *sender)
         lan_send(fd, frame, dataplane_fixture_build_request(frame, vip, sender));
 }
 
-void dataplane_fixture_request_unicast(int fd, const char *vip, const char *sender, const uint8_t mac[static 6])
+void dataplane_fixture_request_unicast(
+        int fd, const char *vip, const char *sender, const uint8_t mac[static 6])
 {
         uint8_t frame[128];
         size_t len = dataplane_fixture_build_request(frame, vip, sender);
@@ -252,8 +256,8 @@ void dataplane_fixture_request_unicast(int fd, const char *vip, const char *send
 
 /* Classifies a received frame: 1 for a reply to the client about @vip, 2 for an announcement of @vip, and 0
  * otherwise. If @requester is not NULL, only replies to that IP address count. */
-static unsigned classify_frame(
-        const uint8_t *frame, size_t len, const struct ip *vip, const struct ip *requester, uint8_t mac[static 6])
+static unsigned classify_frame(const uint8_t *frame, size_t len, const struct ip *vip,
+        const struct ip *requester, uint8_t mac[static 6])
 {
         struct arp_msg a;
         struct ndp_msg n;
@@ -307,7 +311,8 @@ unsigned dataplane_fixture_until_answered(struct dataplane_fixture *b, int fd, c
         return 0;
 }
 
-unsigned dataplane_fixture_answers_before(struct dataplane_fixture *b, int fd, const char *vip, const char *sentinel)
+unsigned dataplane_fixture_answers_before(
+        struct dataplane_fixture *b, int fd, const char *vip, const char *sentinel)
 {
         /* A separate sender address distinguishes these replies from late replies to earlier requests. */
         const char *sender = strchr(vip, ':') ? "fd00::78" : "192.0.2.78";
@@ -319,7 +324,8 @@ unsigned dataplane_fixture_answers_before(struct dataplane_fixture *b, int fd, c
         (void)dataplane_fixture_until_answered(b, fd, sentinel);
         dataplane_fixture_request(fd, vip, sender);
         dataplane_fixture_request(fd, sentinel, sender);
-        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end; dataplane_fixture_step(b)) {
+        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end;
+                dataplane_fixture_step(b)) {
                 while ((len = lan_receive(fd, frame)) > 0) {
                         if (classify_frame(frame, len, &end_ip, &requester, mac) == 1)
                                 return n;
@@ -330,13 +336,15 @@ unsigned dataplane_fixture_answers_before(struct dataplane_fixture *b, int fd, c
         return n;
 }
 
-void dataplane_fixture_until_announced(struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix)
+void dataplane_fixture_until_announced(
+        struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix)
 {
         struct ip ip = ip_of(vip);
         uint8_t frame[2048], mac[6];
         size_t len;
 
-        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end; dataplane_fixture_step(b))
+        for (uint64_t end = now_ms() + DATAPLANE_FIXTURE_TIMEOUT_MS; now_ms() < end;
+                dataplane_fixture_step(b))
                 while ((len = lan_receive(fd, frame)) > 0)
                         if (classify_frame(frame, len, &ip, NULL, mac) == 2 &&
                                 ((unsigned)mac[4] << 8 | mac[5]) == mac_suffix)

@@ -6,7 +6,8 @@
 #include "speaker/dataplane/thread.h"
 #include "test/lib/speaker/lan.h"
 
-#define DATAPLANE_FIXTURE_TIMEOUT_MS 20000 /* A safety limit. The awaited conditions normally hold within milliseconds. */
+#define DATAPLANE_FIXTURE_TIMEOUT_MS \
+        20000 /* A safety limit. The awaited conditions normally hold within milliseconds. */
 
 struct dataplane_fixture {
         uv_loop_t loop;
@@ -47,19 +48,23 @@ void dataplane_fixture_publish(struct dataplane_fixture *b, const char *interfac
 /* Builds such a set without publishing it, for use with engine_set_desired(). */
 struct desired *dataplane_fixture_desired(const char *interface, const char *const *texts);
 /* Like dataplane_fixture_publish(), but each VIP is announced only if no other host answers a probe. */
-void dataplane_fixture_publish_probe_first(struct dataplane_fixture *b, const char *interface, const char *const *texts);
-#define DATAPLANE_FIXTURE_PUBLISH(b, interface, ...) dataplane_fixture_publish((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
+void dataplane_fixture_publish_probe_first(
+        struct dataplane_fixture *b, const char *interface, const char *const *texts);
+#define DATAPLANE_FIXTURE_PUBLISH(b, interface, ...) \
+        dataplane_fixture_publish((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
 
-void dataplane_fixture_step(struct dataplane_fixture *b); /* Runs one iteration of the control loop, then sleeps briefly. */
+void dataplane_fixture_step(
+        struct dataplane_fixture *b); /* Runs one iteration of the control loop, then sleeps briefly. */
 /* Steps the loop until @done returns true. On timeout, fails the test with a message that includes @what. */
-void dataplane_fixture_until(
-        struct dataplane_fixture *b, bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what);
+void dataplane_fixture_until(struct dataplane_fixture *b,
+        bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what);
 
 /* Sends a broadcast ARP request or a multicast neighbor solicitation for @vip from IP address @sender. If
  * @sender is NULL, sends a probe with source 0.0.0.0 or ::. */
 void dataplane_fixture_request(int fd, const char *vip, const char *sender);
 /* Like dataplane_fixture_request(), but unicast to @mac. */
-void dataplane_fixture_request_unicast(int fd, const char *vip, const char *sender, const uint8_t mac[static 6]);
+void dataplane_fixture_request_unicast(
+        int fd, const char *vip, const char *sender, const uint8_t mac[static 6]);
 /* Builds a request frame without sending it, so that a test can modify the frame. Returns the length. */
 size_t dataplane_fixture_build_request(uint8_t out[static 128], const char *vip, const char *sender);
 
@@ -72,10 +77,12 @@ unsigned dataplane_fixture_until_answered(struct dataplane_fixture *b, int fd, c
 /* Returns the number of replies to one request for @vip. The request is followed by a request for @sentinel,
  * a VIP that is known to be answered. Both requests pass through the same socket, so any reply for @vip
  * arrives before the reply for @sentinel. */
-unsigned dataplane_fixture_answers_before(struct dataplane_fixture *b, int fd, const char *vip, const char *sentinel);
+unsigned dataplane_fixture_answers_before(
+        struct dataplane_fixture *b, int fd, const char *vip, const char *sentinel);
 /* Reads frames until an unsolicited announcement of @vip arrives from a MAC address that ends in
  * @mac_suffix. */
-void dataplane_fixture_until_announced(struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix);
+void dataplane_fixture_until_announced(
+        struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix);
 
 /* Returns the value of a series, or -1 if the series does not exist. @series is in Prometheus text form, such
  * as "metallb_layer2_conflicts_total{ip=\"192.0.2.1\"}". */

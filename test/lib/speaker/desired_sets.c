@@ -7,7 +7,8 @@
 
 static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
 {
-        bool same = a && a->candidates == b->candidates && a->probe_first == b->probe_first && a->n_interfaces == b->n_interfaces;
+        bool same = a && a->candidates == b->candidates && a->probe_first == b->probe_first &&
+                a->n_interfaces == b->n_interfaces;
 
         for (size_t i = 0; same && i < b->n_interfaces; i++)
                 same = desired_vip_allows(a, b->interfaces[i]);
@@ -33,7 +34,8 @@ struct desired *desired_sets_diff(const struct desired *old, const struct desire
         return d;
 }
 
-static void apply_vip(struct desired *current, const struct desired_vip *v, struct failover *failover, uint64_t now_ms)
+static void apply_vip(
+        struct desired *current, const struct desired_vip *v, struct failover *failover, uint64_t now_ms)
 {
         const struct desired_vip *old = desired_find(current, &v->ip);
 
@@ -50,7 +52,8 @@ static void apply_vip(struct desired *current, const struct desired_vip *v, stru
         }
 }
 
-void desired_sets_apply(struct desired **current, struct desired *d, struct failover *failover, uint64_t now_ms)
+void desired_sets_apply(
+        struct desired **current, struct desired *d, struct failover *failover, uint64_t now_ms)
 {
         bool paused = alloc_fault_pause();
 

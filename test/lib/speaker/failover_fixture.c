@@ -21,7 +21,8 @@ static struct at ats[FAILOVER_FIXTURE_NODES];
 
 static const char *name_of(size_t i)
 {
-        static const char *const names[FAILOVER_FIXTURE_NODES] = { "n0", "n1", "n2", "n3", "n4", "n5", "n6", "n7" };
+        static const char *const names[FAILOVER_FIXTURE_NODES] = { "n0", "n1", "n2", "n3", "n4", "n5", "n6",
+                "n7" };
 
         return names[i];
 }
@@ -170,7 +171,8 @@ void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const
         CLEANUP(desired_freep) struct desired *next = parse(w, candidates);
 
         carry_over(n, next);
-        desired_sets_apply(&n->set, w->partial ? desired_sets_diff(n->set, next) : TAKE(next), n->failover, w->now_ms);
+        desired_sets_apply(
+                &n->set, w->partial ? desired_sets_diff(n->set, next) : TAKE(next), n->failover, w->now_ms);
         n->set->node_ineligible = n->ineligible;
 }
 
@@ -179,9 +181,10 @@ void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const
 static struct node_meta *meta_of(const struct failover_fixture_node *n)
 {
         const struct ip_prefix subnet = { { IP_V4, { n->other_subnet ? 172 : 10 } }, 8 };
-        struct node_meta_link link = { "eth0", { 0 }, !n->no_carrier && !n->dampened, !n->no_carrier && n->dampened, &subnet,
-                1 };
-        struct node_meta m = { true, n->advertised_flags.in_failback_delay, n->advertised_flags.leaving, n->advertised_flags.ineligible, false, &link, 1 };
+        struct node_meta_link link = { "eth0", { 0 }, !n->no_carrier && !n->dampened,
+                !n->no_carrier && n->dampened, &subnet, 1 };
+        struct node_meta m = { true, n->advertised_flags.in_failback_delay, n->advertised_flags.leaving,
+                n->advertised_flags.ineligible, false, &link, 1 };
         uint8_t bytes[NODE_META_MAX];
 
         memcpy(link.mac, n->mac, 6);
@@ -285,9 +288,11 @@ static bool is_foreigns(const struct failover_fixture *w, size_t i, size_t vip)
         const struct desired_vip *v = &w->nodes[i].set->vips[vip];
         size_t k = 0;
 
-        while (k < candidate_list_count(v->candidates) && w->nodes[i].dead[v->candidates->entries[k].node[1] - '0'])
+        while (k < candidate_list_count(v->candidates) &&
+                w->nodes[i].dead[v->candidates->entries[k].node[1] - '0'])
                 k++;
-        return k < candidate_list_count(v->candidates) && (size_t)(v->candidates->entries[k].node[1] - '0') == i;
+        return k < candidate_list_count(v->candidates) &&
+                (size_t)(v->candidates->entries[k].node[1] - '0') == i;
 }
 
 static void elect(struct failover_fixture *w, size_t i)
@@ -457,8 +462,9 @@ static bool answers(const struct failover_fixture_node *n, const struct ip *ip)
         v = desired_find(n->set, ip);
         if (!v)
                 return false;
-        return n->legacy ? n->answering[v - n->set->vips]
-                          : failover_state_answers(failover_get_state(n->failover, (size_t)(v - n->set->vips)));
+        return n->legacy
+                ? n->answering[v - n->set->vips]
+                : failover_state_answers(failover_get_state(n->failover, (size_t)(v - n->set->vips)));
 }
 
 static int owner_of(const struct failover_fixture *w, const struct ip *ip, int lan)

@@ -25,7 +25,8 @@ struct failover_fixture_node {
         bool ineligible;
         bool other_subnet; /* The node's link is on a different subnet. */
         bool legacy; /* The node is a legacy speaker. Its failover state machine exists but is unused. */
-        bool answering[FAILOVER_FIXTURE_VIPS]; /* Legacy nodes: whether the node answers for each VIP, by index in its set. */
+        bool answering
+                [FAILOVER_FIXTURE_VIPS]; /* Legacy nodes: whether the node answers for each VIP, by index in its set. */
         /* Legacy nodes: when the node acts on a changed election result for each VIP; 0 if there is no
          * change. */
         uint64_t elected_ms[FAILOVER_FIXTURE_VIPS];
@@ -44,7 +45,8 @@ struct failover_fixture_node {
         /* Time since which each peer has been unreachable; 0 if the peer is reachable. */
         uint64_t lost_ms[FAILOVER_FIXTURE_NODES];
         bool dead[FAILOVER_FIXTURE_NODES]; /* The peers that this node considers dead. */
-        unsigned acquired[FAILOVER_N_CAUSES], lost[FAILOVER_N_CAUSES], blocked, handovers_delayed, conflicts, reassigned;
+        unsigned acquired[FAILOVER_N_CAUSES], lost[FAILOVER_N_CAUSES], blocked, handovers_delayed, conflicts,
+                reassigned;
         unsigned reannounced; /* Number of repeated announcements of VIPs that the node already owned. */
         unsigned conflicts_while_active; /* Number of conflict events after which the node kept answering. */
         unsigned foreign_claims; /* Number of claims that were attributed to a foreign host. */
@@ -63,8 +65,10 @@ struct failover_fixture {
         struct failover_fixture_node nodes[FAILOVER_FIXTURE_NODES];
         size_t n;
         uint64_t now_ms;
-        struct failover_conf conf; /* Configuration for nodes that start later. The fixture sets the callbacks. */
-        struct candidate_list_table candidate_lists; /* Interned candidate lists, shared as in the control loop. */
+        struct failover_conf
+                conf; /* Configuration for nodes that start later. The fixture sets the callbacks. */
+        struct candidate_list_table
+                candidate_lists; /* Interned candidate lists, shared as in the control loop. */
         /* The VIPs that are measured: the VIPs passed to failover_fixture_init(). */
         struct desired *measured;
         const char *candidates; /* The candidates of each VIP, such as "10.0.0.1=n0,n1 10.0.0.2=n1,n0". */
@@ -93,11 +97,14 @@ void failover_fixture_fini(struct failover_fixture *w);
  * start_without_set is set. */
 void failover_fixture_start(struct failover_fixture *w, size_t i);
 void failover_fixture_kill(struct failover_fixture *w, size_t i);
-void failover_fixture_stop(struct failover_fixture *w, size_t i, bool stopped); /* Simulates SIGSTOP or SIGCONT. */
+void failover_fixture_stop(
+        struct failover_fixture *w, size_t i, bool stopped); /* Simulates SIGSTOP or SIGCONT. */
 /* Simulates SIGTERM: the node hands its VIPs over, and the process keeps running. */
 void failover_fixture_leave(struct failover_fixture *w, size_t i);
-void failover_fixture_send_leave(struct failover_fixture *w, size_t i); /* Sends the memberlist leave message. The process keeps running. */
-void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const char *candidates); /* Gives node @i new candidate lists. */
+void failover_fixture_send_leave(struct failover_fixture *w,
+        size_t i); /* Sends the memberlist leave message. The process keeps running. */
+void failover_fixture_set_candidates(struct failover_fixture *w, size_t i,
+        const char *candidates); /* Gives node @i new candidate lists. */
 void failover_fixture_set_link(struct failover_fixture *w, size_t i, bool up);
 void failover_fixture_run(struct failover_fixture *w, uint64_t ms);
 void failover_fixture_measure(struct failover_fixture *w); /* Restarts the measurements. */

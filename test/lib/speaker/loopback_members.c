@@ -121,8 +121,8 @@ static bool is_done(void *ctx)
         return w->done(w->r, w->arg);
 }
 
-void loopback_members_until(struct loopback_members *r, bool (*done)(struct loopback_members *r, const void *arg), const void *arg,
-        const char *what)
+void loopback_members_until(struct loopback_members *r,
+        bool (*done)(struct loopback_members *r, const void *arg), const void *arg, const char *what)
 {
         struct wait_condition w = { .r = r, .done = done, .arg = arg };
 

@@ -208,8 +208,8 @@ void swim_fixture_alive(struct swim_fixture *b, unsigned k, uint32_t incarnation
         swim_fixture_deliver(b, k, &m);
 }
 
-static void deliver_accusation(
-        struct swim_fixture *b, enum memberlist_msg_type type, unsigned k, uint32_t incarnation, unsigned from)
+static void deliver_accusation(struct swim_fixture *b, enum memberlist_msg_type type, unsigned k,
+        uint32_t incarnation, unsigned from)
 {
         swim_fixture_deliver(b, from,
                 &(struct memberlist_msg){ .type = type,
@@ -269,7 +269,8 @@ const struct swim_fixture_msg *swim_fixture_find_sent(
         return NULL;
 }
 
-size_t swim_fixture_n_sent(const struct swim_fixture *b, enum memberlist_msg_type type, const char *node, int to)
+size_t swim_fixture_n_sent(
+        const struct swim_fixture *b, enum memberlist_msg_type type, const char *node, int to)
 {
         size_t n = 0;
 

@@ -51,7 +51,8 @@ void swim_fixture_clear(struct swim_fixture *b); /* Discards the recorded messag
 void swim_fixture_run(struct swim_fixture *b, uint64_t ms);
 struct swim_conf swim_fixture_conf(struct swim_fixture *b, const char *name, size_t max_members);
 
-const char *swim_fixture_name(unsigned k); /* Returns the name of member @k in one of 16 rotating static buffers. */
+const char *swim_fixture_name(
+        unsigned k); /* Returns the name of member @k in one of 16 rotating static buffers. */
 struct swim_addr swim_fixture_addr(unsigned k);
 /* Delivers a datagram that contains the single message @m. */
 void swim_fixture_deliver(struct swim_fixture *b, unsigned from, const struct memberlist_msg *m);
@@ -70,7 +71,8 @@ struct memberlist_msg swim_fixture_alive_msg(unsigned k, uint32_t incarnation);
  * for any). Returns NULL if there is no such message. */
 const struct swim_fixture_msg *swim_fixture_find_sent(
         const struct swim_fixture *b, size_t i, enum memberlist_msg_type type, const char *node, int to);
-size_t swim_fixture_n_sent(const struct swim_fixture *b, enum memberlist_msg_type type, const char *node, int to);
+size_t swim_fixture_n_sent(
+        const struct swim_fixture *b, enum memberlist_msg_type type, const char *node, int to);
 size_t swim_fixture_n_events(const struct swim_fixture *b, enum swim_event_type type, const char *name);
 const struct swim_fixture_event *swim_fixture_find_event(
         const struct swim_fixture *b, size_t i, enum swim_event_type type, const char *name);

@@ -35,8 +35,8 @@ static struct object *decode(enum view_script_kind kind, const char *json)
         return o;
 }
 
-int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old, const struct object *now,
-        uint64_t now_ms)
+int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old,
+        const struct object *now, uint64_t now_ms)
 {
         switch (kind) {
         case VIEW_SCRIPT_SERVICE: return view_update_service(v, old, now);
@@ -48,7 +48,8 @@ int view_script_update(struct view *v, enum view_script_kind kind, const struct 
         return -EINVAL;
 }
 
-static struct view_script_object *find(struct view_script *w, enum view_script_kind kind, const char *ns, const char *name)
+static struct view_script_object *find(
+        struct view_script *w, enum view_script_kind kind, const char *ns, const char *name)
 {
         for (size_t i = 0; i < w->n; i++)
                 if (w->objects[i].kind == kind && strcmp(w->objects[i].o->name, name) == 0 &&
@@ -381,7 +382,8 @@ void view_script_expect(struct view_script *w, const char *want, const char *cas
         view_script_run(w);
         sort_reports(w->reported, got, sizeof(got));
         sort_reports(want, wanted, sizeof(wanted));
-        ck_assert_msg(strcmp(got, wanted) == 0, "%s:\n  said   \"%s\"\n  wanted \"%s\"", case_name, got, wanted);
+        ck_assert_msg(
+                strcmp(got, wanted) == 0, "%s:\n  said   \"%s\"\n  wanted \"%s\"", case_name, got, wanted);
         w->reported[0] = '\0';
 }
 
@@ -408,7 +410,8 @@ void view_script_format_desired(const struct view *v, char out[static 512])
                 for (size_t k = 0; k < candidate_list_count(vip->candidates); k++) {
                         (void)snprintf(out + strlen(out), 512 - strlen(out), "%s%s", k == 0 ? "=" : ",",
                                 vip->candidates->entries[k].node);
-                        add_names(out, vip->candidates->entries[k].interfaces, vip->candidates->entries[k].n_interfaces);
+                        add_names(out, vip->candidates->entries[k].interfaces,
+                                vip->candidates->entries[k].n_interfaces);
                 }
         }
 }

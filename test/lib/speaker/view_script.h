@@ -11,7 +11,13 @@
 
 #define VIEW_SCRIPT_OBJECTS_MAX 400
 
-enum view_script_kind { VIEW_SCRIPT_SERVICE, VIEW_SCRIPT_ENDPOINTSLICE, VIEW_SCRIPT_NODE, VIEW_SCRIPT_POOL, VIEW_SCRIPT_L2ADV };
+enum view_script_kind {
+        VIEW_SCRIPT_SERVICE,
+        VIEW_SCRIPT_ENDPOINTSLICE,
+        VIEW_SCRIPT_NODE,
+        VIEW_SCRIPT_POOL,
+        VIEW_SCRIPT_L2ADV
+};
 
 struct view_script_object {
         enum view_script_kind kind;
@@ -30,12 +36,13 @@ struct view_script {
         /* If true, only the "take" and "lose" commands change which VIPs are active. If false, every desired
          * VIP without a candidate list becomes active automatically. */
         bool manual_activation;
-        struct desired *last_desired; /* The desired set at the end of the last run, for automatic activation. */
+        struct desired
+                *last_desired; /* The desired set at the end of the last run, for automatic activation. */
 };
 
 bool view_script_is_alive(void *ctx, const char *node); /* Callback for struct members. @ctx is the script. */
-int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old, const struct object *now,
-        uint64_t now_ms);
+int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old,
+        const struct object *now, uint64_t now_ms);
 void view_script_put(struct view_script *w, enum view_script_kind kind, const char *json);
 void view_script_delete(struct view_script *w, enum view_script_kind kind, const char *ns, const char *name);
 void view_script_run(struct view_script *w);
@@ -43,5 +50,6 @@ void view_script_run(struct view_script *w);
 void view_script_expect(struct view_script *w, const char *want, const char *case_name);
 /* Formats the desired set as text, such as "192.168.1.200[eth0]=n1[eth0],n2". */
 void view_script_format_desired(const struct view *v, char out[static 512]);
-void view_script_exec(struct view_script *w, const char *line, const char *case_name); /* Executes one line of the script. */
+void view_script_exec(struct view_script *w, const char *line,
+        const char *case_name); /* Executes one line of the script. */
 void view_script_fini(struct view_script *w);

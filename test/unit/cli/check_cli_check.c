@@ -16,8 +16,8 @@
 #define KERNEL_REPLY_ROW \
         "FAIL      strictARP           192.168.1.240: the kernel of n2 answers for it too: it has it on kube-ipvs0, " \
         "and strictARP is off\n"
-#define OTHER_LB_ROW "FAIL      other controllers   kube-vip in kube-system/vip gives out addresses too\n"
-#define NO_OTHER_LB_ROW  "ok        other controllers   none is known to this check\n"
+#define OTHER_LB_ROW    "FAIL      other controllers   kube-vip in kube-system/vip gives out addresses too\n"
+#define NO_OTHER_LB_ROW "ok        other controllers   none is known to this check\n"
 
 /* A node whose speaker reports n1 as dead although n1 is healthy. */
 #define NODE_THAT_LOST_N1(n) \
@@ -36,11 +36,13 @@ static const struct {
         const char *name, *objects, *row;
         int code;
 } cases[] = {
-        { "kube-vip for Services", KUBE_VIP(", {name: svc_enable, value: 'true'}", ""), OTHER_LB_ROW, CLI_EXIT_FINDINGS },
+        { "kube-vip for Services", KUBE_VIP(", {name: svc_enable, value: 'true'}", ""), OTHER_LB_ROW,
+                CLI_EXIT_FINDINGS },
         { "kube-vip by a flag", KUBE_VIP("", ", --services"), OTHER_LB_ROW, CLI_EXIT_FINDINGS },
-        { "kube-vip, told elsewhere", KUBE_VIP(", {name: svc_enable, valueFrom: {}}", ""), OTHER_LB_ROW, CLI_EXIT_FINDINGS },
-        { "kube-vip for the control plane", KUBE_VIP(", {name: svc_enable, value: 'false'}", ""), NO_OTHER_LB_ROW,
-                CLI_EXIT_OK },
+        { "kube-vip, told elsewhere", KUBE_VIP(", {name: svc_enable, valueFrom: {}}", ""), OTHER_LB_ROW,
+                CLI_EXIT_FINDINGS },
+        { "kube-vip for the control plane", KUBE_VIP(", {name: svc_enable, value: 'false'}", ""),
+                NO_OTHER_LB_ROW, CLI_EXIT_OK },
         { "ServiceLB in our own namespace",
                 "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: svclb, namespace: metallb-system}\n"
                 "spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}\n",
@@ -53,12 +55,15 @@ static const struct {
         { "... but a speaker", KERNEL_REPLY_REPORT, KERNEL_REPLY_ROW, CLI_EXIT_FINDINGS },
         { "strictARP", IPVS("true"),
                 "ok        strictARP           kube-proxy is in mode ipvs with strictARP\n", CLI_EXIT_OK },
-        { "... that kube-proxy has not read yet", IPVS("true") KERNEL_REPLY_REPORT, KERNEL_REPLY_ROW, CLI_EXIT_FINDINGS },
+        { "... that kube-proxy has not read yet", IPVS("true") KERNEL_REPLY_REPORT, KERNEL_REPLY_ROW,
+                CLI_EXIT_FINDINGS },
         { "no strictARP, as a speaker sees, too", IPVS("false") KERNEL_REPLY_REPORT,
                 "FAIL      strictARP           kube-proxy is in mode ipvs without strictARP: every node answers for every "
                 "address\n",
                 CLI_EXIT_FINDINGS },
-        { "a ring in pieces", NODE_THAT_LOST_N1("3") NODE_THAT_LOST_N1("4") NODE_THAT_LOST_N1("5") NODE_THAT_LOST_N1("6") NODE_THAT_LOST_N1("7") NODE_THAT_LOST_N1("8") NODE_THAT_LOST_N1("9"),
+        { "a ring in pieces",
+                NODE_THAT_LOST_N1("3") NODE_THAT_LOST_N1("4") NODE_THAT_LOST_N1("5") NODE_THAT_LOST_N1("6")
+                        NODE_THAT_LOST_N1("7") NODE_THAT_LOST_N1("8") NODE_THAT_LOST_N1("9"),
                 "FAIL      port 7946           ... and 2 more like that\n", CLI_EXIT_FINDINGS },
         { "rings of one, which never heard of each other", ISOLATED_SPEAKER("1") ISOLATED_SPEAKER("2"),
                 "FAIL      port 7946           n1 hears 0 of 1 other speakers: TCP and UDP 7946 open?\n"
@@ -121,15 +126,15 @@ static const struct {
         { "a wrong pool is refused", WEBHOOK("x"), 403, DENIED, NULL, NULL,
                 "ok        admission           a wrong pool is refused (a dry run: nothing was stored)\n",
                 CLI_EXIT_OK },
-        { "by somebody else", WEBHOOK("x"), 403, "admission webhook \"policy.example\" denied the request: no",
-                NULL, NULL,
+        { "by somebody else", WEBHOOK("x"), 403,
+                "admission webhook \"policy.example\" denied the request: no", NULL, NULL,
                 "unknown   admission           nobody could offer a wrong pool: admission webhook \"policy",
                 CLI_EXIT_OK },
         { "who asks may not", WEBHOOK("x"), 403, "ipaddresspools.metallb.io is forbidden", NULL, NULL,
                 "unknown   admission           nobody could offer a wrong pool: ipaddresspools.metallb.io is forbidden\n",
                 CLI_EXIT_OK },
-        { "nobody answers the API server", WEBHOOK("x"), 500, "failed calling webhook: connection refused", NULL,
-                NULL,
+        { "nobody answers the API server", WEBHOOK("x"), 500, "failed calling webhook: connection refused",
+                NULL, NULL,
                 "FAIL      admission           pools cannot be changed: failed calling webhook: connection refused\n",
                 CLI_EXIT_FINDINGS },
         { "no answer at all", WEBHOOK("x"), 0, "", NULL, NULL,
@@ -161,10 +166,12 @@ START_TEST(check_reports_probe_results)
         struct model m;
         int r;
 
-        memcpy(probes.dry_run_message, probe_cases[_i].dry_run_message, strlen(probe_cases[_i].dry_run_message) + 1);
+        memcpy(probes.dry_run_message, probe_cases[_i].dry_run_message,
+                strlen(probe_cases[_i].dry_run_message) + 1);
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
                 probes.permissions[i].known = probes.permissions[i].allowed = ~0u;
-                if (!probe_cases[_i].component || strcmp(check_rbac_rules[i].component, probe_cases[_i].component) != 0)
+                if (!probe_cases[_i].component ||
+                        strcmp(check_rbac_rules[i].component, probe_cases[_i].component) != 0)
                         continue;
                 if (!probe_cases[_i].resource)
                         probes.permissions[i].known = 0;

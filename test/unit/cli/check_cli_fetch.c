@@ -149,7 +149,8 @@ static pid_t start_server(const char *objects, const char *denied, char url[stat
         (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_AD | 1u << SNAP_L2STATUS | \
                 1u << SNAP_NAMESPACE | 1u << SNAP_POD | 1u << SNAP_WORKLOAD)
 
-static void fetch_snapshot(struct snapshot *s, const char *objects, const char *denied, struct fetch_conf *conf)
+static void fetch_snapshot(
+        struct snapshot *s, const char *objects, const char *denied, struct fetch_conf *conf)
 {
         char url[URL_MAX];
         pid_t pid = start_server(objects, denied, url);
@@ -194,8 +195,10 @@ START_TEST(pools_in_other_namespaces_are_ignored)
         struct fetch_conf conf = { .kube = NULL };
         struct snapshot s;
 
-        fetch_snapshot(&s, MISPLACED_POOL POOL("lan", "addresses: [192.168.1.0/24]") NODE(META("n1")) SERVICE("web", "", ""), "",
-                &conf);
+        fetch_snapshot(&s,
+                MISPLACED_POOL POOL("lan", "addresses: [192.168.1.0/24]") NODE(META("n1"))
+                        SERVICE("web", "", ""),
+                "", &conf);
         ck_assert_str_eq(s.ns, "metallb-system");
         ck_assert_uint_eq(s.lists[SNAP_POOL].n, 1);
         ck_assert_uint_eq(s.misplaced[0].n, 1);
@@ -206,7 +209,9 @@ END_TEST
 /* "why svc/web" selects the Service in the namespace "svc" if that Service exists. */
 START_TEST(namespace_named_svc_is_preferred)
 {
-        struct fetch_conf conf = { .service_ns = "shop", .service_name = "web", .service_preferred_ns = "svc" };
+        struct fetch_conf conf = {
+                .service_ns = "shop", .service_name = "web", .service_preferred_ns = "svc"
+        };
         struct snapshot s;
 
         fetch_snapshot(&s, _i ? SERVICE("web", "", "") SERVICES_WEB : SERVICE("web", "", ""), "", &conf);
@@ -235,8 +240,8 @@ START_TEST(check_sends_rbac_and_admission_probes)
         struct fetch_conf conf = { .probes = &probes };
         struct snapshot s;
 
-        fetch_snapshot(&s, _i == NO_COMPONENTS ? NODE(META("n1")) : NODE(META("n1")) COMPONENTS, _i == NOT_INSTALLED ? "early" : "",
-                &conf);
+        fetch_snapshot(&s, _i == NO_COMPONENTS ? NODE(META("n1")) : NODE(META("n1")) COMPONENTS,
+                _i == NOT_INSTALLED ? "early" : "", &conf);
         ck_assert_int_eq(s.lists[SNAP_POOL].state, _i == NOT_INSTALLED ? SNAP_NOT_SERVED : SNAP_KNOWN);
         ck_assert_int_eq(probes.dry_run_status, _i == NOT_INSTALLED ? -1 : 403);
         ck_assert_str_eq(probes.dry_run_message, _i == NOT_INSTALLED ? "" : "denied the request");
@@ -284,19 +289,22 @@ END_TEST
 
 #define CONDITION(type, status, message) \
         "{type: metallb.io/" type ", status: '" status "', reason: R, message: '" message "'}"
-#define STATUS_WITH(ip, conditions) "status: {loadBalancer: {ingress: [" ip "]}, conditions: [" conditions "]}\n"
-#define IP                   "{ip: 192.168.1.240}"
+#define STATUS_WITH(ip, conditions) \
+        "status: {loadBalancer: {ingress: [" ip "]}, conditions: [" conditions "]}\n"
+#define IP "{ip: 192.168.1.240}"
 
 static const struct {
         const char *denied, *status, *lines;
 } tenant_cases[] = {
-        { "/nodes", STATUS_WITH("", CONDITION("IPAllocated", "False", "pool lan is full")), "pool lan is full\n" },
+        { "/nodes", STATUS_WITH("", CONDITION("IPAllocated", "False", "pool lan is full")),
+                "pool lan is full\n" },
         { "/ipaddresspools",
                 STATUS_WITH(IP,
                         CONDITION("IPAllocated", "True", "Assigned IP") ", " CONDITION(
                                 "Announced", "True", "announced by node n1")),
                 "192.168.1.240: announced by node n1\n  Assigned IP\n" },
-        { "/nodes", STATUS_WITH(IP, CONDITION("Announced", "False", "no speaker")), "192.168.1.240: no speaker\n" },
+        { "/nodes", STATUS_WITH(IP, CONDITION("Announced", "False", "no speaker")),
+                "192.168.1.240: no speaker\n" },
         { "/nodes", STATUS_WITH(IP, ""), "192.168.1.240: nothing on the Service says who announces it\n" },
         { "/nodes", STATUS_WITH("{hostname: lb.example}", ""), "lb.example: a host name, and no address\n" },
         { "/nodes", "", "no address, and nothing on the Service says why\n" },

@@ -146,7 +146,8 @@ START_TEST(dump_requires_services_and_nodes)
         ck_assert_int_eq(read_text(&s, incomplete_cases[_i].text, strlen(incomplete_cases[_i].text), &e), 0);
         r = completeness_check_cluster(&s, ~0u, incomplete_cases[_i].file, &e);
         ck_assert_int_eq(r, message ? ERR_MISSING : 0);
-        ck_assert_msg(strncmp(e.text, message ? message : "", strlen(message ? message : "")) == 0, "%s", e.text);
+        ck_assert_msg(
+                strncmp(e.text, message ? message : "", strlen(message ? message : "")) == 0, "%s", e.text);
         ck_assert(!message || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
         snapshot_fini(&s);
 }
@@ -206,7 +207,8 @@ START_TEST(missing_l2status_is_noted_only_when_relevant)
 
         s.from_files = true;
         fixture_add_yaml(&s, SERVICE("web", "", ""));
-        ck_assert_ptr_null(cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
+        ck_assert_ptr_null(
+                cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
         fixture_add_yaml(&s, SERVICE("dns", INGRESS_IP("192.168.1.240"), ""));
         /* The command does not use this kind. */
         ck_assert_ptr_null(cli_missing_data_note(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS));
@@ -228,7 +230,8 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, truncated_file_is_rejected, 0, (int)ARRAY_LEN(truncated_files));
         tcase_add_loop_test(tc, dump_requires_services_and_nodes, 0, (int)ARRAY_LEN(incomplete_cases));
         tcase_add_test(tc, dump_requires_pools_only_if_referenced);
-        tcase_add_loop_test(tc, missing_kinds_are_attributed_to_the_files, 0, (int)ARRAY_LEN(missing_kind_cases));
+        tcase_add_loop_test(
+                tc, missing_kinds_are_attributed_to_the_files, 0, (int)ARRAY_LEN(missing_kind_cases));
         tcase_add_test(tc, missing_l2status_is_noted_only_when_relevant);
         suite_add_tcase(s, tc);
         return s;

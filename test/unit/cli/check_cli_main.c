@@ -14,7 +14,7 @@
 #include "test/unit/cli/fixture.h"
 
 #define ARGS_MAX 16
-#define OUT_MAX   65536
+#define OUT_MAX  65536
 
 /* A second Service called "web", in the namespace "services". It is appended to the saved cluster. */
 #define SERVICES \
@@ -107,7 +107,8 @@ START_TEST(commands_give_expected_output_and_exit_code)
         write_file("folder/notes", "{");
         ck_assert_int_eq(mkdir("folder/old.yaml", 0700), 0);
         r = run("it", cases[_i].line, out);
-        ck_assert_msg(r == cases[_i].code && strncmp(out, cases[_i].output_prefix, strlen(cases[_i].output_prefix)) == 0,
+        ck_assert_msg(r == cases[_i].code &&
+                        strncmp(out, cases[_i].output_prefix, strlen(cases[_i].output_prefix)) == 0,
                 "%s: %d\n%s", cases[_i].line, r, out);
         for (const char *const *f = (const char *const[]){ "now", "pools", "typo", "odd", "nothing", "cut",
                      "folder/a.yml", "folder/notes", "folder/old.yaml", "folder", NULL };

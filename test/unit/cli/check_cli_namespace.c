@@ -40,7 +40,8 @@ START_TEST(install_namespace_is_detected)
 
         fixture_add_yaml(&s, namespace_cases[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_msg(strcmp(namespace_detect(&s), namespace_cases[_i].ns) == 0, "%s: %s", namespace_cases[_i].name, namespace_detect(&s));
+        ck_assert_msg(strcmp(namespace_detect(&s), namespace_cases[_i].ns) == 0, "%s: %s",
+                namespace_cases[_i].name, namespace_detect(&s));
         namespace_set(&s, namespace_detect(&s));
         ck_assert_int_eq(namespace_filter(&s), 0);
         ck_assert_str_eq(s.ns, namespace_cases[_i].ns);
@@ -57,8 +58,8 @@ static const struct {
                 "no address: there is no address pool; IPAddressPool a is in namespace default, where it counts for nothing" },
         { SERVICE("web", INGRESS_IP("10.0.0.1"), "") IN("IPAddressPool", "default", "a"),
                 "10.0.0.1 is not announced: no IPAddressPool holds it; IPAddressPool a is in namespace default, where it counts for nothing" },
-        { SERVICE("web", INGRESS_IP("10.0.0.1"), "") ENDPOINTSLICE("{nodeName: n1}") IN("L2Advertisement", "default", "a")
-                        POOL("lan", "addresses: [10.0.0.1/32]"),
+        { SERVICE("web", INGRESS_IP("10.0.0.1"), "") ENDPOINTSLICE("{nodeName: n1}")
+                        IN("L2Advertisement", "default", "a") POOL("lan", "addresses: [10.0.0.1/32]"),
                 "10.0.0.1 is not announced: no L2Advertisement covers pool \"lan\"; L2Advertisement a is in namespace default, where it counts "
                 "for nothing" },
 };
@@ -93,7 +94,8 @@ START_TEST(pools_command_names_misplaced_pool)
         struct cli_output p = { .buf = &out };
         struct model m;
 
-        fixture_add_yaml(&s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
+        fixture_add_yaml(
+                &s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
         namespace_set(&s, namespace_detect(&s));
         ck_assert_int_eq(namespace_filter(&s), 0);
         ck_assert_int_eq(model_init(&m, &s), 0);
@@ -141,7 +143,8 @@ START_TEST(speaker_is_recognised_by_component_label)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
-        fixture_add_yaml(&s, POD("lb", "component: speaker, app: mine, app.kubernetes.io/name: lb", "mirror/s:1"));
+        fixture_add_yaml(
+                &s, POD("lb", "component: speaker, app: mine, app.kubernetes.io/name: lb", "mirror/s:1"));
         ck_assert(pods_is_speaker(pod_of(s.lists[SNAP_POD].v[0])));
         snapshot_fini(&s);
 }
@@ -163,14 +166,15 @@ END_TEST
 #define SVC(name, annotation, class) \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: " name \
         ", annotations: {metallb.io/" annotation ": lan}}\nspec: {type: LoadBalancer" class "}\n"
-#define CLASS_X     ", loadBalancerClass: x/y"
-#define FROM_POOL     "ip-allocated-from-pool"
+#define CLASS_X         ", loadBalancerClass: x/y"
+#define FROM_POOL       "ip-allocated-from-pool"
 #define SPEC_WITH_CLASS "spec: {containers: [{image: metallb/speaker, args: [--port=1, --lb-class=p/q]}]}\n"
 #define SPEAKER_POD(spec) \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: s, namespace: lb, labels: {component: speaker}}\n" spec
 
 static const struct {
-        const char *name, *objects, *user_class, *class; /* class is NULL if the class is expected to be unknown. */
+        const char *name, *objects, *user_class,
+                *class; /* class is NULL if the class is expected to be unknown. */
 } classes[] = {
         { "nothing of the kind", SVC("a", "other", ""), NULL, "" },
         { "told", SPEAKER_POD(SPEC_WITH_CLASS), "a/b", "a/b" },
@@ -178,7 +182,8 @@ static const struct {
         { "by a flag", SPEAKER_POD(SPEC_WITH_CLASS) SVC("a", FROM_POOL, CLASS_X), NULL, "p/q" },
         { "by the lack of a flag", SPEAKER_POD("") SVC("a", FROM_POOL, CLASS_X), NULL, "" },
         { "by who has an address", SVC("a", FROM_POOL, CLASS_X) SVC("b", "other", ""), NULL, "x/y" },
-        { "by who has an address, without one", SVC("a", "other", CLASS_X) SVC("b", FROM_POOL, ""), NULL, "" },
+        { "by who has an address, without one", SVC("a", "other", CLASS_X) SVC("b", FROM_POOL, ""), NULL,
+                "" },
         { "by nothing", SVC("a", "other", CLASS_X), NULL, NULL },
         { "by two that differ", SVC("a", FROM_POOL, CLASS_X) SVC("b", FROM_POOL, ""), NULL, NULL },
 };

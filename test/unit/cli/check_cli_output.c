@@ -75,7 +75,8 @@ START_TEST(command_lines_are_validated)
         r = cli_options_parse(&o, split(args, line), args, &e);
         ck_assert_msg((r == 0) == !command_lines[_i].error, "%s: %s", command_lines[_i].line, e.text);
         if (command_lines[_i].error)
-                ck_assert_msg(strncmp(e.text, command_lines[_i].error, strlen(command_lines[_i].error)) == 0, "%s", e.text);
+                ck_assert_msg(strncmp(e.text, command_lines[_i].error, strlen(command_lines[_i].error)) == 0,
+                        "%s", e.text);
 }
 END_TEST
 

@@ -27,7 +27,8 @@ static const struct {
         { "the same again", "", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"), false, 0,
                 "no Service would change\n" },
         { "a new pool", "", POOL("more", "addresses: [10.0.0.0/24]"), false, 0,
-                "IPAddressPool more is new\n" OFF_SUBNET_NOTE("more", "10.0.0.0") "no Service would change\n" },
+                "IPAddressPool more is new\n" OFF_SUBNET_NOTE(
+                        "more", "10.0.0.0") "no Service would change\n" },
         { "renumbered", "", POOL("lan", "addresses: [192.168.1.250/32]"), false, 2,
                 "shop/web   renumbered   192.168.1.240 (lan) -> 192.168.1.250 (lan)\n1 renumbered\n" },
         { "released", "", POOL("lan", "addresses: ['fd00::/120']"), false, 2,
@@ -45,8 +46,8 @@ static const struct {
                         "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]") "---\napiVersion: v1\nkind: Node\nmetadata: {name: n2, labels: {a: b}}\n",
                 false, 0, "1 object of other kinds in the files: left out here\nno Service would change\n" },
         { "moved, preferred", NODE("metadata: {name: n2, labels: {a: b}}\n"),
-                L2ADV("ad", "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]"), false,
-                2, "shop/web   moves   192.168.1.240: n1 -> n2\n1 moves\n" },
+                L2ADV("ad", "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]"),
+                false, 2, "shop/web   moves   192.168.1.240: n1 -> n2\n1 moves\n" },
         { "an advertisement of another pool alone", L2ADV("ad", "ipAddressPools: [lan]"),
                 POOL("lan", "addresses: [192.168.1.250/32], autoAssign: false")
                         POOL("more", "addresses: [192.168.1.240/32]"),
@@ -161,7 +162,8 @@ static int run_plan_as(struct buf *out, const struct snapshot *current, const ch
         return r;
 }
 
-static int run_plan(struct buf *out, const struct snapshot *current, const char *files, bool prune, struct err *e)
+static int run_plan(
+        struct buf *out, const struct snapshot *current, const char *files, bool prune, struct err *e)
 {
         return run_plan_as(out, current, files, prune, CLI_FORMAT_TEXT, e);
 }
@@ -247,7 +249,9 @@ START_TEST(plan_notes_unreadable_lists)
 
         fixture_build(&s, "");
         s.lists[SNAP_NAMESPACE].state = SNAP_DENIED;
-        ck_assert_int_eq(run_plan_as(&out, &s, L2ADV("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL), 0);
+        ck_assert_int_eq(
+                run_plan_as(&out, &s, L2ADV("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL),
+                0);
         ck_assert_msg(strstr(buf_str(&out), "not allowed to read namespaces"), "%s", buf_str(&out));
         snapshot_fini(&s);
 }
@@ -259,8 +263,8 @@ START_TEST(json_output_includes_notes)
         struct snapshot s;
 
         fixture_build(&s, "");
-        ck_assert_int_eq(
-                run_plan_as(&out, &s, POOL("more", "addresses: [192.168.1.0/25]"), false, CLI_FORMAT_JSON, NULL),
+        ck_assert_int_eq(run_plan_as(&out, &s, POOL("more", "addresses: [192.168.1.0/25]"), false,
+                                 CLI_FORMAT_JSON, NULL),
                 0);
         ck_assert_msg(strstr(buf_str(&out), "\"notes\": [\n        \"IPAddressPool more is new\"\n    ]"),
                 "%s", buf_str(&out));

@@ -39,8 +39,10 @@ static bool has_verb(const struct check_rbac_rule *r, const char *verb)
 static bool is_checked(const struct granted *g)
 {
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
-                if (strcmp(check_rbac_rules[i].component, g->component) == 0 && strcmp(check_rbac_rules[i].group, g->group) == 0 &&
-                        strcmp(check_rbac_rules[i].resource, g->resource) == 0 && check_rbac_rules[i].namespaced == g->namespaced &&
+                if (strcmp(check_rbac_rules[i].component, g->component) == 0 &&
+                        strcmp(check_rbac_rules[i].group, g->group) == 0 &&
+                        strcmp(check_rbac_rules[i].resource, g->resource) == 0 &&
+                        check_rbac_rules[i].namespaced == g->namespaced &&
                         strcmp(check_rbac_rules[i].name ? check_rbac_rules[i].name : "", g->name) == 0 &&
                         has_verb(&check_rbac_rules[i], g->verb))
                         return true;
@@ -71,8 +73,8 @@ static size_t count_rule_permissions(struct granted *g, const cJSON *rule)
                                 g->resource = resource->valuestring;
                                 g->verb = verb->valuestring;
                                 ck_assert_msg(is_exempt(g) || is_checked(g),
-                                        "nobody asks whether the %s may %s %s/%s", g->component, g->verb, g->group,
-                                        g->resource);
+                                        "nobody asks whether the %s may %s %s/%s", g->component, g->verb,
+                                        g->group, g->resource);
                                 n += !is_exempt(g);
                         }
         return n;

@@ -10,15 +10,17 @@
 static const struct {
         const char *name, *objects, *expected;
 } cases[] = {
-        { "found by others, without a right to look for them", SPEAKER("n1", MEMBERSHIP_REPORT("false", "2", "")),
-                "alive     -         2 alive   " },
+        { "found by others, without a right to look for them",
+                SPEAKER("n1", MEMBERSHIP_REPORT("false", "2", "")), "alive     -         2 alive   " },
         { "alone, and looking", SPEAKER("n1", MEMBERSHIP_REPORT("false", "1", "")), "1 alive, not joined" },
         { "a few that do not hear each other",
                 SPEAKER("n1",
-                        MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d") "," DEAD("e"))),
+                        MEMBERSHIP_REPORT("true", "1",
+                                DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d") "," DEAD("e"))),
                 "\nn1 sees d dead\nn1 sees e dead\n" },
         { "many",
-                SPEAKER("n1", MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d")))
+                SPEAKER("n1",
+                        MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c") "," DEAD("d")))
                         SPEAKER("n2", MEMBERSHIP_REPORT("true", "1", DEAD("a") "," DEAD("b") "," DEAD("c"))),
                 "\nn1 sees d dead\nn2 sees a dead\n... and 2 more like that\n" },
 };

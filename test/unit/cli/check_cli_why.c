@@ -8,9 +8,9 @@
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
-#define USE_CLASS_HINT               "let one of the two serve it (loadBalancerClass)"
-#define DISABLE_SERVICELB_HINT               "turn it off (k3s server --disable servicelb)"
-#define NODE_AT(name, ip) NODE(META(name) "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
+#define USE_CLASS_HINT         "let one of the two serve it (loadBalancerClass)"
+#define DISABLE_SERVICELB_HINT "turn it off (k3s server --disable servicelb)"
+#define NODE_AT(name, ip)      NODE(META(name) "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
 
 #define NODE_IS(name, ready) NODE(META(name) "status: {conditions: [{type: Ready, status: '" ready "'}]}\n")
 /* A report in which the speaker on @node sees the speaker on @other in the memberlist state @life. */
@@ -27,13 +27,14 @@
 #define SPLIT_BRAIN \
         "192.168.1.240 is announced by n1 and n2 at once, so connections may break: they do not hear each other, TCP and " \
         "UDP 7946 open?"
-#define BAD_SELECTOR        "{matchExpressions: [{key: a, operator: Foo}]}"
-#define UNTIL_RESTART "192.168.1.240 is announced by n1, but only until the speakers restart: "
-#define BAD_OPERATOR_ERROR        "unknown operator \"Foo\", want In, NotIn, Exists or DoesNotExist"
-#define UNLABELLED "serviceSelectors: [{matchExpressions: [{key: a, operator: DoesNotExist}]}]"
+#define BAD_SELECTOR       "{matchExpressions: [{key: a, operator: Foo}]}"
+#define UNTIL_RESTART      "192.168.1.240 is announced by n1, but only until the speakers restart: "
+#define BAD_OPERATOR_ERROR "unknown operator \"Foo\", want In, NotIn, Exists or DoesNotExist"
+#define UNLABELLED         "serviceSelectors: [{matchExpressions: [{key: a, operator: DoesNotExist}]}]"
 #define N2_NEXT \
         "192.168.1.240: link eth0 of node n1 is down, so it belongs to n2, but no speaker says yet that it announces it"
-#define PODS(one, two) COMPONENT_POD("s1", "speaker", "n1", one, "") COMPONENT_POD("s2", "speaker", "n2", two, "")
+#define PODS(one, two) \
+        COMPONENT_POD("s1", "speaker", "n1", one, "") COMPONENT_POD("s2", "speaker", "n2", two, "")
 
 static const struct {
         const char *name, *objects, *summary;
@@ -46,7 +47,7 @@ static const struct {
                 "serviceSelectors of ad do not match" },
         { "selectors that cannot be read", L2ADV("ad", "nodeSelectors: [" BAD_SELECTOR "]"),
                 UNTIL_RESTART "no node can: no L2Advertisement of the pool selects n1, n2; L2Advertisement "
-                           "ad is invalid: nodeSelectors[0]: matchExpressions[0]: " BAD_OPERATOR_ERROR },
+                              "ad is invalid: nodeSelectors[0]: matchExpressions[0]: " BAD_OPERATOR_ERROR },
         { "... of Services", L2ADV("ad", "serviceSelectors: [" BAD_SELECTOR "]"),
                 UNTIL_RESTART
                 "no L2Advertisement for pool \"lan\" takes this Service: "
@@ -56,7 +57,7 @@ static const struct {
                 "no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: ipAddressPoolSelectors[0]: matchExpressions[0]: " BAD_OPERATOR_ERROR },
         { "interfaces that cannot be read", L2ADV("ad", "interfaces: x"),
                 UNTIL_RESTART "no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: "
-                           "interfaces is not a list of texts" },
+                              "interfaces is not a list of texts" },
         { "... and nobody announces it", L2ADV("ad", "interfaces: x") L2STATUS("''"),
                 "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"; L2Advertisement ad is invalid: "
                 "interfaces is not a list of texts" },
@@ -67,9 +68,9 @@ static const struct {
         { "an address to share, and advertisements for some Services",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: "
                 "{metallb.io/allow-shared-ip: k}}\n"
-                "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" INGRESS_IP("192.168.1.240")
-                        L2ADV("other", "ipAddressPools: [other], " UNLABELLED)
-                                L2ADV("odd", "interfaces: x, " UNLABELLED) L2ADV("some", UNLABELLED),
+                "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" INGRESS_IP(
+                        "192.168.1.240") L2ADV("other", "ipAddressPools: [other], " UNLABELLED)
+                        L2ADV("odd", "interfaces: x, " UNLABELLED) L2ADV("some", UNLABELLED),
                 "192.168.1.240 is not announced: its annotation allow-shared-ip does not go with the serviceSelectors of "
                 "L2Advertisement some" },
         { "exclude label on all", EXCLUDED("n1") EXCLUDED("n2"),
@@ -91,16 +92,16 @@ static const struct {
                 "192.168.1.240 is not announced: no node can: n1, n2 have the condition NetworkUnavailable" },
         { "no node selected", L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"),
                 "192.168.1.240 is not announced: no node can: no L2Advertisement of the pool selects n1, n2" },
-        { "link down, moved", SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}") L2STATUS("n2"),
+        { "link down, moved",
+                SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}") L2STATUS("n2"),
                 "192.168.1.240 is announced by n2, but link eth0 of node n1 is down" },
         { "link down at many others, in one note",
                 NODE(META("n3")) SPEAKER("n2", "{\"v\":1," LINK("false", "02:00:00:00:00:02") "}")
                         SPEAKER("n3", "{\"v\":1," LINK("false", "02:00:00:00:00:03") "}"),
                 "192.168.1.240 is announced by n1; n2, n3 have no link that could carry it" },
         { "link down, nobody answers",
-                SPEAKER("n1",
-                        "{\"v\":1," LINK("false",
-                                "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
+                SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META(
+                        "l2-a"),
                 N2_NEXT },
         { "link down at the next in line", SPEAKER("n2", "{\"v\":1," LINK("false", "02:00:00:00:00:02") "}"),
                 "192.168.1.240 is announced by n1; link eth0 of node n2 is down" },
@@ -116,7 +117,8 @@ static const struct {
                 "192.168.1.240 is not announced: no node can: n1, n2 have no interface eth7" },
         { "no link of that name, and still announced", L2ADV("ad", "interfaces: [eth7]"),
                 "192.168.1.240 is announced by n1, but n1, n2 have no interface eth7" },
-        { "an interface that one has", L2ADV("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS) L2STATUS("n2"),
+        { "an interface that one has",
+                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS) L2STATUS("n2"),
                 "192.168.1.240 is announced by n2" },
         { "an interface that one has, but a speaker of MetalLB's on n2 does not care",
                 L2ADV("ad", "interfaces: [eth1]") SPEAKER("n1",
@@ -124,7 +126,8 @@ static const struct {
                                 "02:00:00:00:00:01") "}") "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
                 "192.168.1.240 is not announced: node n1 has none of the interfaces it may use" },
         { "a speaker of MetalLB's that is first does not care either",
-                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n1", HEALTHY_REPORT("02:00:00:00:00:01")) SPEAKER("n2",
+                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n1", HEALTHY_REPORT("02:00:00:00:00:01")) SPEAKER(
+                        "n2",
                         "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n1\",\"s\":\"alive\"}]},\"links\":[{\"n\":\"eth1\","
                         "\"mac\":\"02:00:00:00:00:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}]}"),
                 "192.168.1.240 is announced by n1, but node n1 has none of the interfaces it may use" },
@@ -139,11 +142,12 @@ static const struct {
                         L2STATUS("n2"),
                 "192.168.1.240 is announced by n2" },
         { "no subnet that any node is on",
-                POOL("lan", "addresses: [10.7.0.1/32]") SERVICE("web", INGRESS_IP("10.7.0.1"), "") L2STATUS("n1"),
+                POOL("lan", "addresses: [10.7.0.1/32]") SERVICE("web", INGRESS_IP("10.7.0.1"), "")
+                        L2STATUS("n1"),
                 "10.7.0.1 is announced by n1; 10.7.0.1 is in no subnet of any node: who is on the LAN needs a route" },
         { "pool full",
-                SERVICE("old", INGRESS_IP("192.168.1.241"), "") SERVICE("old2", INGRESS_IP("192.168.1.240"), "")
-                        SERVICE("web", "", ""),
+                SERVICE("old", INGRESS_IP("192.168.1.241"), "")
+                        SERVICE("old2", INGRESS_IP("192.168.1.240"), "") SERVICE("web", "", ""),
                 "no address: pool \"lan\" is full (2 of 2 addresses in use)" },
         { "pool of another family", POOL("lan", "addresses: ['fd00::/120']") SERVICE("web", "", ""),
                 "no address: pool \"lan\" has no IPv4 range" },
@@ -215,18 +219,22 @@ static const struct {
                 SERVICE("web", "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}, {ip: x}]}}\n", ""),
                 "not announced: its status holds \"x\", which is no address" },
         { "a host name",
-                L2STATUS("''") SERVICE("web", "status: {loadBalancer: {ingress: [{hostname: a.example}]}}\n", ""),
+                L2STATUS("''")
+                        SERVICE("web", "status: {loadBalancer: {ingress: [{hostname: a.example}]}}\n", ""),
                 "not ours: its status holds a.example, as controllers of clouds write it; " USE_CLASS_HINT },
-        { "a host name and who wrote it", L2STATUS("''") SERVICE_WRITTEN_BY("cloud-controller-manager", "hostname: a.example"),
+        { "a host name and who wrote it",
+                L2STATUS("''") SERVICE_WRITTEN_BY("cloud-controller-manager", "hostname: a.example"),
                 "not ours: its status holds a.example, which cloud-controller-manager wrote; " USE_CLASS_HINT },
         { "addresses of nodes",
                 L2STATUS("''") NODE_AT("n1", "10.0.0.1") NODE_AT("n2", "10.0.0.2") SERVICE(
                         "web", "status: {loadBalancer: {ingress: [{ip: 10.0.0.1}, {ip: 10.0.0.2}]}}\n", ""),
                 "not ours: its status holds node addresses 10.0.0.1, 10.0.0.2, as ServiceLB of k3s writes them; " DISABLE_SERVICELB_HINT
                 "\n" },
-        { "an address of the pool from another", L2STATUS("''") SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"),
+        { "an address of the pool from another",
+                L2STATUS("''") SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"),
                 "not ours: its status holds 192.168.1.240, which kube-vip wrote; " USE_CLASS_HINT },
-        { "an address of the pool from our controller", L2STATUS("''") SERVICE_WRITTEN_BY("controller", "ip: 192.168.1.240"),
+        { "an address of the pool from our controller",
+                L2STATUS("''") SERVICE_WRITTEN_BY("controller", "ip: 192.168.1.240"),
                 "192.168.1.240: n1 is elected, but no speaker says yet that it announces it" },
         { "written by another, and announced", SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"),
                 "192.168.1.240 is announced by n1" },
@@ -235,7 +243,8 @@ static const struct {
                 "it should have 192.168.1.241, but the controller has not acted (is it running?)\n"
                 "  192.168.1.240 is announced by n1" },
         { "... and nobody is there to give it",
-                PODS("True", "True") SERVICE("web", INGRESS_IP("192.168.1.240"), ", loadBalancerIP: 192.168.1.241"),
+                PODS("True", "True")
+                        SERVICE("web", INGRESS_IP("192.168.1.240"), ", loadBalancerIP: 192.168.1.241"),
                 "it should have 192.168.1.241, but there is no controller pod" },
         { "asks by an annotation that nobody reads",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: "
@@ -246,7 +255,8 @@ static const struct {
                 "  192.168.1.240 is announced by n1" },
         { "another class", SERVICE("web", "", ", loadBalancerClass: x/y"),
                 "not ours: its loadBalancerClass is \"x/y\", this installation serves those without one" },
-        { "no load balancer", "---\napiVersion: v1\nkind: Service\n" SHOP_META("web") "spec: {type: ClusterIP}\n",
+        { "no load balancer",
+                "---\napiVersion: v1\nkind: Service\n" SHOP_META("web") "spec: {type: ClusterIP}\n",
                 "not of type LoadBalancer: it gets no address" },
         { "elected, not heard of",
                 "---\napiVersion: metallb.io/v1beta1\nkind: ServiceL2Status\n" INSTALL_META("l2-a"),
@@ -272,10 +282,11 @@ static const struct {
                 NODE_IS("n1", "True") NODE_IS("n2", "True") PODS("False", "True"),
                 "192.168.1.240: n2 is elected, but no speaker says yet that it announces it" },
         { "gossip is cut, and both announce",
-                PODS("True", "True") N1_SEES("dead") N2_SEES("dead") L2STATUS_NAMED("l2-b", "n2"), SPLIT_BRAIN },
+                PODS("True", "True") N1_SEES("dead") N2_SEES("dead") L2STATUS_NAMED("l2-b", "n2"),
+                SPLIT_BRAIN },
         { "neither has ever heard of the other",
-                PODS("True", "True") ISOLATED_SPEAKER("n1", "02:00:00:00:00:01") ISOLATED_SPEAKER("n2", "02:00:00:00:00:02")
-                        L2STATUS_NAMED("l2-b", "n2"),
+                PODS("True", "True") ISOLATED_SPEAKER("n1", "02:00:00:00:00:01")
+                        ISOLATED_SPEAKER("n2", "02:00:00:00:00:02") L2STATUS_NAMED("l2-b", "n2"),
                 SPLIT_BRAIN },
         { "... on different LANs",
                 PODS("True", "True") N1_SEES("dead") SPEAKER("n2",
@@ -292,7 +303,8 @@ static const struct {
                                 L2STATUS_NAMED("l2-b", "n2"),
                 "192.168.1.240 is announced by n1" },
         { "gossip is cut to one that tells nothing, and both announce",
-                PODS("True", "True") ISOLATED_SPEAKER("n1", "02:00:00:00:00:01") SPEAKER("n2", "") L2STATUS_NAMED("l2-b", "n2"),
+                PODS("True", "True") ISOLATED_SPEAKER("n1", "02:00:00:00:00:01") SPEAKER("n2", "")
+                        L2STATUS_NAMED("l2-b", "n2"),
                 SPLIT_BRAIN },
         { "gossip is cut between two that live", PODS("True", "True") N1_SEES("dead") N2_SEES("dead"),
                 "192.168.1.240 is announced by n1" },
@@ -345,7 +357,7 @@ END_TEST
                       "lastTimestamp: '2026-01-01T00:00:" second "Z'\n"
 #define MAYBE_N2 \
         "192.168.1.240: link eth0 of node n1 is down, so it belongs to n2; whether n2 announces it is not known"
-#define BY_N2  "192.168.1.240 is announced by n2, but link eth0 of node n1 is down"
+#define BY_N2         "192.168.1.240 is announced by n2, but link eth0 of node n1 is down"
 #define NOT_ANNOUNCED "192.168.1.240 is not announced: link eth0 of node n1 is down"
 
 static const struct {
@@ -356,26 +368,31 @@ static const struct {
         { "nobody can", N1_DOWN N2_DOWN, NOT_ANNOUNCED },
         { "the controller knows who", N1_DOWN WITH_CONDITION("True", "announced by node \"n2\""), BY_N2 },
         { "... of one of two addresses",
-                N1_DOWN WITH_CONDITION("False", "announced by node \"n2\", but not fd00::1: no L2Advertisement"),
+                N1_DOWN WITH_CONDITION(
+                        "False", "announced by node \"n2\", but not fd00::1: no L2Advertisement"),
                 BY_N2 },
         { "... and of a pool that is called like a node",
                 N1_DOWN WITH_CONDITION("False",
                         "announced by node \"n2\", but not fd00::1: no L2Advertisement of pool \"n1\" takes"),
                 BY_N2 },
-        { "... of several", N1_DOWN WITH_CONDITION("True", "announced by the nodes \"n8\", \"n9\" and \"n2\""), BY_N2 },
-        { "... but the last name is cut", N1_DOWN WITH_CONDITION("True", "announced by the nodes \"n9\", \"n2"),
-                MAYBE_N2 },
-        { "the controller knows that nobody does", N1_DOWN WITH_CONDITION("False", "192.168.1.240 is not announced: x"),
-                N2_NEXT },
-        { "the controller knows who else answers", WITH_CONDITION("False", "192.168.1.240 is announced by n2, but x"),
+        { "... of several",
+                N1_DOWN WITH_CONDITION("True", "announced by the nodes \"n8\", \"n9\" and \"n2\""), BY_N2 },
+        { "... but the last name is cut",
+                N1_DOWN WITH_CONDITION("True", "announced by the nodes \"n9\", \"n2"), MAYBE_N2 },
+        { "the controller knows that nobody does",
+                N1_DOWN WITH_CONDITION("False", "192.168.1.240 is not announced: x"), N2_NEXT },
+        { "the controller knows who else answers",
+                WITH_CONDITION("False", "192.168.1.240 is announced by n2, but x"),
                 "192.168.1.240 is announced by n2, but x" },
         { "... at another address", WITH_CONDITION("False", "192.168.1.24 is announced by n2, but x"),
                 "192.168.1.240 belongs to n1" },
         { "the controller waits for somebody", WITH_CONDITION("False", "192.168.1.240: n1 is elected, but x"),
                 "192.168.1.240: n1 is elected, but no speaker says yet that it announces it" },
-        { "the last event tells", N1_DOWN ASSIGNED_EVENT("a", "n2", "layer2", "09") ASSIGNED_EVENT("b", "n1", "layer2", "08"),
+        { "the last event tells",
+                N1_DOWN ASSIGNED_EVENT("a", "n2", "layer2", "09") ASSIGNED_EVENT("b", "n1", "layer2", "08"),
                 BY_N2 },
-        { "the last event, and no report", ASSIGNED_EVENT("a", "n1", "layer2", "08") ASSIGNED_EVENT("b", "n2", "layer2", "09"),
+        { "the last event, and no report",
+                ASSIGNED_EVENT("a", "n1", "layer2", "08") ASSIGNED_EVENT("b", "n2", "layer2", "09"),
                 "192.168.1.240 is announced by n2, ahead of n1, which is first in line" },
         { "an event of a node that is gone", N1_DOWN ASSIGNED_EVENT("a", "n9", "layer2", "09"), MAYBE_N2 },
         { "an event of BGP", N1_DOWN ASSIGNED_EVENT("a", "n2", "bgp", "09"), MAYBE_N2 },
@@ -392,8 +409,8 @@ START_TEST(why_works_without_l2status)
         s.lists[SNAP_L2STATUS].state = SNAP_DENIED;
         ck_assert_int_eq(run_why(&out, &s), 0);
         buf_addf(&want, "shop/web: %s\n", no_l2status_cases[_i].summary);
-        ck_assert_msg(strncmp(buf_str(&out), buf_str(&want), want.len) == 0, "%s:\n%s", no_l2status_cases[_i].name,
-                buf_str(&out));
+        ck_assert_msg(strncmp(buf_str(&out), buf_str(&want), want.len) == 0, "%s:\n%s",
+                no_l2status_cases[_i].name, buf_str(&out));
         snapshot_fini(&s);
 }
 END_TEST

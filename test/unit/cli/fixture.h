@@ -13,7 +13,8 @@
 #define META(name) "metadata: {name: " name "}\n"
 #define INSTALL_META(name) \
         "metadata: {name: " name ", namespace: metallb-system, creationTimestamp: '2026-01-01T00:00:00Z'}\n"
-#define SHOP_META(name) "metadata: {name: " name ", namespace: shop, creationTimestamp: '2026-01-01T00:00:01Z'}\n"
+#define SHOP_META(name) \
+        "metadata: {name: " name ", namespace: shop, creationTimestamp: '2026-01-01T00:00:01Z'}\n"
 #define NODE(meta) "---\napiVersion: v1\nkind: Node\n" meta
 #define POOL(name, of) \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\n" INSTALL_META(name) "spec: {" of "}\n"
@@ -46,9 +47,9 @@
 #define TWO_LINKS \
         "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}," \
         "{\"n\":\"eth1\",\"mac\":\"02:00:00:00:01:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}]}"
-#define HEALTHY_REPORT(mac)   "{\"v\":1," LINK("true", mac) "}"
+#define HEALTHY_REPORT(mac) "{\"v\":1," LINK("true", mac) "}"
 #define EXCLUDE_LABEL       "node.kubernetes.io/exclude-from-external-load-balancers"
-#define EXCLUDED(n) NODE("metadata: {name: " n ", labels: {" EXCLUDE_LABEL ": ''}}\n")
+#define EXCLUDED(n)         NODE("metadata: {name: " n ", labels: {" EXCLUDE_LABEL ": ''}}\n")
 
 #define COMPONENT_POD(name, component, node, ready, args) \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: " name \
@@ -60,8 +61,9 @@
         COMPONENT_POD("s1", "speaker", "n1", "True", args) COMPONENT_POD("s2", "speaker", "n2", "True", args)
 
 static const char base_cluster[] =
-        NODE(META("n1")) NODE(META("n2")) POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") L2ADV("ad", "")
-                SERVICE("web", INGRESS_IP("192.168.1.240"), "") ENDPOINTSLICE("{nodeName: n1}, {nodeName: n2}") L2STATUS("n1");
+        NODE(META("n1")) NODE(META("n2")) POOL("lan", "addresses: [192.168.1.240-192.168.1.241]")
+                L2ADV("ad", "") SERVICE("web", INGRESS_IP("192.168.1.240"), "")
+                        ENDPOINTSLICE("{nodeName: n1}, {nodeName: n2}") L2STATUS("n1");
 
 static const char base_speakers[] =
         SPEAKER("n1", HEALTHY_REPORT("02:00:00:00:00:01")) SPEAKER("n2", HEALTHY_REPORT("02:00:00:00:00:02"));
@@ -90,8 +92,9 @@ static inline void fixture_build(struct snapshot *s, const char *objects)
 
 /* Runs @command repeatedly and fails each memory allocation in turn. The command must return -ENOMEM if an
  * allocation failed, and @want otherwise. */
-static inline void fixture_fail_each_allocation(int (*command)(struct buf *out, const struct snapshot *s, int i),
-        const struct snapshot *s, int i, int want)
+static inline void fixture_fail_each_allocation(
+        int (*command)(struct buf *out, const struct snapshot *s, int i), const struct snapshot *s, int i,
+        int want)
 {
         for (unsigned n = 0;; n++) {
                 struct buf out = BUF_INIT;

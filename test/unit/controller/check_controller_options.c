@@ -162,7 +162,8 @@ START_TEST(parses_command_lines)
         }
         ck_assert_str_eq(found.ignored, command_line_cases[_i].inert);
         r = controller_options_check(&o, &e);
-        ck_assert_msg(r == command_line_cases[_i].want_check, "%s: %d %s", command_line_cases[_i].line, r, e.text);
+        ck_assert_msg(
+                r == command_line_cases[_i].want_check, "%s: %d %s", command_line_cases[_i].line, r, e.text);
         ck_assert((r < 0) == (e.text[0] != '\0'));
 }
 END_TEST

@@ -93,20 +93,20 @@ START_TEST(writes_each_service_once)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.2"); /* 10.0.0.1 belongs to a node. */
-        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
-                                 "status"),
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"),
+                                 "metallb.io/IPAllocated", "status"),
                 "True");
         fake_run_for(&s.loop, 1500);
         pool_writes = fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status");
         ck_assert_msg(pool_writes >= 1 && pool_writes < 10, "%u pool writes", pool_writes);
-        ck_assert_int_eq(
-                json_at(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
+        ck_assert_int_eq(json_at(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")
+                                 ->valueint,
                 200);
         ck_assert_int_eq(json_at(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "status.availableIPv4")
                                  ->valueint,
                 55);
-        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"), "metallb.io/Valid",
-                                 "status"),
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "ipaddresspools", "lb", "p"),
+                                 "metallb.io/Valid", "status"),
                 "True");
         assert_metric(&s, "\nmetallb_allocator_services_allocated_total{pool=\"p\"} 200\n");
         assert_metric(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 255\n");
@@ -153,7 +153,8 @@ START_TEST(claims_existing_ips_before_allocating)
 
         controller_fixture_init(&s);
         controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.12");
-        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
+        controller_fixture_put_service(
+                &s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
         controller_fixture_put_service(
                 &s, "s1", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]}}");
         controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
@@ -167,8 +168,8 @@ START_TEST(claims_existing_ips_before_allocating)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         ck_assert_str_eq(service_ip(&s, "s2"), "");
         ck_assert_str_eq(service_ip(&s, "s3"), "10.0.0.12");
-        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s2"), "metallb.io/IPAllocated",
-                                 "status"),
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s2"),
+                                 "metallb.io/IPAllocated", "status"),
                 "False");
         /* A released address goes to the waiting Service. */
         fake_cluster_delete(s.api, "services", "d", "s1");
@@ -194,8 +195,8 @@ START_TEST(follows_type_and_pool_changes)
                 "[{\"ip\":\"10.0.0.10\"}]}}");
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, has_no_ip, &s));
-        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
-                                 "status"),
+        ck_assert_str_eq(condition_field(fake_cluster_get(s.api, "services", "d", "s0"),
+                                 "metallb.io/IPAllocated", "status"),
                 "");
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         s.want_name = "s1";
@@ -210,7 +211,8 @@ START_TEST(follows_type_and_pool_changes)
 }
 END_TEST
 
-static void put_requesting_ip(struct controller_fixture *s, const char *name, const char *requested_ip, const char *status_ip)
+static void put_requesting_ip(
+        struct controller_fixture *s, const char *name, const char *requested_ip, const char *status_ip)
 {
         char text[640];
 
@@ -264,7 +266,8 @@ START_TEST(released_ip_is_reused_only_after_status_update)
 }
 END_TEST
 
-static void put_sharer(struct controller_fixture *s, const char *name, const char *key, int port, const char *status_ip)
+static void put_sharer(
+        struct controller_fixture *s, const char *name, const char *key, int port, const char *status_ip)
 {
         char text[640];
 
@@ -281,8 +284,8 @@ static bool has_joined(void *ctx)
         struct controller_fixture *s = ctx;
         const char *joined = service_ip(s, "s1");
 
-        ck_assert_msg(
-                joined[0] == '\0' || strcmp(service_ip(s, "s2"), joined) != 0, "%s is in both statuses", joined);
+        ck_assert_msg(joined[0] == '\0' || strcmp(service_ip(s, "s2"), joined) != 0, "%s is in both statuses",
+                joined);
         return strcmp(joined, "10.0.0.10") == 0;
 }
 
@@ -660,8 +663,8 @@ static bool pool_is_reported_invalid(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
-        return strcmp(condition_field(fake_cluster_get(s->api, "ipaddresspools", "lb", "bad"), "metallb.io/Valid",
-                              "status"),
+        return strcmp(condition_field(fake_cluster_get(s->api, "ipaddresspools", "lb", "bad"),
+                              "metallb.io/Valid", "status"),
                        "False") == 0;
 }
 
@@ -763,7 +766,8 @@ static const int old_crd_faults[] = { FAKE_CLUSTER_NONE, 422 };
 static bool has_counters(void *ctx)
 {
         const struct controller_fixture *s = ctx;
-        const cJSON *n = json_at(fake_cluster_get(s->api, "ipaddresspools", "lb", "p"), "status.assignedIPv4");
+        const cJSON *n =
+                json_at(fake_cluster_get(s->api, "ipaddresspools", "lb", "p"), "status.assignedIPv4");
 
         return n && n->valueint == 1;
 }
@@ -794,7 +798,8 @@ END_TEST
 
 START_TEST(closes_at_every_step)
 {
-        static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403 };
+        static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
+                FAKE_CLUSTER_LOSE_RESPONSE, 403 };
 
         for (int steps = 0; steps < 40; steps++) {
                 struct controller_fixture s;
@@ -853,8 +858,7 @@ static Suite *suite(void)
         tcase_add_test(tc, claims_existing_ips_before_allocating);
         tcase_add_test(tc, follows_type_and_pool_changes);
         tcase_add_loop_test(tc, released_ip_is_reused_only_after_status_update, 0, 2);
-        tcase_add_loop_test(
-                tc, ip_lost_before_startup_is_reused_only_after_status_update, 0, 2);
+        tcase_add_loop_test(tc, ip_lost_before_startup_is_reused_only_after_status_update, 0, 2);
         tcase_add_test(tc, service_with_write_in_flight_keeps_queue_position);
         tcase_add_loop_test(tc, ip_lost_during_write_is_reused_only_after_status_update, 0, 2);
         tcase_add_loop_test(tc, config_change_unblocks_pending_service, 0, (int)ARRAY_LEN(unblock_cases));
@@ -865,7 +869,8 @@ static Suite *suite(void)
         tcase_add_test(tc, clear_assignment_event_survives_conflict);
         tcase_add_test(tc, conflicts_back_off_then_succeed);
         tcase_add_test(tc, invalid_pool_does_not_affect_others);
-        tcase_add_loop_test(tc, rejected_service_does_not_affect_others, 0, (int)ARRAY_LEN(bad_service_faults));
+        tcase_add_loop_test(
+                tc, rejected_service_does_not_affect_others, 0, (int)ARRAY_LEN(bad_service_faults));
         tcase_add_loop_test(tc, legacy_crd_causes_no_write_loop, 0, (int)ARRAY_LEN(old_crd_faults));
         tcase_add_loop_test(tc, closes_at_every_step, 0, 4);
         tcase_add_test(tc, stop_completes_writes_in_flight);

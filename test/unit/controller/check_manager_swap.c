@@ -38,9 +38,10 @@ static void put(struct swap_test *r, int svc, int requested, int current)
                 "\"p\"}},\"spec\":{\"type\":\"LoadBalancer\",\"ipFamilyPolicy\":\"%s\",\"clusterIP\":\"10.96.0.1\","
                 "\"clusterIPs\":[\"10.96.0.1\"%s],\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},\"status\":{\"loadBalancer\":"
                 "{\"ingress\":[{\"ip\":\"10.0.0.%d\"}%s%.0d%s]}}}",
-                svc, svc, 10 + requested, r->is_dual_stack ? ",fd00::" : "", r->is_dual_stack ? 10 + requested : 0,
-                r->is_dual_stack ? "RequireDualStack" : "SingleStack", r->is_dual_stack ? ",\"fd01::1\"" : "",
-                10 + current, r->is_dual_stack ? ",{\"ip\":\"fd00::" : "", r->is_dual_stack ? 10 + current : 0,
+                svc, svc, 10 + requested, r->is_dual_stack ? ",fd00::" : "",
+                r->is_dual_stack ? 10 + requested : 0, r->is_dual_stack ? "RequireDualStack" : "SingleStack",
+                r->is_dual_stack ? ",\"fd01::1\"" : "", 10 + current,
+                r->is_dual_stack ? ",{\"ip\":\"fd00::" : "", r->is_dual_stack ? 10 + current : 0,
                 r->is_dual_stack ? "\"}" : "");
         fake_cluster_put(r->s.api, "services", text);
 }

@@ -87,7 +87,8 @@ static char *ingress_of(const struct controller_fixture *s, const char *name)
 
 static const char *annotation_of(const struct controller_fixture *s, const char *name, const char *key)
 {
-        const cJSON *annotations = json_at(fake_cluster_get(s->api, "services", "d", name), "metadata.annotations");
+        const cJSON *annotations =
+                json_at(fake_cluster_get(s->api, "services", "d", name), "metadata.annotations");
         const char *v = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(annotations, key));
 
         return v ? v : "";
@@ -106,7 +107,8 @@ START_TEST(services_keep_ips_after_migration)
                 buf_addf(&text, "%s%s}", pools[i], metallb_versions[_i].pool_status);
                 put(&s, "ipaddresspools", "", buf_str(&text));
         }
-        controller_fixture_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
+        controller_fixture_put_service(
+                &s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
         for (size_t i = 0; i < ARRAY_LEN(services); i++) {
                 buf_reset(&text);
                 buf_addf(&text,
@@ -121,12 +123,13 @@ START_TEST(services_keep_ips_after_migration)
 
                 buf_reset(&text);
                 buf_addf(&text, "[%s]", services[i].ingress);
-                ck_assert_msg(strcmp(now, buf_str(&text)) == 0, "%s, %s: %s, not %s", metallb_versions[_i].name,
-                        services[i].name, now, buf_str(&text));
+                ck_assert_msg(strcmp(now, buf_str(&text)) == 0, "%s, %s: %s, not %s",
+                        metallb_versions[_i].name, services[i].name, now, buf_str(&text));
+                ck_assert_str_eq(annotation_of(&s, services[i].name, "metallb.io/ip-allocated-from-pool"),
+                        services[i].pool);
                 ck_assert_str_eq(
-                        annotation_of(&s, services[i].name, "metallb.io/ip-allocated-from-pool"), services[i].pool);
-                ck_assert_str_eq(
-                        annotation_of(&s, services[i].name, "metallb.universe.tf/ip-allocated-from-pool"), "");
+                        annotation_of(&s, services[i].name, "metallb.universe.tf/ip-allocated-from-pool"),
+                        "");
         }
         first = ingress_of(&s, "waits");
         ck_assert_msg(first && strstr(first, "'10.0.0.0'"), "%s", first);

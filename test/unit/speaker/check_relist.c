@@ -17,8 +17,8 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define SERVICES  5000 /* Each Service also has one EndpointSlice. */
-#define GAP_US    2000
+#define SERVICES       5000 /* Each Service also has one EndpointSlice. */
+#define GAP_US         2000
 #define REQUESTED_VIPS 1000 /* Number of distinct VIPs that the client requests. */
 
 struct fixture {
@@ -149,7 +149,9 @@ static void on_closed(void *ctx)
 
 static void fixture_open(void)
 {
-        const struct dataplane_conf dataplane_conf = { .reg = NULL, .node = "n1", .on_event = on_dataplane_event };
+        const struct dataplane_conf dataplane_conf = {
+                .reg = NULL, .node = "n1", .on_event = on_dataplane_event
+        };
         struct kube_conf kube = { 0 };
         struct err e = { "" };
 

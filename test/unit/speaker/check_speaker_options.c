@@ -167,14 +167,16 @@ START_TEST(command_lines_are_parsed_and_validated)
         struct err e = { "" };
         char store[2000];
 
-        ck_assert_msg(parse(&o, &found, store, command_lines[_i].line, node_env, &e) == command_lines[_i].parsed, "%s: %s",
-                command_lines[_i].line, e.text);
+        ck_assert_msg(
+                parse(&o, &found, store, command_lines[_i].line, node_env, &e) == command_lines[_i].parsed,
+                "%s: %s", command_lines[_i].line, e.text);
         ck_assert_msg((e.text[0] != '\0') == (command_lines[_i].parsed < 0), "%s", command_lines[_i].line);
         if (command_lines[_i].parsed < 0)
                 return;
         ck_assert_int_eq(o.port, command_lines[_i].port);
         ck_assert_str_eq(found.ignored, command_lines[_i].inert);
-        ck_assert_msg(speaker_options_check(&o, &e) == command_lines[_i].checked, "%s: %s", command_lines[_i].line, e.text);
+        ck_assert_msg(speaker_options_check(&o, &e) == command_lines[_i].checked, "%s: %s",
+                command_lines[_i].line, e.text);
         ck_assert_msg((e.text[0] != '\0') == (command_lines[_i].checked < 0), "%s", command_lines[_i].line);
 }
 END_TEST
@@ -195,7 +197,8 @@ static const struct {
 
 START_TEST(memberlist_bind_and_advertise_addresses)
 {
-        const struct speaker_options o = { .ml_bind_addr = memberlist_cases[_i].bind, .host = memberlist_cases[_i].host };
+        const struct speaker_options o = { .ml_bind_addr = memberlist_cases[_i].bind,
+                .host = memberlist_cases[_i].host };
         const char *listens = memberlist_cases[_i].listens;
         char text[IP_TEXT_MAX];
         struct err e = { "" };

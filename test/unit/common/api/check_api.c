@@ -458,7 +458,8 @@ END_TEST
 START_TEST(decodes_node)
 {
         CLEANUP(object_freep)
-        struct object *o = decode_json(node_decode, node_json), *bare = decode_json(node_decode, "{" META("") "}");
+        struct object *o = decode_json(node_decode, node_json),
+                      *bare = decode_json(node_decode, "{" META("") "}");
         const struct node *n = node_of(o);
         char text[IP_TEXT_MAX];
 
@@ -476,11 +477,12 @@ END_TEST
 START_TEST(decodes_pod)
 {
         CLEANUP(object_freep)
-        struct object *
-                o = decode_json(pod_decode, pod_json),
-               *old = decode_json(pod_decode,
-                       "{" META("") ",\"status\":{\"podIP\":\"10.0.0.9\",\"podIPs\":[{\"ip\":\"?\"}]}}"),
-               *none = decode_json(pod_decode, "{" META("") ",\"status\":{\"podIPs\":[],\"phase\":\"Pending\"}}");
+        struct object
+                *o = decode_json(pod_decode, pod_json),
+                *old = decode_json(pod_decode,
+                        "{" META("") ",\"status\":{\"podIP\":\"10.0.0.9\",\"podIPs\":[{\"ip\":\"?\"}]}}"),
+                *none = decode_json(
+                        pod_decode, "{" META("") ",\"status\":{\"podIPs\":[],\"phase\":\"Pending\"}}");
         char text[IP_TEXT_MAX];
 
         ck_assert_str_eq(pod_of(o)->node, "n1");
@@ -719,8 +721,8 @@ END_TEST
 
 /* ---- Properties of all decoders ---- */
 
-static const char *const replacement_values[] = { "null", "true", "false", "0", "-1", "1e300", "1e999", "\"\"",
-        "\"x\"", "[]", "{}", "[null,5,\"x\",[],{}]",
+static const char *const replacement_values[] = { "null", "true", "false", "0", "-1", "1e300", "1e999",
+        "\"\"", "\"x\"", "[]", "{}", "[null,5,\"x\",[],{}]",
         "{\"type\":5,\"ip\":5,\"key\":[],\"name\":{},\"values\":[5]}" };
 
 /* Replaces each descendant of @parent with each of replacement_values, one at a time, and decodes @root every

@@ -70,7 +70,8 @@ static const struct {
 START_TEST(valid_selector_compiles_and_matches)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(json_deletep) cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
+        CLEANUP(json_deletep)
+        cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
         const struct selector *s = NULL;
         struct kv_list labels = kv_list_from(a, labels_json), none = { 0 };
         struct err e = { "" };
@@ -86,8 +87,8 @@ START_TEST(well_known_keys_are_not_copied)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(0);
         CLEANUP(json_deletep)
-        cJSON *json =
-                parse_json("{\"metallb.io/ip-allocated-from-pool\":\"gold\",\"app.kubernetes.io/name\":\"web\"}");
+        cJSON *json = parse_json(
+                "{\"metallb.io/ip-allocated-from-pool\":\"gold\",\"app.kubernetes.io/name\":\"web\"}");
         struct kv_list l = kv_list_from(a, json);
 
         ck_assert_uint_eq(l.n, 2);
@@ -100,7 +101,8 @@ END_TEST
 START_TEST(copy_outlives_its_original)
 {
         CLEANUP(arena_freep) struct arena *own = NULL;
-        CLEANUP(json_deletep) cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
+        CLEANUP(json_deletep)
+        cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
         struct arena *a = NULL;
         struct selector_list copy = { NULL, 77 };
         struct kv_list labels, none = { 0 };
@@ -189,7 +191,8 @@ START_TEST(invalid_selector_is_rejected)
 
         ck_assert_msg(selector_parse(&s, a, json, &e) == -EINVAL, "%s was accepted", invalid_cases[_i].json);
         ck_assert_ptr_null(s);
-        ck_assert_msg(strstr(e.text, invalid_cases[_i].message) != NULL, "%s: %s", invalid_cases[_i].json, e.text);
+        ck_assert_msg(
+                strstr(e.text, invalid_cases[_i].message) != NULL, "%s: %s", invalid_cases[_i].json, e.text);
         ck_assert_int_eq(selector_parse(&s, a, json, NULL), -EINVAL);
         ck_assert_int_eq(selector_parse(&s, a, NULL, NULL), -EINVAL);
 }
@@ -295,7 +298,7 @@ START_TEST(kv_list_sorts_and_deduplicates)
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(json_deletep)
         cJSON *json = parse_json("{\"b\":\"2\",\"a\":\"1\",\"n\":5,\"nil\":null,\"c\":\"\",\"b\":"
-                             "\"again\",\"a\":\"again\",\"aa\":\"3\"}"),
+                                 "\"again\",\"a\":\"again\",\"aa\":\"3\"}"),
               *wrong = parse_json("[\"a\",\"b\"]"), *flat = parse_json("\"a\"");
         struct kv_list l = kv_list_from(a, json);
 

@@ -92,10 +92,12 @@ START_TEST(err_truncates_at_character_boundary)
         char text[300];
         struct err e;
 
-        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad, 0, truncation_cases[_i].character, "tail");
+        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad, 0,
+                truncation_cases[_i].character, "tail");
         (void)err_set(&e, 0, "%s", text);
         ck_assert_uint_eq(strlen(e.text), truncation_cases[_i].want);
-        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad - 4, 0, truncation_cases[_i].character, "tail");
+        (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad - 4, 0,
+                truncation_cases[_i].character, "tail");
         (void)err_set(&e, 0, "%s", text);
         (void)err_wrap(&e, 0, "ab");
         ck_assert_uint_eq(strlen(e.text), truncation_cases[_i].want);

@@ -29,8 +29,8 @@ struct fixture {
 
 static struct announced_list *list_at(struct fixture *s, size_t i)
 {
-        struct announced_list *const lists[] = { &s->l.services, &s->l.endpointslices, &s->l.nodes, &s->l.pools,
-                &s->l.l2advs, &s->l.states, &s->l.pods };
+        struct announced_list *const lists[] = { &s->l.services, &s->l.endpointslices, &s->l.nodes,
+                &s->l.pools, &s->l.l2advs, &s->l.states, &s->l.pods };
 
         return i < ARRAY_LEN(lists) ? lists[i] : NULL;
 }
@@ -75,7 +75,8 @@ static void add_object(struct fixture *s, const char *line)
                         object_from(l2adv_decode, "{'metadata':{'namespace':'lb','name':'a'},'spec':{%s}}",
                                 rest));
         } else if (strncmp(line, "slice ", 6) == 0) {
-                put(&s->l.endpointslices, object_from(endpointslice_decode, "{'metadata':{'namespace':'ns',%s}", rest));
+                put(&s->l.endpointslices,
+                        object_from(endpointslice_decode, "{'metadata':{'namespace':'ns',%s}", rest));
         } else if (strncmp(line, "svc ", 4) == 0) {
                 put(&s->l.services,
                         object_from(service_decode,
@@ -111,17 +112,17 @@ static void add_object(struct fixture *s, const char *line)
 #define REPORTS "state n1 {^v^:1}", "state n2 {^v^:1}"
 #define ENDPOINT \
         "slice 'name':'web-1','labels':{'kubernetes.io/service-name':'web'}},'endpoints':[{'addresses':['10.9.0.1'],'nodeName':'n1','conditions':{'ready':true}}]"
-#define POOL      "pool 10.0.0.0/24"
-#define L2ADV        "ad 'interfaces':[]"
-#define NOT_TAKEN "10.0.0.1: n1 is elected, but no speaker says yet that it announces it"
-#define NOT_REPORTING      "10.0.0.1 belongs to n1, whose speaker does not say what it announces"
+#define POOL          "pool 10.0.0.0/24"
+#define L2ADV         "ad 'interfaces':[]"
+#define NOT_TAKEN     "10.0.0.1: n1 is elected, but no speaker says yet that it announces it"
+#define NOT_REPORTING "10.0.0.1 belongs to n1, whose speaker does not say what it announces"
 #define POD(node, status) \
         "pod 'nodeName':'" node "'},'status':{'conditions':[{'type':'Ready','status':'" status "'}]}"
 #define NO_ENDPOINT \
         "10.0.0.1 is not announced: the Service has no endpoint: it has no selector, and nobody made an EndpointSlice for it"
 #define EXCLUDED(name) \
         "node 'name':'" name "','labels':{'node.kubernetes.io/exclude-from-external-load-balancers':''}"
-#define SVC  "svc },'status':{'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}}"
+#define SVC            "svc },'status':{'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}}"
 #define DUAL_STACK_SVC "svc },'status':{'loadBalancer':{'ingress':[{'ip':'10.0.0.1'},{'ip':'fd00::1'}]}}"
 #define LOCAL \
         "svc ,'externalTrafficPolicy':'Local'},'status':{'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}}"
@@ -162,7 +163,8 @@ static const struct {
                 { "node 'name':'n1'", EXCLUDED("n2"), "state n2 {^v^:1," LINKS "}", POD("n1", "True"),
                         POD("n2", "True"), ENDPOINT, POOL, L2ADV, SVC },
                 "NotTaken",
-                NOT_REPORTING "; n2 carries the label node.kubernetes.io/exclude-from-external-load-balancers" },
+                NOT_REPORTING
+                "; n2 carries the label node.kubernetes.io/exclude-from-external-load-balancers" },
         { "the others say that a speaker is gone",
                 { "node 'name':'n1'", EXCLUDED("n2"),
                         "state n1 {^v^:1,^ring^:{^joined^:true,^members^:[{^n^:^n1^,^s^:^alive^}]}}",
@@ -317,8 +319,8 @@ START_TEST(estimates_speaker_liveness)
         for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
                 if (announced_speaker_is_alive(&speakers, nodes[i]))
                         buf_addf(&alive, "%s%s", alive.len ? " " : "", nodes[i]);
-        ck_assert_msg(strcmp(buf_str(&alive), liveness_cases[_i].alive) == 0, "%s: %s", liveness_cases[_i].name,
-                buf_str(&alive));
+        ck_assert_msg(strcmp(buf_str(&alive), liveness_cases[_i].alive) == 0, "%s: %s",
+                liveness_cases[_i].name, buf_str(&alive));
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
 }
@@ -337,9 +339,10 @@ static const struct {
 } selftest_cases[] = {
         { "all is well", { NODES, REPORTS, SVC }, NULL, NULL },
         { "another address", { NODES, SELFTEST_FAILURE("n2", "10.0.0.2", "more", "n1"), SVC }, NULL, NULL },
-        { "somebody else, too", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "more", "n1"), SVC }, "AnotherAnswers",
-                "10.0.0.1 is announced by n1, but " MAC_9 " too (heard by n2 on e)" },
-        { "somebody else alone", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "other", ""), SVC }, "AnotherAnswers",
+        { "somebody else, too", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "more", "n1"), SVC },
+                "AnotherAnswers", "10.0.0.1 is announced by n1, but " MAC_9 " too (heard by n2 on e)" },
+        { "somebody else alone", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "other", ""), SVC },
+                "AnotherAnswers",
                 "10.0.0.1 is announced by n1, but " MAC_9
                 " instead of the announcing node (heard by n2 on e)" },
         { "nobody", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"), SVC }, "NobodyAnswers",
@@ -349,17 +352,19 @@ static const struct {
                         SELFTEST_FAILURE("n3", "10.0.0.1", "more", "n1"), SVC },
                 "AnotherAnswers", "10.0.0.1 is announced by n1, but " MAC_9 " too (heard by n3 on e)" },
         { "the kernel of another node, before what is heard of it",
-                { NODES, "node 'name':'n3'", SELFTEST_FAILURE("n3", "10.0.0.1", "more", "n1"), KERNEL("n2"), SVC },
+                { NODES, "node 'name':'n3'", SELFTEST_FAILURE("n3", "10.0.0.1", "more", "n1"), KERNEL("n2"),
+                        SVC },
                 "AnotherAnswers",
                 "10.0.0.1 is announced by n1, but the kernel of n2 answers for it too: it has it on kube-ipvs0, "
                 "and strictARP is off" },
         { "its own kernel", { NODES, KERNEL("n1"), SVC }, NULL, NULL },
-        { "it has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC }, NULL, NULL },
-        { "who heard it is dead",
-                { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"), SEES("n1", "n2", "dead"), SVC }, NULL,
+        { "it has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC }, NULL,
                 NULL },
-        { "the second address of two", { NODES, SELFTEST_FAILURE("n2", "fd00::1", "silent", "n1"), DUAL_STACK_SVC },
-                "NobodyAnswers",
+        { "who heard it is dead",
+                { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"), SEES("n1", "n2", "dead"), SVC },
+                NULL, NULL },
+        { "the second address of two",
+                { NODES, SELFTEST_FAILURE("n2", "fd00::1", "silent", "n1"), DUAL_STACK_SVC }, "NobodyAnswers",
                 "fd00::1 is announced by n1, but nobody answers on the LAN when n2 asks for it" },
 };
 
@@ -378,8 +383,8 @@ START_TEST(reports_selftest_failures)
         ck_assert_int_eq(announced_check_network(&result, service_of(s.v[0][0]), &speakers, nodes, 1),
                 selftest_cases[_i].reason != NULL);
         ck_assert_str_eq(result.reason, selftest_cases[_i].reason ? selftest_cases[_i].reason : "Announced");
-        ck_assert_str_eq(
-                result.message, selftest_cases[_i].message ? selftest_cases[_i].message : "announced by node \"n1\"");
+        ck_assert_str_eq(result.message,
+                selftest_cases[_i].message ? selftest_cases[_i].message : "announced by node \"n1\"");
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
 }
@@ -402,10 +407,13 @@ static const struct {
         const char *message;
 } split_brain_cases[] = {
         { "a ring in two parts",
-                { NODES, SEES_DEAD("n1", "n2", "10.0.0.0/24"), SEES_DEAD("n2", "n1", "10.0.0.0/8"), SVC }, SPLIT_BRAIN },
-        { "one of them tells nothing", { NODES, SEES_DEAD("n2", "n1", "10.0.0.0/24"), "state n1 x", SVC }, SPLIT_BRAIN },
+                { NODES, SEES_DEAD("n1", "n2", "10.0.0.0/24"), SEES_DEAD("n2", "n1", "10.0.0.0/8"), SVC },
+                SPLIT_BRAIN },
+        { "one of them tells nothing", { NODES, SEES_DEAD("n2", "n1", "10.0.0.0/24"), "state n1 x", SVC },
+                SPLIT_BRAIN },
         { "a ring in two parts, on two LANs",
-                { NODES, SEES_DEAD("n1", "n2", "10.0.0.0/24"), SEES_DEAD("n2", "n1", "10.0.1.0/24"), SVC }, N1_AND_N2 },
+                { NODES, SEES_DEAD("n1", "n2", "10.0.0.0/24"), SEES_DEAD("n2", "n1", "10.0.1.0/24"), SVC },
+                N1_AND_N2 },
         { "the one before has yet to take it back",
                 { NODES, SEES("n1", "n2", "alive"), SEES("n2", "n1", "suspect"), SVC }, N1_AND_N2 },
         { "one has just died, and the third has yet to hear of it",
@@ -475,13 +483,15 @@ static const struct {
         { "one is in no pool", { DUAL_STACK_SVC, POOL, L2ADV }, NULL },
         { "another pool has it, too", { DUAL_STACK_SVC, "pool fd00::/64", "pool fd00::1/128", L2ADV }, NULL },
         { "no advertisement", { DUAL_STACK_SVC, "pool fd00::/64" }, IPV6_NOT_ADVERTISED },
-        { "of another pool", { DUAL_STACK_SVC, "pool fd00::/64", "ad 'ipAddressPools':['q']" }, IPV6_NOT_ADVERTISED },
+        { "of another pool", { DUAL_STACK_SVC, "pool fd00::/64", "ad 'ipAddressPools':['q']" },
+                IPV6_NOT_ADVERTISED },
         { "for other Services",
-                { DUAL_STACK_SVC, "pool fd00::/64", "ad 'serviceSelectors':[{'matchLabels':{'a':'b'}}]" }, IPV6_NOT_ADVERTISED },
+                { DUAL_STACK_SVC, "pool fd00::/64", "ad 'serviceSelectors':[{'matchLabels':{'a':'b'}}]" },
+                IPV6_NOT_ADVERTISED },
         { "a wrong one", { DUAL_STACK_SVC, "pool fd00::/64", "ad 'interfaces':'x'" }, IPV6_NOT_ADVERTISED },
         { "one for no node", { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1'" }, IPV6_NO_NODE },
-        { "one for a node", { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1','labels':{'rack':'a'}" },
-                NULL },
+        { "one for a node",
+                { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1','labels':{'rack':'a'}" }, NULL },
 };
 
 START_TEST(reports_partly_announced_service)

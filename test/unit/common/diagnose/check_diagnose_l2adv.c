@@ -45,7 +45,8 @@ static void add_l2adv(struct fixture *s, const char *spec)
         static const char *const names[] = { "ad1", "ad2", "ad3", "ad4" };
         size_t i = s->input.n_l2advs++;
 
-        s->l2advs[i] = object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, NULL, spec, NULL });
+        s->l2advs[i] =
+                object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, NULL, spec, NULL });
         s->l2adv_v[i] = s->l2advs[i];
 }
 
@@ -59,12 +60,12 @@ static void fixture_fini(struct fixture *s)
                 arena_free(s->l2advs[i]->arena);
 }
 
-#define GOLD    "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'gold'}}]"
-#define NONE    "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'none'}}]"
-#define RACK1   "'nodeSelectors':[{'matchLabels':{'rack':'1'}}]"
+#define GOLD             "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'gold'}}]"
+#define NONE             "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'none'}}]"
+#define RACK1            "'nodeSelectors':[{'matchLabels':{'rack':'1'}}]"
 #define NO_MATCHING_NODE "'nodeSelectors':[{'matchLabels':{'rack':'9'}}]"
-#define BAD_SELECTOR   "'nodeSelectors':[{'matchExpressions':[{'key':'a','operator':'Near','values':['b']}]}"
-#define INVALID "'interfaces':5"
+#define BAD_SELECTOR     "'nodeSelectors':[{'matchExpressions':[{'key':'a','operator':'Near','values':['b']}]}"
+#define INVALID          "'interfaces':5"
 
 enum { NO_POOLS = 1, NO_NODES = 2, NODES_UNKNOWN = 4 };
 
@@ -92,8 +93,8 @@ static const struct {
         { "some nodes", RACK1, 0, "Effective", "announces the addresses of all pools", "abc" },
         { "no node", NO_MATCHING_NODE, 0, "NoNodes", "it selects no node", "" },
         { "no node in the cluster", NULL, NO_NODES, "NoNodes", "it selects no node", "" },
-        { "nodes are not known", NO_MATCHING_NODE, NODES_UNKNOWN, "Effective", "announces the addresses of all pools",
-                "abc" },
+        { "nodes are not known", NO_MATCHING_NODE, NODES_UNKNOWN, "Effective",
+                "announces the addresses of all pools", "abc" },
         { "all at once", NO_MATCHING_NODE ",'ipAddressPools':['zz']", 0, "NoPools",
                 "it selects no pool; it selects no node; there is no pool \"zz\"", "" },
         { "invalid", INVALID, 0, "InvalidSpec", "it is not used: interfaces is not a list of texts", "" },
@@ -124,8 +125,10 @@ START_TEST(evaluates_l2advertisements)
         s.input.n_nodes = l2adv_cases[_i].flags & (NO_NODES | NODES_UNKNOWN) ? 0 : 2;
         s.input.nodes_known = !(l2adv_cases[_i].flags & NODES_UNKNOWN);
         diagnose_l2adv(&v, &s.input, l2adv_of(s.l2advs[0]));
-        ck_assert_msg(strcmp(v.reason, l2adv_cases[_i].reason) == 0, "%s: %s", l2adv_cases[_i].name, v.reason);
-        ck_assert_msg(strcmp(v.message, l2adv_cases[_i].message) == 0, "%s: %s", l2adv_cases[_i].name, v.message);
+        ck_assert_msg(
+                strcmp(v.reason, l2adv_cases[_i].reason) == 0, "%s: %s", l2adv_cases[_i].name, v.reason);
+        ck_assert_msg(
+                strcmp(v.message, l2adv_cases[_i].message) == 0, "%s: %s", l2adv_cases[_i].name, v.message);
         ck_assert(v.ok == (strcmp(v.reason, "Effective") == 0));
         for (size_t i = 0; i < s.input.n_pools; i++) {
                 diagnose_l2adv_pool(&v, &s.input, pool_of(s.pools[i]));
@@ -138,8 +141,8 @@ START_TEST(evaluates_l2advertisements)
 }
 END_TEST
 
-#define NO_ETH7  "none of its nodes can announce on interface \"eth7\""
-#define ETH7_8   "'interfaces':['eth7','eth8']"
+#define NO_ETH7     "none of its nodes can announce on interface \"eth7\""
+#define ETH7_8      "'interfaces':['eth7','eth8']"
 #define IFACE(text) "'interfaces':['" text "']"
 
 /* links gives the interface that n1 and n2 each report: a name, "" for none, "?" for an incomplete report, or
@@ -160,8 +163,8 @@ static const struct {
         { "one has just come", { "eth0", NULL }, IFACE("eth7"), "Effective",
                 "announces the addresses of all pools", true },
         { "one has no speaker", { "eth0", "" }, IFACE("eth7"), "UnknownInterfaces", NO_ETH7, false },
-        { "none has a speaker", { "", "" }, IFACE("eth7"), "Effective", "announces the addresses of all pools",
-                true },
+        { "none has a speaker", { "", "" }, IFACE("eth7"), "Effective",
+                "announces the addresses of all pools", true },
 };
 
 START_TEST(detects_missing_interfaces)
@@ -213,7 +216,8 @@ static const struct {
 START_TEST(unmatched_selectors_are_not_errors)
 {
         const char *names[] = { unmatched_cases[_i].namespaces[0], unmatched_cases[_i].namespaces[1] };
-        const struct diagnose_l2adv_unmatched unmatched = { .namespaces = { names, (size_t) !!names[0] + !!names[1] },
+        const struct diagnose_l2adv_unmatched unmatched = { .namespaces = { names,
+                                                                    (size_t) !!names[0] + !!names[1] },
                 .ns_selectors = unmatched_cases[_i].ns_selectors,
                 .service_selectors = unmatched_cases[_i].service_selectors };
         struct diagnose_l2adv_result v = unmatched_cases[_i].before;
@@ -238,7 +242,8 @@ static const struct {
         { "one", { GOLD }, "by L2Advertisements \"ad1\"" },
         { "two of four", { GOLD, "'ipAddressPools':['b']", RACK1, NO_MATCHING_NODE },
                 "by L2Advertisements \"ad1\", \"ad3\"" },
-        { "only broken ones", { NO_MATCHING_NODE, INVALID, "'ipAddressPools':['b']", GOLD "," NO_MATCHING_NODE },
+        { "only broken ones",
+                { NO_MATCHING_NODE, INVALID, "'ipAddressPools':['b']", GOLD "," NO_MATCHING_NODE },
                 "nobody answers for its addresses: no L2Advertisement that works selects it; invalid: \"ad2\"; "
                 "without a node: \"ad1\", \"ad4\"" },
         { "one for no Service that can be read", { "'serviceSelectors':[" UNREADABLE "]" },

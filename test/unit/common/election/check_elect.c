@@ -30,8 +30,10 @@ static const struct {
 } vectors[] = {
         { "192.168.1.200", five_nodes, "n1 worker-b worker-a n2 n3",
                 "061da392 5b42b173 63f98853 9b38ee21 db3cb55f" },
-        { "10.4.11.7", five_nodes, "n3 worker-b worker-a n1 n2", "58e48065 87005f72 968385f0 dcf68acb f75ddd53" },
-        { "2001:db8::1", five_nodes, "worker-b worker-a n2 n3 n1", "32f8e169 42a842e6 6a296099 b098ac6b dd9a9d9c" },
+        { "10.4.11.7", five_nodes, "n3 worker-b worker-a n1 n2",
+                "58e48065 87005f72 968385f0 dcf68acb f75ddd53" },
+        { "2001:db8::1", five_nodes, "worker-b worker-a n2 n3 n1",
+                "32f8e169 42a842e6 6a296099 b098ac6b dd9a9d9c" },
         { "192.168.1.200", five_nodes + 1, "worker-b worker-a n2 n3", NULL },
         { "10.0.0.1", abc, "node-b node-a node-c", NULL },
         { "10.0.0.2", abc, "node-b node-c node-a", NULL },
@@ -49,7 +51,9 @@ static const struct {
 static const uint64_t everywhere[ELECT_BITMAP_WORDS(MAX_NODES)] = { ~(uint64_t)0, ~(uint64_t)0 };
 static const struct elect_l2adv all_nodes_l2adv = { .selected_nodes = everywhere };
 static const struct elect_l2adv *const all_nodes_l2adv_list[] = { &all_nodes_l2adv };
-static const struct elect_claim simple_claim = { .any_endpoint = true, .l2advs = all_nodes_l2adv_list, .n_l2advs = 1 };
+static const struct elect_claim simple_claim = {
+        .any_endpoint = true, .l2advs = all_nodes_l2adv_list, .n_l2advs = 1
+};
 
 START_TEST(ranks_match_known_vectors)
 {
@@ -57,7 +61,9 @@ START_TEST(ranks_match_known_vectors)
         struct elect_node nodes[MAX_NODES] = { 0 };
         struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
-        struct elect_input in = { .key = vectors[_i].key, .nodes = nodes, .claims = &simple_claim, .n_claims = 1 };
+        struct elect_input in = {
+                .key = vectors[_i].key, .nodes = nodes, .claims = &simple_claim, .n_claims = 1
+        };
         char order[256] = "", digests[128] = "";
         size_t want_digest = vectors[_i].digests ? strlen(vectors[_i].digests) : 0;
 
@@ -79,8 +85,8 @@ START_TEST(ranks_match_known_vectors)
                                 continue;
                         at += (size_t)snprintf(digests + at, sizeof(digests) - at, "%s", rank > 1 ? " " : "");
                         for (size_t b = 0; b < bytes; b++)
-                                at += (size_t)snprintf(
-                                        digests + at, sizeof(digests) - at, "%02x", node_results[i].digest[b]);
+                                at += (size_t)snprintf(digests + at, sizeof(digests) - at, "%02x",
+                                        node_results[i].digest[b]);
                         ck_assert_int_eq(node_results[i].status, rank == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE);
                         ck_assert(rank > 1 || res.chosen == i);
                 }
@@ -219,8 +225,8 @@ static void build_case(size_t row, struct test_claims *b, struct elect_node *nod
         for (size_t i = 0; i < 5; i++) {
                 char c = cases[row].nodes[i];
 
-                nodes[i] = (struct elect_node){ five_nodes[i], c != 's' && c != 'S', c == 'u', c == 'x' || c == 'S',
-                        c == 'n' };
+                nodes[i] = (struct elect_node){ five_nodes[i], c != 's' && c != 'S', c == 'u',
+                        c == 'x' || c == 'S', c == 'n' };
         }
         for (; in->n_claims < 4 && cases[row].claims[in->n_claims]; in->n_claims++)
                 build_claim(b, in->n_claims, cases[row].claims[in->n_claims]);
@@ -249,8 +255,8 @@ START_TEST(assigns_status_to_every_node)
         format_statuses(got, node_results, 5);
         ck_assert_msg(
                 res.reason == cases[_i].reason, "%s: %s", cases[_i].name, elect_reason_name(res.reason));
-        ck_assert_msg(
-                strcmp(got, cases[_i].statuses) == 0, "%s: %s, not %s", cases[_i].name, got, cases[_i].statuses);
+        ck_assert_msg(strcmp(got, cases[_i].statuses) == 0, "%s: %s, not %s", cases[_i].name, got,
+                cases[_i].statuses);
         ck_assert((res.chosen == SIZE_MAX) == (strchr(got, 'C') == NULL));
 
         /* Reversing the order of the claims must not change the result. */

@@ -18,10 +18,10 @@
 #define USER \
         "{\"username\":\"system:serviceaccount:mon:prom\",\"uid\":\"u1\",\"groups\":[\"a\",\"b\"]," \
         "\"extra\":{\"k\":[\"v\"]},\"other\":1}"
-#define TOKEN_VALID   "{\"kind\":\"TokenReview\",\"status\":{\"authenticated\":true,\"user\":" USER "}}"
-#define TOKEN_INVALID "{\"kind\":\"TokenReview\",\"status\":{\"error\":\"invalid bearer token\"}}"
-#define ACCESS_ALLOWED     "{\"status\":{\"allowed\":true}}"
-#define ACCESS_DENIED "{\"status\":{\"allowed\":false}}"
+#define TOKEN_VALID    "{\"kind\":\"TokenReview\",\"status\":{\"authenticated\":true,\"user\":" USER "}}"
+#define TOKEN_INVALID  "{\"kind\":\"TokenReview\",\"status\":{\"error\":\"invalid bearer token\"}}"
+#define ACCESS_ALLOWED "{\"status\":{\"allowed\":true}}"
+#define ACCESS_DENIED  "{\"status\":{\"allowed\":false}}"
 
 struct call {
         char path[80], body[512];
@@ -179,7 +179,8 @@ START_TEST(maps_review_responses_to_results)
         ck_assert_uint_eq(api.n_results, 1);
         ck_assert_msg(api.results[0] == reviews[_i].want, "%s: %d", reviews[_i].name, api.results[0]);
         /* A failed check is retried, but any other result comes from the cache. */
-        ck_assert_int_eq(check_get(&api, "t"), reviews[_i].want == AUTHZ_FAILED ? AUTHZ_PENDING : reviews[_i].want);
+        ck_assert_int_eq(
+                check_get(&api, "t"), reviews[_i].want == AUTHZ_FAILED ? AUTHZ_PENDING : reviews[_i].want);
         if (api.n_calls > api.n_answered)
                 respond(&api, -ECANCELED, 0, "");
         authz_free(api.a);
@@ -289,7 +290,8 @@ START_TEST(pending_checks_are_bounded)
         }
         ck_assert_int_eq(check_get(&api, "more"), AUTHZ_BUSY);
         ck_assert_uint_eq(api.n_calls, 16);
-        respond(&api, 0, 201, TOKEN_VALID); /* The second review of a pending check is sent despite the limit. */
+        respond(&api, 0, 201,
+                TOKEN_VALID); /* The second review of a pending check is sent despite the limit. */
         ck_assert_uint_eq(api.n_calls, 17);
         for (int i = 1; i < 16; i++)
                 respond(&api, 0, 201, TOKEN_INVALID);

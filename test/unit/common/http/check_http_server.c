@@ -114,7 +114,8 @@ START_TEST(sends_100_continue)
 
         http_handler_start(&h, (struct http_server_conf){ 0 });
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
-        tcp_client_send_text(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n");
+        tcp_client_send_text(
+                &c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n");
         interim = tcp_client_read_response(&c, true);
         ck_assert_pstr_eq(interim, "HTTP/1.1 100 Continue\r\n\r\n");
         tcp_client_expect(&c, "hello", 200, "POST /v? [-] hello");
@@ -361,7 +362,8 @@ START_TEST(stalled_readers_are_evicted)
 
                 tcp_client_open(&slow[i], &h.loop, http_server_port(h.s));
                 (void)setsockopt(slow[i].fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
-                tcp_client_send_text(&slow[i], GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
+                tcp_client_send_text(
+                        &slow[i], GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
         }
         for (int i = 0; i < 200; i++)
                 (void)uv_run(&h.loop, UV_RUN_NOWAIT);
@@ -434,7 +436,8 @@ static const struct {
 
 START_TEST(listens_on_addresses)
 {
-        struct http_server_conf conf = { .address = addresses[_i].address, .on_request = http_handler_on_request };
+        struct http_server_conf conf = { .address = addresses[_i].address,
+                .on_request = http_handler_on_request };
         struct http_server *s = NULL;
         struct err e = { "" };
         struct http_handler h = { 0 };
@@ -476,7 +479,8 @@ START_TEST(limits_total_body_size)
         struct http_handler h;
 
         memset(part, 'x', sizeof(part));
-        http_handler_start(&h, (struct http_server_conf){ .max_body = 1 << 20, .max_total_body = 300 * 1024 });
+        http_handler_start(
+                &h, (struct http_server_conf){ .max_body = 1 << 20, .max_total_body = 300 * 1024 });
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
                 tcp_client_open(&c[i], &h.loop, http_server_port(h.s));
                 tcp_client_send_text(&c[i], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 300000\r\n\r\n");
@@ -490,7 +494,8 @@ START_TEST(limits_total_body_size)
         tcp_client_close(&c[1]);
         tcp_client_open(&c[1], &h.loop, http_server_port(h.s));
         tcp_client_expect(&c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, NULL);
-        tcp_client_send(&c[0], part, 300000 - sizeof(part)); /* The first body alone stays within the limit. */
+        tcp_client_send(
+                &c[0], part, 300000 - sizeof(part)); /* The first body alone stays within the limit. */
         tcp_client_expect(&c[0], "", 200, NULL);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 tcp_client_close(&c[i]);

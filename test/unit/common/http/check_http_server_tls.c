@@ -92,7 +92,9 @@ START_TEST(rejects_invalid_tls_settings)
 {
         struct http_handler_keypair p = http_handler_keypair_new(), other = http_handler_keypair_new();
         struct http_server_tls tls = bad_settings[_i].tls;
-        struct http_server_conf conf = { .address = "127.0.0.1", .tls = &tls, .on_request = http_handler_on_request };
+        struct http_server_conf conf = {
+                .address = "127.0.0.1", .tls = &tls, .on_request = http_handler_on_request
+        };
         struct err e = { "" };
         struct http_server *s;
         uv_loop_t loop;
@@ -113,7 +115,8 @@ START_TEST(drops_plain_http_on_tls_port)
         struct tcp_client c;
         struct http_handler h;
 
-        http_handler_start_tls(&h, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
+        http_handler_start_tls(
+                &h, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
         tcp_client_open(&c, &h.loop, http_server_port(h.s));
         tcp_client_send_text(&c, GET("/a"));
         tcp_client_wait_closed(&c);
@@ -186,7 +189,8 @@ START_TEST(reloads_certificates)
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
         http_handler_start(&h, (struct http_server_conf){ .tls = &tls });
-        ck_assert(!presents_certificate(&h, first.cert)); /* The files do not exist yet, so the connection is refused. */
+        ck_assert(!presents_certificate(
+                &h, first.cert)); /* The files do not exist yet, so the connection is refused. */
         ck_assert(http_handler_dropped(&h, "refused") == 1);
         write_file(dir, "tls.key", first.key);
         write_file(dir, "tls.crt", first.cert);
@@ -503,8 +507,8 @@ START_TEST(interoperates_with_curl)
         struct http_handler h;
 
         if (run.tls)
-                http_handler_start_tls(
-                        &h, (struct http_server_conf){ 0 }, (struct http_server_tls){ .min_version = TLS1_3_VERSION });
+                http_handler_start_tls(&h, (struct http_server_conf){ 0 },
+                        (struct http_server_tls){ .min_version = TLS1_3_VERSION });
         else
                 http_handler_start(&h, (struct http_server_conf){ 0 });
         run.port = http_server_port(h.s);

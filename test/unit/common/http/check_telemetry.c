@@ -22,10 +22,10 @@
 
 #define GET(path)         "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
 #define SCRAPE(token)     "GET /metrics HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " token "\r\n\r\n"
-#define TOKEN_VALID             "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"prom\"}}}"
-#define TOKEN_INVALID           "{\"status\":{}}"
-#define ACCESS_ALLOWED               "{\"status\":{\"allowed\":true}}"
-#define ACCESS_DENIED           "{\"status\":{\"allowed\":false}}"
+#define TOKEN_VALID       "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"prom\"}}}"
+#define TOKEN_INVALID     "{\"status\":{}}"
+#define ACCESS_ALLOWED    "{\"status\":{\"allowed\":true}}"
+#define ACCESS_DENIED     "{\"status\":{\"allowed\":false}}"
 #define VERBOSE_OK(name)  "[+]" name " ok\n" name " check passed\n"
 #define VERBOSE_BAD(name) "[-]" name " failed: lists are not there\n" name " check failed\n"
 

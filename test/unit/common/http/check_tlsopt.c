@@ -9,7 +9,7 @@
 #include "test/lib/unit.h"
 
 #define ECDSA_AES128 "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
-#define RSA_AES256 "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
+#define RSA_AES256   "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
 
 static const struct {
         const char *min, *ciphers, *curves;
@@ -24,8 +24,8 @@ static const struct {
         { "VersionTLS12", ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
         { "VersionTLS12", RSA_AES256 ", " ECDSA_AES128 " ", "", TLS1_2_VERSION,
                 "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
-        { "VersionTLS12", "TLS_AES_128_GCM_SHA256," ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256",
-                NULL, NULL },
+        { "VersionTLS12", "TLS_AES_128_GCM_SHA256," ECDSA_AES128, "", TLS1_2_VERSION,
+                "ECDHE-ECDSA-AES128-GCM-SHA256", NULL, NULL },
         { "VersionTLS12", "TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, NULL, NULL, NULL },
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128 ",TLS_RSA_WITH_3DES_EDE_CBC_SHA", "",
                 TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL,
@@ -111,8 +111,8 @@ START_TEST(survives_failing_allocations)
                 int r;
 
                 alloc_fault_arm(n);
-                r = tlsopt_parse(
-                        &o, "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," RSA_AES256 "," ECDSA_AES128, "4588,29", NULL);
+                r = tlsopt_parse(&o, "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," RSA_AES256 "," ECDSA_AES128,
+                        "4588,29", NULL);
                 if (!alloc_fault_disarm()) {
                         tlsopt_fini(&o);
                         break;

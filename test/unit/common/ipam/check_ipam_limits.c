@@ -102,7 +102,8 @@ static int try_once(struct ipam_fixture *w, const char *line, unsigned n, bool *
                 alloc_fault_arm(n);
                 r = ipam_set_pending_release(w->m, key, ips, 1);
         } else {
-                ck_assert_int_eq(request_init(&q, a, ipam_fixture_service(ipam_fixture_find_svc(w, key)), NULL), 0);
+                ck_assert_int_eq(
+                        request_init(&q, a, ipam_fixture_service(ipam_fixture_find_svc(w, key)), NULL), 0);
                 if (*args)
                         ck_assert_int_eq(ip_parse(&ips[n_ips++], args), 0);
                 alloc_fault_arm(n);
@@ -148,7 +149,8 @@ START_TEST(out_of_memory_changes_nothing)
                                 "%s: changed by a failure\n%s\n%s", failing[i], buf_str(&before),
                                 buf_str(&after));
                 }
-                (void)try_once(reference, failing[i], UINT32_MAX, &failed); /* The result is compared below. */
+                (void)try_once(
+                        reference, failing[i], UINT32_MAX, &failed); /* The result is compared below. */
                 snapshot(w, &after);
                 snapshot(reference, &before);
                 ck_assert_msg(strcmp(buf_str(&before), buf_str(&after)) == 0, "%s: other outcome\n%s\n%s",
@@ -352,7 +354,8 @@ START_TEST(release_wakes_few_waiters_with_same_key)
                 MUST(ipam_get_assignment(w->m, key, &assigned) && assigned.n == 1);
         }
         took = (unit_cpu_s() - took) / FREED;
-        ck_assert_uint_lt(n_runnable, 20 * FREED); /* A few Services are planned only to name the new owner. */
+        ck_assert_uint_lt(
+                n_runnable, 20 * FREED); /* A few Services are planned only to name the new owner. */
         ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 with one key freed in %.3f ms\n", took * 1e3);
@@ -395,7 +398,10 @@ START_TEST(release_checks_few_of_many_distinct_queues)
         ipam_fixture_init(w, 0);
         ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0-10.0.19.255"));
         for (size_t i = 0; i < 3 * GROUP_SIZE; i++)
-                MUST(allocate_by_group(w->m, i) == (i < GROUP_SIZE ? 0 : i < 2 * GROUP_SIZE ? ERR_CONFLICT : ERR_FULL));
+                MUST(allocate_by_group(w->m, i) ==
+                        (i < GROUP_SIZE                      ? 0
+                                        : i < 2 * GROUP_SIZE ? ERR_CONFLICT
+                                                             : ERR_FULL));
         for (size_t i = 0; i < FREED; i++) {
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", GROUP_SIZE + i);
                 if (i % 2)
@@ -404,10 +410,12 @@ START_TEST(release_checks_few_of_many_distinct_queues)
                 took -= unit_cpu_s();
                 MUST(ipam_release(w->m, key, 0));
                 for (; (runnable = ipam_next_runnable(w->m)); n_runnable++)
-                        MUST(allocate_by_group(w->m, strtoul(strchr(runnable, '-') + 1, NULL, 10)) != -ENOMEM);
+                        MUST(allocate_by_group(w->m, strtoul(strchr(runnable, '-') + 1, NULL, 10)) !=
+                                -ENOMEM);
                 took += unit_cpu_s();
                 n_checked += ipam_audit_n_checked_queues(w->m);
-                (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * GROUP_SIZE + i / 2 : GROUP_SIZE + i);
+                (void)snprintf(
+                        key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * GROUP_SIZE + i / 2 : GROUP_SIZE + i);
                 MUST(ipam_get_assignment(w->m, key, &assigned) && assigned.n == 1);
         }
         ck_assert_uint_lt(n_runnable, 20 * FREED);
@@ -458,8 +466,8 @@ START_TEST(pool_bitmap_supports_more_than_64_pools)
                 (void)snprintf(line, sizeof(line), "pool p%02d 10.0.%d.0/32 ns=n%d", i, i, i);
                 ck_assert(ipam_fixture_exec(w, line));
         }
-        ck_assert(
-                ipam_fixture_exec(w, "svc n3/x") && ipam_fixture_exec(w, "svc n67/x") && ipam_fixture_exec(w, "svc n67/w age=5"));
+        ck_assert(ipam_fixture_exec(w, "svc n3/x") && ipam_fixture_exec(w, "svc n67/x") &&
+                ipam_fixture_exec(w, "svc n67/w age=5"));
         ipam_fixture_plan(w, "n3/x");
         ipam_fixture_plan(w, "n67/x");
         ipam_fixture_plan(w, "n67/w");
@@ -482,7 +490,8 @@ START_TEST(long_rejection_message_is_truncated)
         memset(name, 'n', sizeof(name));
         name[sizeof(name) - 1] = '\0';
         while (rejections.n < IPAM_REJECTIONS_MAX)
-                rejections.v[rejections.n++] = (struct ipam_rejection){ .reason = IPAM_FULL, .pool = name, .other = "" };
+                rejections.v[rejections.n++] =
+                        (struct ipam_rejection){ .reason = IPAM_FULL, .pool = name, .other = "" };
         ipam_format_rejections(&rejections, text);
         ck_assert_uint_lt(strlen(text), IPAM_MESSAGE_MAX);
         ck_assert_uint_gt(strlen(text), IPAM_MESSAGE_MAX / 2);

@@ -170,7 +170,8 @@ static void read_status(struct run *r)
 
         for (int i = 0; i < MODEL_SVCS; i++) {
                 struct model_svc *s = &r->m.svcs[i];
-                const struct ipam_fixture_svc *stored = s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
+                const struct ipam_fixture_svc *stored =
+                        s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
                 const char *p = stored && stored->ingress ? stored->ingress : "";
 
                 s->n_now = 0;
@@ -339,7 +340,9 @@ static void op_delete(struct run *r)
 
         if (i == MODEL_NONE)
                 return;
-        r->m.svcs[i] = (struct model_svc){ .was_edited = true, .pool_annotation = MODEL_NONE, .was_pool_annotation = MODEL_NONE };
+        r->m.svcs[i] = (struct model_svc){
+                .was_edited = true, .pool_annotation = MODEL_NONE, .was_pool_annotation = MODEL_NONE
+        };
         run_command(r, "nosvc %s", model_key_text(i, key));
         plan(r, i);
 }
@@ -610,9 +613,10 @@ static void operate(struct run *r)
         static const struct {
                 void (*run)(struct run *r);
                 int weight;
-        } ops[] = { { op_create, 26 }, { op_delete, 14 }, { op_edit, 20 }, { op_pool, 10 }, { op_delete_pool, 2 },
-                { op_toggle_broken, 5 }, { op_ns, 2 }, { op_nodes, 3 }, { op_restart, 3 }, { op_takeover, 2 },
-                { op_crash, 3 }, { op_status, 4 }, { op_stale, 4 }, { op_swap, 2 } };
+        } ops[] = { { op_create, 26 }, { op_delete, 14 }, { op_edit, 20 }, { op_pool, 10 },
+                { op_delete_pool, 2 }, { op_toggle_broken, 5 }, { op_ns, 2 }, { op_nodes, 3 },
+                { op_restart, 3 }, { op_takeover, 2 }, { op_crash, 3 }, { op_status, 4 }, { op_stale, 4 },
+                { op_swap, 2 } };
         int roll = below(r, 100);
 
         for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
@@ -636,7 +640,8 @@ static void check_unique(struct run *r, int i)
         for (int j = 0; j < i; j++)
                 for (int a = 0; a < s->n_now && !r->m.svcs[j].is_other_class; a++)
                         if (model_has(&r->m.svcs[j], s->now[a]) && !model_may_share(s, &r->m.svcs[j]))
-                                fail_run(r, "%s is held by s%02d and s%02d", model_ip_text(s->now[a], ip), i, j);
+                                fail_run(r, "%s is held by s%02d and s%02d", model_ip_text(s->now[a], ip), i,
+                                        j);
 }
 
 static void check_valid(struct run *r, int i)
@@ -644,7 +649,8 @@ static void check_valid(struct run *r, int i)
         const struct model_svc *s = &r->m.svcs[i];
         char ip[32];
 
-        if ((!model_is_managed(s) || model_keeps_nothing(s)) && (s->n_now > 0 || s->pool_annotation != MODEL_NONE))
+        if ((!model_is_managed(s) || model_keeps_nothing(s)) &&
+                (s->n_now > 0 || s->pool_annotation != MODEL_NONE))
                 fail_run(r, "s%02d still has something", i);
         if (s->n_now == 2 && (s->now[0] >= MODEL_V6) == (s->now[1] >= MODEL_V6))
                 fail_run(r, "s%02d has two addresses of one family", i);
@@ -662,8 +668,10 @@ static void check_valid(struct run *r, int i)
                                    &r->m, s, s->now[a], s->n_ips > 0 || s->pool != MODEL_NONE || own)) {
                         fail_run(r, "s%02d may not get %s", i, ip);
                 }
-                if (a == 0 && s->pool_annotation != pool_index && (pool_index != MODEL_NONE || !r->m.pools[s->pool_annotation].is_invalid))
-                        fail_run(r, "s%02d: annotation says p%d, %s is of p%d", i, s->pool_annotation, ip, pool_index);
+                if (a == 0 && s->pool_annotation != pool_index &&
+                        (pool_index != MODEL_NONE || !r->m.pools[s->pool_annotation].is_invalid))
+                        fail_run(r, "s%02d: annotation says p%d, %s is of p%d", i, s->pool_annotation, ip,
+                                pool_index);
         }
         if (s->n_now == 0 && model_is_managed(s) && s->pool_annotation != MODEL_NONE)
                 fail_run(r, "s%02d has an annotation without an address", i);

@@ -704,7 +704,8 @@ START_TEST(out_of_memory_is_retryable)
                 }
                 ck_assert_int_eq(plan_once(reference, key, UINT32_MAX, &failed, &q), 0);
                 ck_assert_str_eq(assigned_text(w, key), assigned_text(reference, key));
-                ck_assert_msg(p.n_events == q.n_events && p.state == q.state && p.needs_write == q.needs_write,
+                ck_assert_msg(
+                        p.n_events == q.n_events && p.state == q.state && p.needs_write == q.needs_write,
                         "%s: another plan", failing[i]);
                 ipam_fixture_plan(w, key);
                 ipam_fixture_plan(reference, key);

@@ -11,14 +11,14 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define V4         "'clusterIP':'10.96.0.1','clusterIPs':['10.96.0.1']"
-#define V6         "'clusterIP':'fd96::1','clusterIPs':['fd96::1']"
-#define DUAL       "'clusterIPs':['10.96.0.1','fd96::1']"
-#define DUAL_V6_FIRST       "'clusterIPs':['fd96::1','10.96.0.1']"
-#define IPS(x)     "'annotations':{'metallb.io/loadBalancerIPs':'" x "'}"
+#define V4               "'clusterIP':'10.96.0.1','clusterIPs':['10.96.0.1']"
+#define V6               "'clusterIP':'fd96::1','clusterIPs':['fd96::1']"
+#define DUAL             "'clusterIPs':['10.96.0.1','fd96::1']"
+#define DUAL_V6_FIRST    "'clusterIPs':['fd96::1','10.96.0.1']"
+#define IPS(x)           "'annotations':{'metallb.io/loadBalancerIPs':'" x "'}"
 #define ANNOTATION(k, v) "'annotations':{'" k "':'" v "'}"
-#define INGRESS(x) "'loadBalancer':{'ingress':[" x "]}"
-#define TEN(x)     x x x x x x x x x x
+#define INGRESS(x)       "'loadBalancer':{'ingress':[" x "]}"
+#define TEN(x)           x x x x x x x x x x
 
 /* Formats the request as one line, so that each test case compares all its fields. */
 static void show(struct buf *b, const struct request *q)
@@ -130,7 +130,8 @@ static const struct {
         { ANNOTATION("example.com/address-pool", "x"), V4, NULL, "4 single" },
         { ANNOTATION("metallb.io/ip-allocated-from-pool", "p"), V4, NULL, "4 single from=p" },
         /* Sharing key, backend key and ports. */
-        { ANNOTATION("metallb.io/allow-shared-ip", "k"), V4 ",'ports':[{'port':80}]", NULL, "4 single key=k 1:80" },
+        { ANNOTATION("metallb.io/allow-shared-ip", "k"), V4 ",'ports':[{'port':80}]", NULL,
+                "4 single key=k 1:80" },
         { ANNOTATION("metallb.io/allow-shared-ip", ""), V4, NULL, "4 single" },
         { NULL,
                 V4
@@ -240,8 +241,8 @@ START_TEST(suggests_annotation_for_typo)
 {
         const char *suggestion = request_suggest_annotation(typos[_i].written);
 
-        ck_assert_msg(
-                suggestion == typos[_i].suggestion || (suggestion && typos[_i].suggestion && !strcmp(suggestion, typos[_i].suggestion)),
+        ck_assert_msg(suggestion == typos[_i].suggestion ||
+                        (suggestion && typos[_i].suggestion && !strcmp(suggestion, typos[_i].suggestion)),
                 "%s: got %s", typos[_i].written, suggestion ? suggestion : "nothing");
 }
 END_TEST

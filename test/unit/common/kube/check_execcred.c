@@ -18,9 +18,9 @@
 
 static struct kube_conf conf_with(const char *exec)
 {
-        return (struct kube_conf){
-                .server = strdup("https://h:6443"), .exec = strdup(exec), .exec_kubeconfig = strdup("/k/config")
-        };
+        return (struct kube_conf){ .server = strdup("https://h:6443"),
+                .exec = strdup(exec),
+                .exec_kubeconfig = strdup("/k/config") };
 }
 
 /* ---- exec configuration ---- */
@@ -130,7 +130,8 @@ START_TEST(response_is_applied)
 
         conf.token = strdup("old");
         ck_assert_int_eq(execcred_parse_config(&x, a, &conf, NULL), 0);
-        r = execcred_apply_response(&conf, &until, &x, responses[_i].response, strlen(responses[_i].response), &e);
+        r = execcred_apply_response(
+                &conf, &until, &x, responses[_i].response, strlen(responses[_i].response), &e);
         ck_assert_int_eq(r, responses[_i].expected ? -EINVAL : 0);
         ck_assert_msg(!responses[_i].expected || strstr(e.text, responses[_i].expected), "%s", e.text);
         ck_assert_pstr_eq(conf.token, r < 0 ? "old" : responses[_i].token);
@@ -158,8 +159,8 @@ START_TEST(any_allocation_may_fail)
                 if (r == 0 && (!buf_ok(&b) || !arena_ok(a)))
                         r = -ENOMEM;
                 if (r == 0)
-                        r = execcred_apply_response(
-                                &conf, &until, &x, responses[3].response, strlen(responses[3].response), NULL);
+                        r = execcred_apply_response(&conf, &until, &x, responses[3].response,
+                                strlen(responses[3].response), NULL);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)arena_free(a);
@@ -251,7 +252,8 @@ START_TEST(unrunnable_plugin_is_reported)
         struct kube_conf conf = conf_with("{\"command\":\"no-such-program\"," API
                                           ",\"installHint\":\"get it there\",\"interactiveMode\":\"Never\"}");
         CLEANUP(kube_conf_fini)
-        struct kube_conf interactive = conf_with("{\"command\":\"true\"," API ",\"interactiveMode\":\"Always\"}");
+        struct kube_conf interactive =
+                conf_with("{\"command\":\"true\"," API ",\"interactiveMode\":\"Always\"}");
         struct err e = { "" };
         int64_t until;
 

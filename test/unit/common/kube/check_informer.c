@@ -84,9 +84,9 @@ static bool is_watching_again(void *ctx)
 
 START_TEST(recovers_from_any_watch_failure)
 {
-        struct model m = {
-                .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, (enum fault)_i }, .script_len = 6
-        };
+        struct model m = { .rng = { 1 },
+                .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, (enum fault)_i },
+                .script_len = 6 };
         bool relists = _i == STATUS_410 || _i == ERROR_410 || _i == STATUS_400;
 
         open_client(&m);
@@ -125,7 +125,9 @@ END_TEST
  * and reopens the watch. */
 START_TEST(watch_stalled_mid_event_is_reopened)
 {
-        struct model m = { .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, STALL }, .script_len = 6 };
+        struct model m = { .rng = { 1 },
+                .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, STALL },
+                .script_len = 6 };
 
         open_client(&m);
         create_all_objects(&m);
@@ -454,9 +456,9 @@ END_TEST
 
 START_TEST(relist_reports_only_changes)
 {
-        struct model m = {
-                .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410 }, .script_len = 6
-        };
+        struct model m = { .rng = { 1 },
+                .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410 },
+                .script_len = 6 };
 
         open_client(&m);
         create_all_objects(&m);
@@ -499,9 +501,9 @@ static const struct {
 START_TEST(relist_prefers_watch_cache)
 {
         enum fault how = relists[_i].how;
-        struct model m = {
-                .rng = { 1 }, .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, how }, .script_len = 7
-        };
+        struct model m = { .rng = { 1 },
+                .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, how },
+                .script_len = 7 };
 
         open_client(&m);
         create_all_objects(&m);
@@ -798,8 +800,7 @@ int main(void)
         tcase_add_test(tc, idle_timeout_grows_for_silent_watches);
         tcase_add_test(tc, denial_after_outage_is_reported);
         tcase_add_test(tc, denial_after_outage_is_not_reported_once_synced);
-        tcase_add_loop_test(
-                tc, debounce_reports_only_missing_permission, 0, (int)ARRAY_LEN(debounce_cases));
+        tcase_add_loop_test(tc, debounce_reports_only_missing_permission, 0, (int)ARRAY_LEN(debounce_cases));
         tcase_add_test(tc, blanket_denial_does_not_count_as_missing);
         tcase_add_test(tc, lasting_blanket_denial_is_reported);
         tcase_add_test(tc, revoked_permission_is_reported);

@@ -20,8 +20,8 @@ START_TEST(close_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 120; iterations++) {
                 struct model m = { .rng = { iterations },
-                        .script = { NO_FAULT, iterations % 3 ? NO_FAULT : RESET_NOW, NO_FAULT, NO_FAULT, NO_FAULT,
-                                (enum fault)(iterations % N_FAULTS) },
+                        .script = { NO_FAULT, iterations % 3 ? NO_FAULT : RESET_NOW, NO_FAULT, NO_FAULT,
+                                NO_FAULT, (enum fault)(iterations % N_FAULTS) },
                         .script_len = 6 };
 
                 open_client(&m);

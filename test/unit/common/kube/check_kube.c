@@ -149,7 +149,8 @@ START_TEST(request_is_sent_as_specified)
                 0);
         wait_done(&w, 0);
         ck_assert_int_eq(w.results[0].code, 0);
-        (void)snprintf(line, sizeof(line), "%s /api/v1/namespaces/a/services?x=%%2F..\n", requests[_i].method);
+        (void)snprintf(
+                line, sizeof(line), "%s /api/v1/namespaces/a/services?x=%%2F..\n", requests[_i].method);
         ck_assert_str_eq(buf_str(&w.log), line);
         ck_assert_str_eq(buf_str(&w.last_body), requests[_i].body ? requests[_i].body : "");
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer s3cret\r\n"));
@@ -182,12 +183,13 @@ START_TEST(reused_handle_keeps_no_state)
                 w.status = responses[a].status;
                 w.headers = responses[a].headers;
                 w.body = responses[a].body;
-                ck_assert_int_eq(send_call(&w, n - 1,
-                                         (struct kube_call){ .method = requests[b].method,
-                                                 .path = "/x",
-                                                 .content_type = requests[b].type,
-                                                 .body = requests[b].body,
-                                                 .body_len = requests[b].body ? strlen(requests[b].body) : 0 }),
+                ck_assert_int_eq(
+                        send_call(&w, n - 1,
+                                (struct kube_call){ .method = requests[b].method,
+                                        .path = "/x",
+                                        .content_type = requests[b].type,
+                                        .body = requests[b].body,
+                                        .body_len = requests[b].body ? strlen(requests[b].body) : 0 }),
                         0);
                 wait_done(&w, n - 1);
                 ck_assert_int_eq(s->status, responses[a].status);

@@ -119,9 +119,10 @@ static const struct {
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },
                         .token = (char[]){ "t" },
-                        .impersonate_headers = (char[]){ "Impersonate-User: me@x\nImpersonate-Uid: 7\nImpersonate-Group: a\n"
-                                        "Impersonate-Group: b c\nImpersonate-Extra-example.org%2FRe%25: v\n"
-                                        "Impersonate-Extra-example.org%2FRe%25: w" } } },
+                        .impersonate_headers =
+                                (char[]){ "Impersonate-User: me@x\nImpersonate-Uid: 7\nImpersonate-Group: a\n"
+                                          "Impersonate-Group: b c\nImpersonate-Extra-example.org%2FRe%25: v\n"
+                                          "Impersonate-Extra-example.org%2FRe%25: w" } } },
         { "as nobody else", CONTEXTS CLUSTERS USER("token: t, as: '', as-groups: [a]"), 0, "",
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },

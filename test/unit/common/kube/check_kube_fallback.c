@@ -50,12 +50,14 @@ static void set_fallbacks(struct fallback_fixture *s, const char *hosts)
 
         for (; hosts[n]; n++)
                 ips[n] = (struct ip){ IP_V4, { 127, 0, 0, (uint8_t)(hosts[n] - '0') } };
-        kube_set_fallback_servers(s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_http_url(s->w.f), ':') + 1, NULL, 10));
+        kube_set_fallback_servers(
+                s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_http_url(s->w.f), ':') + 1, NULL, 10));
 }
 
 static bool service_has_connection(void *ctx)
 {
-        return poll(&(struct pollfd){ .fd = ((struct fallback_fixture *)ctx)->service, .events = POLLIN }, 1, 0) == 1;
+        return poll(&(struct pollfd){ .fd = ((struct fallback_fixture *)ctx)->service, .events = POLLIN }, 1,
+                       0) == 1;
 }
 
 static const struct {
@@ -81,7 +83,8 @@ START_TEST(refused_connection_tries_fallbacks_round_robin)
         for (unsigned i = 0; fallback_cases[_i].outcomes[i]; i++) {
                 get(&s.w, i, "/x");
                 wait_done(&s.w, i);
-                ck_assert_int_eq(s.w.results[i].code, fallback_cases[_i].outcomes[i] == '+' ? 0 : -ECONNREFUSED);
+                ck_assert_int_eq(
+                        s.w.results[i].code, fallback_cases[_i].outcomes[i] == '+' ? 0 : -ECONNREFUSED);
                 ck_assert(kube_reachable(s.w.k) == (fallback_cases[_i].outcomes[i] == '+'));
         }
         fallback_fixture_close(&s);

@@ -181,7 +181,8 @@ END_TEST
 
 static char *changing_file;
 
-static void handler_rotate_and_reject(void *ctx UNUSED, struct fake_conn *c, const struct fake_request *req UNUSED)
+static void handler_rotate_and_reject(
+        void *ctx UNUSED, struct fake_conn *c, const struct fake_request *req UNUSED)
 {
         static unsigned n;
         char text[16];
@@ -350,8 +351,8 @@ START_TEST(any_allocation_of_new_may_fail)
                 .token = (char[]){ "x" },
                 .tls_server_name = (char[]){ "kubernetes" } };
 
-        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free, alloc_fault_realloc,
-                                 fault_strdup, alloc_fault_calloc),
+        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free,
+                                 alloc_fault_realloc, fault_strdup, alloc_fault_calloc),
                 0);
         for (unsigned n = 0;; n++) {
                 struct kube *k = NULL;
@@ -387,8 +388,8 @@ START_TEST(any_allocation_of_a_request_may_fail)
 {
         unsigned n_failed = 0;
 
-        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free, alloc_fault_realloc,
-                                 fault_strdup, alloc_fault_calloc),
+        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free,
+                                 alloc_fault_realloc, fault_strdup, alloc_fault_calloc),
                 0);
         for (unsigned n = 0;; n++) {
                 const struct kube_limits limits = { .request_ms = 2000, .silence_ms = 300 };

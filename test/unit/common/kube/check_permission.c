@@ -57,7 +57,8 @@ START_TEST(revoked_permission_takes_ten_minutes)
         permission_note_granted(&r);
         ck_assert(!permission_note_denied(&r, 5000));
         ck_assert(!permission_note_denied(&r, 604999));
-        permission_note_inconclusive(&r); /* The gap is not counted, but the time accumulated so far is kept. */
+        permission_note_inconclusive(
+                &r); /* The gap is not counted, but the time accumulated so far is kept. */
         ck_assert(!permission_note_denied(&r, 700000));
         ck_assert(permission_note_denied(&r, 700001));
         permission_note_granted(&r);
@@ -92,7 +93,8 @@ static const struct {
 
 START_TEST(rbac_denial_is_recognized_by_message)
 {
-        ck_assert_msg(permission_is_rbac_denial(denials[_i].message) == denials[_i].is_rbac, "%s", denials[_i].message);
+        ck_assert_msg(permission_is_rbac_denial(denials[_i].message) == denials[_i].is_rbac, "%s",
+                denials[_i].message);
 }
 END_TEST
 

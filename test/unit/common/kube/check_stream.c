@@ -137,8 +137,8 @@ static void check_case(int i, size_t chunk)
         ck_assert_int_eq(stream_new(&s, cases[i].mode, cases[i].max, on_object, &seen), 0);
         r = write_in_chunks(s, cases[i].text, chunk);
         ck_assert_msg(r == cases[i].write_result, "%s by %zu: fed %d", cases[i].name, chunk, r);
-        ck_assert_msg(
-                stream_end(s) == cases[i].end_result, "%s by %zu: end %d", cases[i].name, chunk, stream_end(s));
+        ck_assert_msg(stream_end(s) == cases[i].end_result, "%s by %zu: end %d", cases[i].name, chunk,
+                stream_end(s));
         ck_assert_msg(strcmp(buf_str(&seen.text), cases[i].objects) == 0, "%s by %zu: %s", cases[i].name,
                 chunk, buf_str(&seen.text));
         metadata = stream_metadata(s, &len);

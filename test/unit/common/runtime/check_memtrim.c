@@ -12,7 +12,8 @@ START_TEST(trim_is_due_after_growth_stops)
         static const struct {
                 uint64_t resident;
                 bool due;
-        } samples[] = { { 10 * MIB, false }, { 11 * MIB, false }, /* Memory is still growing during startup. */
+        } samples[] = { { 10 * MIB, false },
+                { 11 * MIB, false }, /* Memory is still growing during startup. */
                 { 11 * MIB + MIB / 16, true }, /* The first quiet check always trims. */
                 { 7 * MIB, false }, /* The size after the trim becomes the baseline. */
                 /* Too little growth above the baseline. */
@@ -74,7 +75,9 @@ START_TEST(timer_runs_periodically)
         memtrim_start(&t, &loop, count_calls, &n);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_NOWAIT), 0); /* The timer does not keep the loop alive. */
         ck_assert_int_eq(uv_timer_init(&loop, &work), 0);
-        ck_assert_int_eq(uv_timer_start(&work, on_timer_noop, 5 * MEMTRIM_INTERVAL_MS + MEMTRIM_INTERVAL_MS / 2, 0), 0);
+        ck_assert_int_eq(
+                uv_timer_start(&work, on_timer_noop, 5 * MEMTRIM_INTERVAL_MS + MEMTRIM_INTERVAL_MS / 2, 0),
+                0);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(n, 5);
         uv_close((uv_handle_t *)&work, NULL);

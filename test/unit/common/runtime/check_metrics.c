@@ -101,7 +101,8 @@ START_TEST(sorts_families_and_series)
 
         ck_assert_int_eq(metrics_new(&m), 0);
         b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two_labels, NULL, 0);
-        ck_assert_ptr_nonnull(metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one_label, NULL, 0));
+        ck_assert_ptr_nonnull(
+                metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one_label, NULL, 0));
         a = metrics_family(m, METRIC_COUNTER, "metallb_a", "First.", NULL, NULL, 0);
         series_set(metrics_with(b, "n2", "192.0.2.1"), 3);
         series_set(metrics_with(b, "n1", "192.0.2.2"), 2);
@@ -125,7 +126,8 @@ START_TEST(histogram_is_cumulative)
         struct series *s;
 
         ck_assert_int_eq(metrics_new(&m), 0);
-        s = metrics_with(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds)), "p");
+        s = metrics_with(
+                metrics_family(m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds)), "p");
         for (size_t i = 0; i < ARRAY_LEN(seen); i++)
                 series_observe(s, seen[i]);
         series_add(s, 5);

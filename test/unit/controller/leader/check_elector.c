@@ -155,8 +155,8 @@ START_TEST(leads_then_hands_over)
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert_str_eq(elector_status_text(s.a), "leading");
         ck_assert(elector_may_write(s.a, 5000) && !elector_may_write(s.a, 12000));
-        ck_assert_str_eq(
-                json_str_at(fake_cluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME), "spec.holderIdentity", ""),
+        ck_assert_str_eq(json_str_at(fake_cluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME),
+                                 "spec.holderIdentity", ""),
                 "pod-a");
         s.b = start_elector(&s, "pod-b", on_b);
         ck_assert(fake_run_until(&s.loop, b_is_standby, &s));
@@ -515,7 +515,8 @@ END_TEST
 
 START_TEST(leader_closes_at_every_step)
 {
-        static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403 };
+        static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
+                FAKE_CLUSTER_LOSE_RESPONSE, 403 };
 
         for (int steps = 0; steps < 25; steps++) {
                 struct fixture s;
@@ -573,7 +574,8 @@ static const struct {
         { "deployment refused for a moment", "controller", 403, 4, "GET", "deployments", "dep-uid" },
         { "a bad start", "controller", 503, 2, NULL, NULL, "dep-uid" },
         { "cut while creating", "controller", FAKE_CLUSTER_RESET, 1, "POST", "secrets", "dep-uid" },
-        { "made, but the answer was lost", "controller", FAKE_CLUSTER_LOSE_RESPONSE, 1, "POST", "secrets", "dep-uid" },
+        { "made, but the answer was lost", "controller", FAKE_CLUSTER_LOSE_RESPONSE, 1, "POST", "secrets",
+                "dep-uid" },
 };
 
 START_TEST(creates_secret)

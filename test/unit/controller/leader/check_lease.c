@@ -184,7 +184,8 @@ START_TEST(acquires_existing_lease_when_allowed)
         char text[256];
 
         (void)snprintf(text, sizeof(text), "{\"metadata\":{\"name\":\"l\",\"resourceVersion\":\"7\"}%s%s}",
-                existing_lease_cases[_i].lease ? ",\"spec\":" : "", existing_lease_cases[_i].lease ? existing_lease_cases[_i].lease : "");
+                existing_lease_cases[_i].lease ? ",\"spec\":" : "",
+                existing_lease_cases[_i].lease ? existing_lease_cases[_i].lease : "");
         ck_assert_int_eq(json_parse(&s.lease, text, strlen(text)), 0);
         start(&l, existing_lease_cases[_i].identity, 0);
         ck_assert_uint_eq(run(&l, &s, 0, 100000), existing_lease_cases[_i].want_ms);
@@ -412,7 +413,8 @@ struct sim_request { /* One request in flight. */
 struct process {
         struct lease l;
         struct sim_request f;
-        struct sim_request late; /* A write that has timed out at the client but will still reach the server. */
+        struct sim_request
+                late; /* A write that has timed out at the client but will still reach the server. */
         uint64_t down_until_ms;
         uint64_t timeout_ms;
 };
@@ -553,7 +555,8 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, init_validates, 0, (int)ARRAY_LEN(init_cases));
         tcase_add_test(tc, creates_missing_lease);
         tcase_add_test(tc, renews_once_per_interval);
-        tcase_add_loop_test(tc, acquires_existing_lease_when_allowed, 0, (int)ARRAY_LEN(existing_lease_cases));
+        tcase_add_loop_test(
+                tc, acquires_existing_lease_when_allowed, 0, (int)ARRAY_LEN(existing_lease_cases));
         tcase_add_test(tc, takes_over_only_after_holder_stops);
         tcase_add_test(tc, release_hands_over_at_once);
         tcase_add_test(tc, duplicate_identity_takes_over_once);

@@ -23,7 +23,8 @@ struct server {
         int rv;
         enum role role;
         bool lacks_confstate_crd; /* The installed CRDs predate ConfigurationState. */
-        unsigned lease_denial_percent; /* Percentage of Lease requests that are denied although the role allows them. */
+        unsigned
+                lease_denial_percent; /* Percentage of Lease requests that are denied although the role allows them. */
         struct rng rng;
         unsigned n_denied, n_state_writes;
 };
@@ -48,7 +49,8 @@ struct process {
 struct sim {
         struct server s;
         struct process p[N];
-        unsigned fault_percent; /* Percentage of requests that are lost, and likewise of requests that are slow. */
+        unsigned
+                fault_percent; /* Percentage of requests that are lost, and likewise of requests that are slow. */
         uint64_t now_ms;
         int leader; /* Index of the leading process, or -1. */
         uint64_t led_ms;
@@ -110,7 +112,8 @@ static cJSON *list_of(const cJSON *o)
 static bool is_denied(struct server *s, enum leader_lock_target on)
 {
         switch (s->role) {
-        case ROLE_METALLB_C: return on == LEADER_LOCK_ON_LEASE && rng_below(&s->rng, 100) < s->lease_denial_percent;
+        case ROLE_METALLB_C:
+                return on == LEADER_LOCK_ON_LEASE && rng_below(&s->rng, 100) < s->lease_denial_percent;
         case ROLE_UPSTREAM: return on == LEADER_LOCK_ON_LEASE;
         case ROLE_UPSTREAM_0_14: return on != LEADER_LOCK_ON_POOLS;
         case ROLE_NONE: break;
@@ -211,7 +214,8 @@ static void request_begin(struct sim *w, struct process *p)
         p->f = (struct sim_request){ .active = true,
                 .op = op,
                 .body = op.action == LEASE_READ ? NULL : buf_take(&body),
-                .apply_ms = rng_below(rng, 100) < w->fault_percent ? UINT64_MAX : t + rng_below(rng, slow ? 20000 : 50),
+                .apply_ms = rng_below(rng, 100) < w->fault_percent ? UINT64_MAX
+                                                                   : t + rng_below(rng, slow ? 20000 : 50),
                 .timeout_ms = t + (op.action == LEASE_READ ? 3000 : 4500) };
         p->f.answer_ms = p->f.apply_ms == UINT64_MAX || rng_below(rng, 100) < w->fault_percent
                 ? UINT64_MAX
@@ -224,8 +228,8 @@ static void request_end(struct process *p, uint64_t now_ms)
 
         if (!is_answered && p->f.timeout_ms > now_ms)
                 return;
-        leader_lock_handle_result(&p->l, p->f.op, is_answered ? p->f.result : LEASE_FAILED, is_answered ? p->f.json : NULL,
-                now_ms);
+        leader_lock_handle_result(&p->l, p->f.op, is_answered ? p->f.result : LEASE_FAILED,
+                is_answered ? p->f.json : NULL, now_ms);
         if (!p->f.applied && p->f.body && p->f.apply_ms != UINT64_MAX) {
                 /* The write has timed out at the client but will still reach the server. */
                 request_drop(&p->late);
@@ -340,8 +344,8 @@ START_TEST(single_process_picks_expected_lock)
         w.s.lacks_confstate_crd = start_cases[_i].lacks_confstate_crd;
         start(&w, 0, "a");
         took_ms = run(&w, 0, 300000);
-        ck_assert_msg(took_ms >= start_cases[_i].least_ms && took_ms <= start_cases[_i].most_ms, "%s: %" PRIu64,
-                start_cases[_i].name, took_ms);
+        ck_assert_msg(took_ms >= start_cases[_i].least_ms && took_ms <= start_cases[_i].most_ms,
+                "%s: %" PRIu64, start_cases[_i].name, took_ms);
         ck_assert_int_eq(w.p[0].l.uses_annotation, start_cases[_i].uses_annotation);
         ck_assert_int_eq(w.p[0].l.lockless, start_cases[_i].lockless);
         if (start_cases[_i].role != ROLE_NONE) {
@@ -391,7 +395,8 @@ START_TEST(one_of_two_processes_leads)
         leader_lock_release(&w.p[0].l);
         ck_assert_uint_le(run(&w, 1, 60000), 2000);
         kill_process(&w, 0, UINT64_MAX);
-        modify_confstate(&w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
+        modify_confstate(
+                &w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
         w.led_ms = 0;
         (void)run(&w, -1, 60000);
         ck_assert_uint_eq(w.led_ms, 60000);
@@ -473,8 +478,8 @@ static bool has_owner(const struct sim *w)
         bool found = false;
 
         for (int i = 0; i < N; i++)
-                found |=
-                        w->now_ms >= w->p[i].down_until_ms && (w->p[i].l.annotation.held || w->p[i].l.lease.held);
+                found |= w->now_ms >= w->p[i].down_until_ms &&
+                        (w->p[i].l.annotation.held || w->p[i].l.lease.held);
         return found;
 }
 

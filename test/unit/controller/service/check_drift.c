@@ -42,7 +42,8 @@ START_TEST(plan_hash_covers_only_resulting_content)
         const struct plan a = { .ingress = in, .n_ingress = 1, .pool = "p", .condition = &yes };
         struct plan b = a;
 
-        b.needs_write = b.ingress_differs = true; /* The previous state of the object must not affect the hash. */
+        b.needs_write = b.ingress_differs =
+                true; /* The previous state of the object must not affect the hash. */
         ck_assert(drift_hash_plan(&a, &keep) == drift_hash_plan(&b, &keep));
         ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&a, &set));
         b.ingress = &in[1];
@@ -78,8 +79,8 @@ START_TEST(only_reverts_count_as_conflict)
         struct drift_tracker f = { 0 };
 
         for (int i = 0; i < 10; i++)
-                ck_assert_uint_eq(
-                        check_and_record_write(&f, i % 2 ? "10.0.0.1" : "10.0.0.2", i % 2 ? HAS("10.0.0.2") : HAS("10.0.0.1")),
+                ck_assert_uint_eq(check_and_record_write(&f, i % 2 ? "10.0.0.1" : "10.0.0.2",
+                                          i % 2 ? HAS("10.0.0.2") : HAS("10.0.0.1")),
                         0);
         ck_assert(!drift_is_conflict(&f));
         for (unsigned i = 0; i < 10; i++)

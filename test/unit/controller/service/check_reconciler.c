@@ -72,8 +72,9 @@ struct rejection_case {
         const char *message;
 };
 
-static const struct rejection_case rejection_cases[] = { { FAKE_CLUSTER_POLICY_403, "ValidatingAdmissionPolicy 'p'" },
-        { 403, "cannot" } };
+static const struct rejection_case rejection_cases[] = {
+        { FAKE_CLUSTER_POLICY_403, "ValidatingAdmissionPolicy 'p'" }, { 403, "cannot" }
+};
 
 static void count_rejection_events(void *ctx, const char *resource, cJSON *object)
 {
@@ -214,7 +215,8 @@ END_TEST
 
 static const char *pool_of_s0(const struct controller_fixture *s)
 {
-        const cJSON *annotations = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations");
+        const cJSON *annotations =
+                json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations");
 
         return cJSON_GetStringValue(
                 cJSON_GetObjectItemCaseSensitive(annotations, "metallb.io/ip-allocated-from-pool"));
@@ -254,7 +256,8 @@ static void assert_ip_unchanged(void *ctx, const char *resource, cJSON *object)
 
 static const char *validity_of(const struct controller_fixture *s, const char *pool, const char *field)
 {
-        return condition_field(fake_cluster_get(s->api, "ipaddresspools", "lb", pool), "metallb.io/Valid", field);
+        return condition_field(
+                fake_cluster_get(s->api, "ipaddresspools", "lb", pool), "metallb.io/Valid", field);
 }
 
 /* Renames a pool as `helm upgrade` does: the new pool is created before the old one is deleted. */
@@ -286,7 +289,8 @@ START_TEST(pool_rename_by_create_then_delete_keeps_ip)
 }
 END_TEST
 
-static void put_one(struct controller_fixture *s, const char *name, const char *type, const char *requested_ip, const char *status_ip)
+static void put_one(struct controller_fixture *s, const char *name, const char *type,
+        const char *requested_ip, const char *status_ip)
 {
         char text[640];
 
@@ -328,8 +332,8 @@ START_TEST(ip_stuck_in_status_is_not_reused)
         fake_run_for(&s.loop, 60000);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_str_eq(service_ip(&s, "s1"), "");
-        ck_assert_msg(
-                strstr(condition_message_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0") != NULL,
+        ck_assert_msg(strstr(condition_message_of(&s, "s1"),
+                              "10.0.0.10 still stands in the status of Service d/s0") != NULL,
                 "s1: %s", condition_message_of(&s, "s1"));
         s.faults_left = 0;
         if (is_deleted)
@@ -779,8 +783,8 @@ START_TEST(ip_of_other_class_is_not_allocated)
                 fake_run_for(&s.loop, 60000);
                 ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
                 ck_assert_str_eq(service_ip(&s, "s1"), "");
-                ck_assert_ptr_nonnull(
-                        strstr(condition_message_of(&s, "s1"), "10.0.0.10 still stands in the status of Service d/s0"));
+                ck_assert_ptr_nonnull(strstr(condition_message_of(&s, "s1"),
+                        "10.0.0.10 still stands in the status of Service d/s0"));
                 controller_fixture_restart(&s);
         }
         fake_run_for(&s.loop, 1000);

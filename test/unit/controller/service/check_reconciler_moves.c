@@ -18,8 +18,8 @@ static const char *condition_message_of(const struct controller_fixture *s, cons
 }
 
 /* Updates the Service as a user would, keeping its status. */
-static void put(
-        struct controller_fixture *s, const char *name, const char *annotation, const char *value, const char *spec)
+static void put(struct controller_fixture *s, const char *name, const char *annotation, const char *value,
+        const char *spec)
 {
         const cJSON *status = json_at(fake_cluster_get(s->api, "services", "d", name), "status");
         char *kept = status ? cJSON_PrintUnformatted(status) : NULL, text[2048];
@@ -178,7 +178,8 @@ START_TEST(pending_release_is_not_reported_as_failure)
         size_t n_events;
 
         controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", release_cases[_i].is_explicit ? "10.0.0.10-10.0.0.20" : "10.0.0.10/32");
+        controller_fixture_put_pool(
+                &s, "p", release_cases[_i].is_explicit ? "10.0.0.10-10.0.0.20" : "10.0.0.10/32");
         put_requesting_ip(&s, "s0", "10.0.0.10");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
@@ -197,7 +198,8 @@ START_TEST(pending_release_is_not_reported_as_failure)
         fake_run_for(&s.loop, s.fault ? release_cases[_i].silent_ms : 1000);
         if (!s.fault) {
                 ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
-                ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events + 1 + release_cases[_i].is_explicit);
+                ck_assert_uint_eq(
+                        fake_cluster_count(s.api, "events"), n_events + 1 + release_cases[_i].is_explicit);
         } else {
                 ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events);
                 fake_run_for(&s.loop, 2000);
@@ -255,7 +257,8 @@ static int inject_late_write(void *ctx, const struct fake_cluster_request *q)
         if (s->faults_left == 0 || strcmp(q->method, "PATCH") != 0 || strcmp(q->resource, "services") != 0)
                 return FAKE_CLUSTER_NONE;
         s->faults_left = 0;
-        has_request = json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
+        has_request =
+                json_at(fake_cluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
         controller_fixture_put_service(s, "s0", "LoadBalancer", status);
         if (has_request)
                 put_requesting_ip(s, "s0", "10.0.0.12"); /* This keeps the status. */
@@ -327,8 +330,7 @@ static Suite *suite(void)
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, unsatisfiable_request_ends_swap, 0, (int)ARRAY_LEN(edits));
-        tcase_add_loop_test(
-                tc, pending_release_is_not_reported_as_failure, 0, (int)ARRAY_LEN(release_cases));
+        tcase_add_loop_test(tc, pending_release_is_not_reported_as_failure, 0, (int)ARRAY_LEN(release_cases));
         tcase_add_test(tc, blocked_service_reacts_to_user_edit);
         tcase_add_test(tc, service_replaces_another_on_shared_ip);
         tcase_add_test(tc, duplicate_external_ips_cause_no_loop);

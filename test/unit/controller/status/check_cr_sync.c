@@ -47,8 +47,8 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
 
         if (!extended || pool_of(o)->assigned4 == w->desired)
                 return false;
-        buf_addf(body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"status\":{\"assignedIPv4\":%d}}", o->resource_version,
-                (int)w->desired);
+        buf_addf(body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"status\":{\"assignedIPv4\":%d}}",
+                o->resource_version, (int)w->desired);
         return true;
 }
 
@@ -99,7 +99,8 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 
         bool is_write = strcmp(q->method, "GET") != 0 && strcmp(q->resource, "ipaddresspools") == 0;
 
-        return is_write && (!w->fault_name || strcmp(q->name, w->fault_name) == 0) ? w->write_fault : FAKE_CLUSTER_NONE;
+        return is_write && (!w->fault_name || strcmp(q->name, w->fault_name) == 0) ? w->write_fault
+                                                                                   : FAKE_CLUSTER_NONE;
 }
 
 static void fixture_open(struct fixture *w, unsigned retry_ms)
@@ -206,8 +207,8 @@ START_TEST(repeated_drift_is_rate_limited)
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         ck_assert_uint_ge(uv_now(&w.loop) - reverted_ms, 2400);
         fake_run_for(&w.loop, 300);
-        ck_assert_int_eq(
-                json_at(fake_cluster_get(w.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")->valueint,
+        ck_assert_int_eq(json_at(fake_cluster_get(w.api, "ipaddresspools", "lb", "p"), "status.assignedIPv4")
+                                 ->valueint,
                 1);
         fixture_close(&w);
 }
@@ -323,7 +324,8 @@ START_TEST(only_persistent_denial_is_logged)
 }
 END_TEST
 
-static const int denials[] = { FAKE_CLUSTER_WEBHOOK_403, FAKE_CLUSTER_POLICY_403, FAKE_CLUSTER_POLICY_422, FAKE_CLUSTER_SCHEMA_422 };
+static const int denials[] = { FAKE_CLUSTER_WEBHOOK_403, FAKE_CLUSTER_POLICY_403, FAKE_CLUSTER_POLICY_422,
+        FAKE_CLUSTER_SCHEMA_422 };
 
 /* An admission webhook, a policy or an invalid spec blocks the writes to one object. An event is recorded on
  * that object, and other objects are written as usual. */

@@ -46,8 +46,8 @@ static const struct {
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":null}},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":null},\"conditions\":[{\"$patch\":\"delete\",\"type\":"
                 "\"metallb.io/IPAllocated\"}]}}" },
-        { "addresses with all their fields", { .ingress_differs = true, .ingress = full_ingress, .n_ingress = 3 },
-                NULL,
+        { "addresses with all their fields",
+                { .ingress_differs = true, .ingress = full_ingress, .n_ingress = 3 }, NULL,
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"loadBalancer\":{\"ingress\":["
                 "{\"ip\":\"10.0.0.1\",\"ipMode\":\"VIP\"},{\"ip\":\"fd00::1\",\"hostname\":\"a.example\",\"ipMode\":"
                 "\"Proxy\",\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]},{\"hostname\":\"only.example\"}]}}}" },
@@ -57,12 +57,13 @@ static const struct {
         { OLD_ANNOTATION, { .pool_differs = true, .pool = "p" }, NULL,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":"
                 "\"p\",\"metallb.universe.tf/ip-allocated-from-pool\":null}}}" },
-        { "condition alone, same status: the time stays", { .condition_differs = true, .condition = &pool_full_condition },
-                "False",
+        { "condition alone, same status: the time stays",
+                { .condition_differs = true, .condition = &pool_full_condition }, "False",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
                 "\"metallb.io/IPAllocated\",\"status\":\"False\",\"reason\":\"PoolFull\",\"message\":\"a\\\\b\","
                 "\"lastTransitionTime\":\"2001-09-09T01:46:40Z\"}]}}" },
-        { "condition alone, other status", { .condition_differs = true, .condition = &pool_full_condition }, "True",
+        { "condition alone, other status", { .condition_differs = true, .condition = &pool_full_condition },
+                "True",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
                 "\"metallb.io/IPAllocated\",\"status\":\"False\",\"reason\":\"PoolFull\",\"message\":\"a\\\\b\","
                 "\"lastTransitionTime\":\"2025-11-22T01:46:40Z\"}]}}" },
@@ -75,7 +76,8 @@ START_TEST(builds_service_patches)
         struct condition old = { PLAN_CONDITION, service_cases[_i].old_status, "R", "m", 0, 1000000000 };
         struct kv old_annotation = { PLAN_OLD_POOL_ANNOTATION, "q" };
         bool has_old_annotation = strcmp(service_cases[_i].name, OLD_ANNOTATION) == 0;
-        struct service s = { .meta = { .resource_version = "77", .annotations = { &old_annotation, has_old_annotation ? 1 : 0 } },
+        struct service s = { .meta = { .resource_version = "77",
+                                     .annotations = { &old_annotation, has_old_annotation ? 1 : 0 } },
                 .conditions = { &old, service_cases[_i].old_status ? 1 : 0 } };
 
         patch_service(&out, &s, &service_cases[_i].plan, NULL, NOW_S);
@@ -133,8 +135,10 @@ END_TEST
 
 static const struct patch_condition valid_conditions[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
         { PATCH_CONDITION_ADVERTISED, false, "NotAdvertised", "by nobody" } };
-static const struct patch_condition invalid_conditions[] = { { PATCH_CONDITION_VALID, false, "Overlap", "overlaps" } };
-static const struct patch_pool_status extended_status = { COUNTS(3, 1, 5, 9007199254740991, 2, 0), true, valid_conditions, 1 };
+static const struct patch_condition invalid_conditions[] = { { PATCH_CONDITION_VALID, false, "Overlap",
+        "overlaps" } };
+static const struct patch_pool_status extended_status = { COUNTS(3, 1, 5, 9007199254740991, 2, 0), true,
+        valid_conditions, 1 };
 
 static struct condition pool_conditions[] = {
         { "other/Writer", "True", "X", "kept", 4, 1000000000 },
@@ -147,7 +151,8 @@ static const struct {
         struct patch_pool_status want;
         bool differs;
 } pool_cases[] = {
-        { "never written", { .has_status = false }, { COUNTS(0, 0, 0, 0, 0, 0), false, valid_conditions, 1 }, true },
+        { "never written", { .has_status = false }, { COUNTS(0, 0, 0, 0, 0, 0), false, valid_conditions, 1 },
+                true },
         { "equal, old CRD", { .has_status = true, .assigned4 = 1, .available4 = 2 },
                 { COUNTS(1, 0, 2, 0, 9, 9), false, valid_conditions, 1 }, false },
         { "equal counters, but no condition", { .has_status = true, .assigned4 = 1, .available4 = 2 },
@@ -191,8 +196,8 @@ static const struct {
 
 START_TEST(compares_pool_statuses)
 {
-        ck_assert_msg(
-                patch_pool_status_differs(&pool_cases[_i].pool, &pool_cases[_i].want) == pool_cases[_i].differs,
+        ck_assert_msg(patch_pool_status_differs(&pool_cases[_i].pool, &pool_cases[_i].want) ==
+                        pool_cases[_i].differs,
                 "%s", pool_cases[_i].name);
 }
 END_TEST
@@ -200,7 +205,8 @@ END_TEST
 START_TEST(builds_pool_patches)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct pool p = { .meta = { .resource_version = "9", .generation = 5 }, .conditions = { pool_conditions, 2 } };
+        struct pool p = { .meta = { .resource_version = "9", .generation = 5 },
+                .conditions = { pool_conditions, 2 } };
         struct patch_pool_status want = extended_status;
 
         patch_pool(&out, &p, &want, NOW_S);
@@ -225,13 +231,14 @@ END_TEST
 START_TEST(builds_advertisement_patches)
 {
         static struct condition current[] = { { PATCH_CONDITION_EFFECTIVE, "True", "Effective", "old", 6,
-                                                    1000000000 },
+                                                      1000000000 },
                 { PATCH_CONDITION_VALID, "False", "InvalidSpec", "x", 6, 1000000000 },
                 { "other/Writer", "Unknown", "X", "kept", 4, 1000000000 } };
         static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
                 { PATCH_CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 }, .conditions = { current, 3 } };
+        struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 },
+                .conditions = { current, 3 } };
 
         ck_assert(patch_conditions_differ(&l.conditions, l.meta.generation, want, 2));
         patch_l2adv(&out, &l, want, 2, NOW_S);

@@ -297,7 +297,8 @@ static bool has_address(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
-        return json_at(fake_cluster_get(s->api, "services", "d", s->want_name), "status.loadBalancer") != NULL;
+        return json_at(fake_cluster_get(s->api, "services", "d", s->want_name), "status.loadBalancer") !=
+                NULL;
 }
 
 /* The deadline also holds for a Service that is created just after other Services were diagnosed. */
@@ -539,7 +540,8 @@ START_TEST(grace_period_extends_during_mass_takeover)
 
         setup(&s);
         put_node(&s, "n1", "True");
-        put_node_report(&s, "n1", "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
+        put_node_report(
+                &s, "n1", "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
         put_l2adv(&s, "a", "p");
         put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
@@ -648,8 +650,8 @@ START_TEST(diagnoses_run_in_short_batches)
         fake_run_for(&s.loop, 10000);
         for (int i = 0; i < SERVICES; i++) {
                 (void)snprintf(text, sizeof(text), "s%d", i);
-                ck_assert_msg(condition_field(fake_cluster_get(s.api, "services", "d", text), ANNOUNCED_CONDITION,
-                                      "reason")[0] != '\0',
+                ck_assert_msg(condition_field(fake_cluster_get(s.api, "services", "d", text),
+                                      ANNOUNCED_CONDITION, "reason")[0] != '\0',
                         "%s", text);
         }
         /* Typically 130 ms; about 510 ms without batching. */
@@ -721,7 +723,8 @@ static Suite *suite(void)
         tcase_add_test(tc, no_condition_while_speakers_start);
         tcase_add_test(tc, missing_speaker_pods_are_reported);
         tcase_add_test(tc, no_condition_for_speaker_without_reports);
-        tcase_add_loop_test(tc, condition_is_removed_if_l2statuses_are_unreadable, 0, (int)ARRAY_LEN(list_errors));
+        tcase_add_loop_test(
+                tc, condition_is_removed_if_l2statuses_are_unreadable, 0, (int)ARRAY_LEN(list_errors));
         tcase_add_test(tc, transient_denial_keeps_condition);
         tcase_add_test(tc, other_load_balancer_class_is_ignored);
         tcase_add_loop_test(tc, endpointslice_outage_keeps_reason, 0, 3);

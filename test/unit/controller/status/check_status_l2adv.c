@@ -12,7 +12,8 @@
 
 static int generation; /* metadata.generation, incremented by every put(). */
 
-static void put(struct controller_fixture *s, const char *resource, const char *name, const char *labels, const char *spec)
+static void put(struct controller_fixture *s, const char *resource, const char *name, const char *labels,
+        const char *spec)
 {
         char text[1024];
 
@@ -40,8 +41,8 @@ static bool has_expected_reason(void *ctx)
         return o && strcmp(condition_field(o, w->type, "reason"), w->reason) == 0;
 }
 
-static void wait_for(
-        struct controller_fixture *s, const char *resource, const char *name, const char *type, const char *reason)
+static void wait_for(struct controller_fixture *s, const char *resource, const char *name, const char *type,
+        const char *reason)
 {
         struct expected_condition w = { s, resource, name, type, reason };
 
@@ -369,8 +370,8 @@ START_TEST(legacy_crds_and_roles_cause_few_writes)
         writes = fake_cluster_requests(s.api, "PATCH", "l2advertisements/status");
         ck_assert_msg(writes <= 1 + legacy_cases[_i].writes, "%s: %u writes", legacy_cases[_i].name, writes);
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
-        ck_assert_msg(
-                fake_run_until(&s.loop, pool_has_one_assigned, &s), "%s: the counters stand still", legacy_cases[_i].name);
+        ck_assert_msg(fake_run_until(&s.loop, pool_has_one_assigned, &s), "%s: the counters stand still",
+                legacy_cases[_i].name);
         controller_fixture_fini(&s);
 }
 END_TEST

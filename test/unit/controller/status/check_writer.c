@@ -191,8 +191,8 @@ static const struct {
         { "an admission webhook is down", "a", NULL, 500, 1, NULL, WRITER_DONE, true, 2, 0 },
         { "token ran out", "a", NULL, 401, 1, NULL, WRITER_DONE, true, 2, 0 },
         { "cut", "a", NULL, FAKE_CLUSTER_RESET, 2, NULL, WRITER_DONE, true, 3, 0 },
-        { "carried out, but the answer was lost", "a", NULL, FAKE_CLUSTER_LOSE_RESPONSE, 1, "PATCH", WRITER_CONFLICT,
-                true, 2, 0 },
+        { "carried out, but the answer was lost", "a", NULL, FAKE_CLUSTER_LOSE_RESPONSE, 1, "PATCH",
+                WRITER_CONFLICT, true, 2, 0 },
         { "no right to patch", "a", NULL, 403, 1, "PATCH", WRITER_DONE, true, 1, 1 },
         { "no right at all", "a", NULL, 403, 9, NULL, WRITER_REJECTED, false, 1, 0 },
         { "a webhook denies it", "a", NULL, FAKE_CLUSTER_WEBHOOK_403, 1, NULL, WRITER_REJECTED, false, 1, 0 },
@@ -215,8 +215,8 @@ START_TEST(result_matches_server_state)
         else
                 (void)send_job(&s, "a");
         ck_assert_msg(fake_run_until(&s.loop, any_job_done, &s), "%s: no answer", result_cases[_i].name);
-        ck_assert_msg(
-                s.n[result_cases[_i].want] == 1 && s.n_responses == 1, "%s: other answer", result_cases[_i].name);
+        ck_assert_msg(s.n[result_cases[_i].want] == 1 && s.n_responses == 1, "%s: other answer",
+                result_cases[_i].name);
         ck_assert_msg(is_written(&s, "a") == result_cases[_i].written, "%s", result_cases[_i].name);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), result_cases[_i].patches);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", "services/status"), result_cases[_i].puts);
@@ -491,7 +491,8 @@ START_TEST(stop_lets_in_flight_jobs_finish)
 }
 END_TEST
 
-static const int close_faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE, FAKE_CLUSTER_LOSE_RESPONSE, 403, 500, 503 };
+static const int close_faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
+        FAKE_CLUSTER_LOSE_RESPONSE, 403, 500, 503 };
 
 /* Closes the writer after 0 to 29 loop iterations, to cover every state that the jobs can be in. */
 START_TEST(closes_at_every_step)

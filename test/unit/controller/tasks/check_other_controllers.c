@@ -34,7 +34,9 @@ static int deny_pods(void *ctx, const struct fake_cluster_request *q)
 static void setup(struct fixture *r, unsigned denials)
 {
         struct kube_conf conf = { .server = NULL };
-        struct other_controllers_conf task_conf = { .ns = "lb", .pod = "ours", .uid = "", .initial_delay_ms = 10 };
+        struct other_controllers_conf task_conf = {
+                .ns = "lb", .pod = "ours", .uid = "", .initial_delay_ms = 10
+        };
 
         *r = (struct fixture){ .denials = denials };
         ck_assert_int_eq(log_set_level("none"), 0);

@@ -125,8 +125,8 @@ START_TEST(renewal_follows_validity_period)
         struct cert_result v;
 
         v = validate_at(&initial, time_cases[_i].now_s);
-        ck_assert_msg(v.renewal == time_cases[_i].renewal && v.is_usable == time_cases[_i].usable, "%s: %d %d (%s)",
-                time_cases[_i].name, v.renewal, v.is_usable, v.reason);
+        ck_assert_msg(v.renewal == time_cases[_i].renewal && v.is_usable == time_cases[_i].usable,
+                "%s: %d %d (%s)", time_cases[_i].name, v.renewal, v.is_usable, v.reason);
         ck_assert_int_eq(v.not_after_s, NOW + YEAR);
         if (v.renewal == CERT_RENEW_NONE)
                 ck_assert_int_eq(v.renew_at_s, NOW + YEAR * 3 / 4);
@@ -152,22 +152,26 @@ START_TEST(invalid_sets_require_renewal)
                         { "nothing", CERT_SET_INIT, CERT_RENEW_ALL, false },
                         { "empty texts", { empty, empty, empty, empty }, CERT_RENEW_ALL, false },
                         { "rubbish", { garbage, garbage, garbage, garbage }, CERT_RENEW_ALL, false },
-                        { "no CA key", { initial.ca_crt, NULL, initial.tls_crt, initial.tls_key }, CERT_RENEW_ALL, true },
+                        { "no CA key", { initial.ca_crt, NULL, initial.tls_crt, initial.tls_key },
+                                CERT_RENEW_ALL, true },
                         { "other CA key", { initial.ca_crt, other.ca_key, initial.tls_crt, initial.tls_key },
                                 CERT_RENEW_ALL, true },
                         { "no leaf", { initial.ca_crt, initial.ca_key, NULL, NULL }, CERT_RENEW_LEAF, false },
-                        { "no leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, NULL }, CERT_RENEW_LEAF,
-                                false },
-                        { "other leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, other.tls_key },
+                        { "no leaf key", { initial.ca_crt, initial.ca_key, initial.tls_crt, NULL },
                                 CERT_RENEW_LEAF, false },
-                        { "cut leaf", { initial.ca_crt, initial.ca_key, truncated, initial.tls_key }, CERT_RENEW_LEAF, false },
+                        { "other leaf key",
+                                { initial.ca_crt, initial.ca_key, initial.tls_crt, other.tls_key },
+                                CERT_RENEW_LEAF, false },
+                        { "cut leaf", { initial.ca_crt, initial.ca_key, truncated, initial.tls_key },
+                                CERT_RENEW_LEAF, false },
                         { "other name", other, CERT_RENEW_LEAF, false },
-                        { "other CA", { other.ca_crt, other.ca_key, initial.tls_crt, initial.tls_key }, CERT_RENEW_LEAF,
-                                false },
-                        { "leaf as CA", { initial.tls_crt, initial.tls_key, initial.tls_crt, initial.tls_key },
+                        { "other CA", { other.ca_crt, other.ca_key, initial.tls_crt, initial.tls_key },
+                                CERT_RENEW_LEAF, false },
+                        { "leaf as CA",
+                                { initial.tls_crt, initial.tls_key, initial.tls_crt, initial.tls_key },
                                 CERT_RENEW_ALL, false },
-                        { "CA as leaf", { initial.ca_crt, initial.ca_key, initial.ca_crt, initial.ca_key }, CERT_RENEW_LEAF,
-                                false },
+                        { "CA as leaf", { initial.ca_crt, initial.ca_key, initial.ca_crt, initial.ca_key },
+                                CERT_RENEW_LEAF, false },
                 };
                 for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                         struct cert_result v = validate_at(&rows[i].s, NOW);
@@ -213,8 +217,8 @@ START_TEST(supports_second_dns_name)
 
                 (void)snprintf(t.alt_dns, sizeof(t.alt_dns), "%s", rows[i].alt_dns);
                 cert_validate(&v, &initial, &t);
-                ck_assert_msg(v.renewal == rows[i].renewal && v.is_usable == (v.renewal == CERT_RENEW_NONE), "%s: %s",
-                        t.alt_dns, v.reason);
+                ck_assert_msg(v.renewal == rows[i].renewal && v.is_usable == (v.renewal == CERT_RENEW_NONE),
+                        "%s: %s", t.alt_dns, v.reason);
                 ck_assert_int_eq(cert_generate(&s, &initial, CERT_RENEW_LEAF, &t, 7), 0);
                 cert_validate(&v, &s, &t);
                 ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
@@ -242,9 +246,10 @@ START_TEST(renews_ca)
         v = validate_at(&mixed, t.now_s);
         ck_assert(v.is_usable);
         ck_assert_int_eq(v.renewal, CERT_RENEW_LEAF);
-        ck_assert(
-                cert_is_trusted(s.ca_crt, initial.tls_crt, t.now_s) && cert_is_trusted(s.ca_crt, s.tls_crt, t.now_s));
-        ck_assert(!cert_is_trusted(initial.ca_crt, s.tls_crt, t.now_s) && !cert_is_trusted("", s.tls_crt, t.now_s));
+        ck_assert(cert_is_trusted(s.ca_crt, initial.tls_crt, t.now_s) &&
+                cert_is_trusted(s.ca_crt, s.tls_crt, t.now_s));
+        ck_assert(!cert_is_trusted(initial.ca_crt, s.tls_crt, t.now_s) &&
+                !cert_is_trusted("", s.tls_crt, t.now_s));
         /* A bundle never holds more than two CAs. */
         ck_assert_int_eq(cert_generate(&third, &s, CERT_RENEW_ALL, &t, 8), 0);
         ck_assert_ptr_null(strstr(third.ca_crt, initial.ca_crt));
@@ -337,15 +342,15 @@ START_TEST(secret_round_trip)
 }
 END_TEST
 
-static const char *const malformed_secrets[] = { "", "'data':null", "'data':{}", "'data':5", "'data':{'ca.crt':''}",
-        "'data':{'ca.crt':5}", "'data':{'ca.crt':'%%'}", "'data':{'ca.crt':'YQBi'}",
+static const char *const malformed_secrets[] = { "", "'data':null", "'data':{}", "'data':5",
+        "'data':{'ca.crt':''}", "'data':{'ca.crt':5}", "'data':{'ca.crt':'%%'}", "'data':{'ca.crt':'YQBi'}",
         "'data':{'ca.crt':'YQ'}" };
 
 START_TEST(malformed_secret_data_is_absent)
 {
         CLEANUP(object_freep)
-        struct object *o = object_from(
-                cert_objects_secret_decode, "{'metadata':{'name':'a'}%s%s}", *malformed_secrets[_i] ? "," : "", malformed_secrets[_i]);
+        struct object *o = object_from(cert_objects_secret_decode, "{'metadata':{'name':'a'}%s%s}",
+                *malformed_secrets[_i] ? "," : "", malformed_secrets[_i]);
 
         ck_assert_ptr_null(cert_objects_secret_certs(o).ca_crt);
         ck_assert_ptr_null(cert_objects_secret_certs(NULL).ca_crt);
@@ -363,8 +368,8 @@ START_TEST(decodes_and_patches_ca_bundles)
                 "{'metadata':{'name':'c','resourceVersion':'6'},'spec':{'conversion':{'strategy':'Webhook','webhook':{"
                 "'clientConfig':{'caBundle':'Y2E='}}}}}");
         CLEANUP(object_freep)
-        struct object *none = object_from(
-                cert_objects_crd_decode, "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'None'}}}");
+        struct object *none = object_from(cert_objects_crd_decode,
+                "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'None'}}}");
         CLEANUP(object_freep)
         struct object *foreign_config = object_from(cert_objects_webhook_config_decode,
                 "{'metadata':{'name':'h'},'webhooks':[{'name':'a','clientConfig':{}},"

@@ -65,7 +65,8 @@ static const struct {
 } rows[] = {
         { "up", V1("'name':'p'", COMMON_FIELDS), "v1beta2", V2("'name':'p'", COMMON_FIELDS) },
         { "down", V2("'name':'p'", COMMON_FIELDS), "v1beta1", V1("'name':'p'", COMMON_FIELDS) },
-        { "same", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS), "v1beta2", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS) },
+        { "same", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS), "v1beta2",
+                V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS) },
         { "a port of zero", V1("'name':'p'", "'peerPort':0"), "v1beta2", V2("'name':'p'", "") },
         { "what nobody knows", V1("'name':'p'", "'later':{'x':[1,2]}"), "v1beta2",
                 V2("'name':'p'", "'later':{'x':[1,2]}") },
@@ -101,10 +102,14 @@ END_TEST
 START_TEST(round_trip_is_lossless)
 {
         CLEANUP(json_deletep)
-        cJSON *down = convert("v1", "[" V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS) "]", "v1beta1"), *up = NULL;
+        cJSON *down = convert(
+                      "v1", "[" V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS) "]", "v1beta1"),
+              *up = NULL;
         CLEANUP(json_deletep) cJSON *want = NULL;
         CLEANUP(freep)
-        char *middle = NULL, *want_text = to_json_quotes(V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS ",'holdTime':'30s'"));
+        char *middle = NULL,
+             *want_text = to_json_quotes(
+                     V2("'name':'p','uid':'1'", COMMON_FIELDS V1BETA2_FIELDS ",'holdTime':'30s'"));
         struct buf b = BUF_INIT;
 
         /* The spec has no field that the v1beta1 schema would prune. */

@@ -17,15 +17,15 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-#define NS     "metallb-system"
-#define POOLS  "/validate-metallb-io-v1beta1-ipaddresspool"
-#define L2ADVS    "/validate-metallb-io-v1beta1-l2advertisement"
-#define BGP_ADVS "/validate-metallb-io-v1beta1-bgpadvertisement"
-#define COMMUNITIES  "/validate-metallb-io-v1beta1-community"
-#define BFD    "/validate-metallb-io-v1beta1-bfdprofile"
-#define PEERS  "/validate-metallb-io-v1beta2-bgppeer"
-#define UNSUPPORTED  "nothing acts on them"
-#define OBJECTS_MAX   16
+#define NS          "metallb-system"
+#define POOLS       "/validate-metallb-io-v1beta1-ipaddresspool"
+#define L2ADVS      "/validate-metallb-io-v1beta1-l2advertisement"
+#define BGP_ADVS    "/validate-metallb-io-v1beta1-bgpadvertisement"
+#define COMMUNITIES "/validate-metallb-io-v1beta1-community"
+#define BFD         "/validate-metallb-io-v1beta1-bfdprofile"
+#define PEERS       "/validate-metallb-io-v1beta2-bgppeer"
+#define UNSUPPORTED "nothing acts on them"
+#define OBJECTS_MAX 16
 
 /* ---- cluster fixture ---- */
 
@@ -55,7 +55,8 @@ static void fill_snapshot(struct fixture *w)
         w->snapshot.ns = NS;
         w->snapshot.lb_class = "";
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
-                w->snapshot.lists[k] = (struct webhook_object_list){ (const struct object *const *)w->v[k], w->n[k], true };
+                w->snapshot.lists[k] =
+                        (struct webhook_object_list){ (const struct object *const *)w->v[k], w->n[k], true };
 }
 
 /* Creates the pools "gold" (10.0.0.0/28), "silver" (10.0.1.0/28, younger) and "broken" (invalid, includes
@@ -70,7 +71,8 @@ static void fixture_init(struct fixture *w)
         add(w, WEBHOOK_POOLS,
                 &(struct object_text){
                         NS, "broken", 50, NULL, "'addresses':['10.0.2.0/28','10.0.3.9-10.0.3.1']", NULL });
-        add(w, WEBHOOK_L2ADVS, &(struct object_text){ NS, "ad", 100, NULL, "'ipAddressPools':['gold']", NULL });
+        add(w, WEBHOOK_L2ADVS,
+                &(struct object_text){ NS, "ad", 100, NULL, "'ipAddressPools':['gold']", NULL });
         add(w, WEBHOOK_NODES, &(struct object_text){ NULL, "n1", 1, "'labels':{'rack':'a'}", NULL, NULL });
         add(w, WEBHOOK_NAMESPACES,
                 &(struct object_text){ NULL, "default", 1, "'labels':{'team':'x'}", NULL, NULL });
@@ -162,8 +164,8 @@ static void run_review(struct review_response *ret, const struct row *row, const
                 ck_assert_uint_lt(strlen(item->valuestring), 257);
                 (void)snprintf(ret->warnings + n, sizeof(ret->warnings) - n, "%s\n", item->valuestring);
         }
-        ck_assert_int_eq(
-                webhook_review_denial(a) == NULL, cJSON_IsTrue(cJSON_GetObjectItem(ret->response, "allowed")));
+        ck_assert_int_eq(webhook_review_denial(a) == NULL,
+                cJSON_IsTrue(cJSON_GetObjectItem(ret->response, "allowed")));
 }
 
 static void check_row(const struct row *row, const struct webhook_snapshot *w)
@@ -192,9 +194,9 @@ static void check_row(const struct row *row, const struct webhook_snapshot *w)
         cJSON_Delete(a.tree);
 }
 
-#define ADDR(x) "'addresses':['" x "']"
-#define SEL(x)  "'serviceAllocation':{'serviceSelectors':[" x "]}"
-#define NO_L2ADV    "no L2Advertisement that works selects it"
+#define ADDR(x)  "'addresses':['" x "']"
+#define SEL(x)   "'serviceAllocation':{'serviceSelectors':[" x "]}"
+#define NO_L2ADV "no L2Advertisement that works selects it"
 
 static const struct row pool_rows[] = {
         { "fine, without an ad", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24"), NULL, NULL,
@@ -275,8 +277,8 @@ static const struct row pool_rows[] = {
         { "no metadata", POOLS, "IPAddressPool", "CREATE", NULL, "{'spec':{}}", NULL, "no metadata.name",
                 NULL, 400 },
         { "generateName", POOLS, "IPAddressPool", "CREATE", NULL,
-                "{'metadata':{'generateName':'x'},'spec':{'addresses':['10.9.0.0/24']}}", NULL, NULL, NO_L2ADV,
-                0 },
+                "{'metadata':{'generateName':'x'},'spec':{'addresses':['10.9.0.0/24']}}", NULL, NULL,
+                NO_L2ADV, 0 },
         { "connect", POOLS, "IPAddressPool", "CONNECT", NULL, "'addresses':[]", NULL, NULL, NULL, 0 },
 };
 
@@ -290,10 +292,10 @@ static const struct row l2adv_rows[] = {
                 NULL, "it selects no pool", 0 },
         { "no pool by label", L2ADVS, "L2Advertisement", "CREATE", NULL,
                 "'ipAddressPoolSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, "it selects no pool", 0 },
-        { "no node", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{'matchLabels':{'rack':'z'}}]",
-                NULL, NULL, "it selects no node", 0 },
-        { "a node", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{'matchLabels':{'rack':'a'}}]",
-                NULL, NULL, NULL, 0 },
+        { "no node", L2ADVS, "L2Advertisement", "CREATE", NULL,
+                "'nodeSelectors':[{'matchLabels':{'rack':'z'}}]", NULL, NULL, "it selects no node", 0 },
+        { "a node", L2ADVS, "L2Advertisement", "CREATE", NULL,
+                "'nodeSelectors':[{'matchLabels':{'rack':'a'}}]", NULL, NULL, NULL, 0 },
         { "pool twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'ipAddressPools':['gold','gold']", NULL,
                 "duplicate definition of ipAddressPools \"gold\"", NULL, 0 },
         { "selector twice", L2ADVS, "L2Advertisement", "CREATE", NULL, "'nodeSelectors':[{},{}]", NULL,
@@ -314,13 +316,14 @@ static const struct row l2adv_rows[] = {
 
 static const struct row bgp_rows[] = {
         { "peer", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL, UNSUPPORTED, 0 },
+                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL,
+                UNSUPPORTED, 0 },
         { "peer elsewhere", PEERS, "BGPPeer", "CREATE", "default", PEER, NULL, "resource must be created in ",
                 NULL, 0 },
         { "peer address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2,'peerAddress':'x'", NULL,
                 "invalid BGPPeer address: peerAddress \"x\"", UNSUPPORTED, 0 },
-        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID", UNSUPPORTED,
-                0 },
+        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID",
+                UNSUPPORTED, 0 },
         { "router id, IPv6", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'fc00::1'", NULL, NULL,
                 UNSUPPORTED, 0 },
         { "no own ASN", PEERS, "BGPPeer", "CREATE", NULL, "'peerASN':2,'peerAddress':'192.0.2.1'", NULL,
@@ -328,13 +331,16 @@ static const struct row bgp_rows[] = {
         { "multi hop to its own ASN", PEERS, "BGPPeer", "CREATE", NULL,
                 "'myASN':2,'peerASN':2,'peerAddress':'192.0.2.1','ebgpMultiHop':true", NULL, "ebgpMultiHop",
                 UNSUPPORTED, 0 },
-        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, UNSUPPORTED, 0 },
+        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, UNSUPPORTED,
+                0 },
         { "source", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'sourceAddress':'1.2.3'", NULL, "sourceAddress",
                 UNSUPPORTED, 0 },
         { "hold time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'90'", NULL, "holdTime \"90\"",
                 UNSUPPORTED, 0 },
-        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL, UNSUPPORTED, 0 },
-        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, UNSUPPORTED, 0 },
+        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL, UNSUPPORTED,
+                0 },
+        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, UNSUPPORTED,
+                0 },
         { "hold time that is 0 on the wire", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'999ms'",
                 NULL, NULL, UNSUPPORTED, 0 },
         { "hold time too short", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'2.9s'", NULL,
@@ -357,26 +363,27 @@ static const struct row bgp_rows[] = {
         { "two ASNs", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'dynamicASN':'external'", NULL,
                 "exclude each other", UNSUPPORTED, 0 },
         { "two passwords", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "exclude each other", UNSUPPORTED, 0 },
+                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "exclude each other", UNSUPPORTED,
+                0 },
         { "node selectors", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'nodeSelectors':[{},{}]", NULL,
                 "duplicate definition of nodeSelectors", UNSUPPORTED, 0 },
         { "disableMP", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'disableMP':true", NULL, NULL,
                 "disableMP is deprecated", 0 },
-        { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", NULL, "'myASN':1", "'myASN':1", NULL, UNSUPPORTED,
-                0 },
+        { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", NULL, "'myASN':1", "'myASN':1", NULL,
+                UNSUPPORTED, 0 },
         { "advertisement", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
                 "'aggregationLength':24,'communities':['alias','65535:65535','large:1:2:4294967295']", NULL,
                 NULL, UNSUPPORTED, 0 },
         { "aggregation", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':33", NULL,
                 "aggregationLength", UNSUPPORTED, 0 },
-        { "aggregation, IPv6", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLengthV6':129", NULL,
-                "aggregationLengthV6", UNSUPPORTED, 0 },
+        { "aggregation, IPv6", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLengthV6':129",
+                NULL, "aggregationLengthV6", UNSUPPORTED, 0 },
         { "aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
                 "'aggregationLength':24,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL,
                 "exclude each other", UNSUPPORTED, 0 },
         { "no aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, UNSUPPORTED,
-                0 },
+                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL,
+                UNSUPPORTED, 0 },
         { "community value", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['1:65536']", NULL,
                 "1:65536", UNSUPPORTED, 0 },
         { "pools twice", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'ipAddressPools':['a','a']", NULL,
@@ -384,12 +391,14 @@ static const struct row bgp_rows[] = {
         { "peers of a wrong type", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'peers':'a'", NULL,
                 "not a list", UNSUPPORTED, 0 },
         { "service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", UNSUPPORTED, 0 },
+                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", UNSUPPORTED,
+                0 },
         { "communities", COMMUNITIES, "Community", "CREATE", NULL,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'b','value':'large:1:2:3'}]", NULL, NULL,
                 UNSUPPORTED, 0 },
-        { "community", COMMUNITIES, "Community", "CREATE", NULL, "'communities':[{'name':'a','value':'1:2:3'}]",
-                NULL, "invalid community value: \"", UNSUPPORTED, 0 },
+        { "community", COMMUNITIES, "Community", "CREATE", NULL,
+                "'communities':[{'name':'a','value':'1:2:3'}]", NULL, "invalid community value: \"",
+                UNSUPPORTED, 0 },
         { "community, too many digits", COMMUNITIES, "Community", "CREATE", NULL,
                 "'communities':[{'name':'a','value':'00000000001:1'}]", NULL, "neither", UNSUPPORTED, 0 },
         { "community twice", COMMUNITIES, "Community", "UPDATE", NULL,
@@ -531,7 +540,7 @@ END_TEST
 
 /* ---- impact on Services ---- */
 
-#define LB       "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]"
+#define LB         "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]"
 #define INGRESS(x) "'loadBalancer':{'ingress':[{'ip':'" x "'}]}"
 
 static const struct {
@@ -591,9 +600,10 @@ static char *pool_text(const char *spec)
 
 START_TEST(warns_about_lost_addresses)
 {
-        CLEANUP(freep) char *old = pool_text(impact_rows[_i].old), *updated = pool_text(impact_rows[_i].updated);
-        const struct row row = { impact_rows[_i].name, POOLS, "IPAddressPool", updated ? "UPDATE" : "DELETE", NULL,
-                updated, old, NULL, NULL, 0 };
+        CLEANUP(freep)
+        char *old = pool_text(impact_rows[_i].old), *updated = pool_text(impact_rows[_i].updated);
+        const struct row row = { impact_rows[_i].name, POOLS, "IPAddressPool", updated ? "UPDATE" : "DELETE",
+                NULL, updated, old, NULL, NULL, 0 };
         struct review_response a = { .tree = NULL };
         struct fixture w;
 
@@ -624,7 +634,8 @@ START_TEST(warning_names_only_oldest_services)
                 (void)snprintf(
                         name, sizeof(name), "a-rather-long-name-of-a-service-as-charts-make-them-%02d", i);
                 (void)snprintf(ingress, sizeof(ingress), INGRESS("10.0.0.%d"), i);
-                add(&w, WEBHOOK_SERVICES, &(struct object_text){ "default", name, 100 - i, NULL, LB, ingress });
+                add(&w, WEBHOOK_SERVICES,
+                        &(struct object_text){ "default", name, 100 - i, NULL, LB, ingress });
         }
         fill_snapshot(&w);
         run_review(&a, &row, &w.snapshot);
@@ -643,13 +654,16 @@ START_TEST(reports_required_kinds)
                 unsigned want;
         } rows[] = {
                 { "CREATE", ADDR("10.9.0.0/24"), NULL, 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
-                { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/24"), 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
+                { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/24"),
+                        1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
                 { "UPDATE", ADDR("10.9.0.0/25"), ADDR("10.9.0.0/24"),
                         1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS | 1u << WEBHOOK_SERVICES },
                 { "UPDATE", ADDR("10.9.0.0/25"),
                         ADDR("10.9.0.0/24") ",'serviceAllocation':{'namespaceSelectors':[{'matchLabels':{'a':'b'}}]}",
-                        1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS | 1u << WEBHOOK_SERVICES | 1u << WEBHOOK_NAMESPACES },
-                { "UPDATE", ADDR("10.9.0.1"), ADDR("10.9.0.0/24"), 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
+                        1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS | 1u << WEBHOOK_SERVICES |
+                                1u << WEBHOOK_NAMESPACES },
+                { "UPDATE", ADDR("10.9.0.1"), ADDR("10.9.0.0/24"),
+                        1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
         };
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
@@ -659,7 +673,8 @@ START_TEST(reports_required_kinds)
                 struct err e;
 
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, text, strlen(text), &e), 0);
-                ck_assert_msg(webhook_review_required_kinds(a) == rows[i].want, "row %zu: %x", i, webhook_review_required_kinds(a));
+                ck_assert_msg(webhook_review_required_kinds(a) == rows[i].want, "row %zu: %x", i,
+                        webhook_review_required_kinds(a));
         }
 }
 END_TEST
@@ -735,7 +750,8 @@ START_TEST(rejects_malformed_reviews)
         struct err e = { "" };
 
         to_json_quotes(text);
-        ck_assert_int_eq(webhook_review_new(&a, malformed_rows[_i].path, text, strlen(text), &e), malformed_rows[_i].want);
+        ck_assert_int_eq(webhook_review_new(&a, malformed_rows[_i].path, text, strlen(text), &e),
+                malformed_rows[_i].want);
         ck_assert_ptr_null(a);
         ck_assert_str_ne(e.text, "");
 }
@@ -754,7 +770,8 @@ START_TEST(rejects_oversized_reviews)
         ck_assert_int_eq(webhook_review_new(&a, POOLS, text, WEBHOOK_BODY_MAX, &e), ERR_TOO_BIG);
         memset(text, '[', 1000);
         memset(text + 1000, ']', 1000);
-        ck_assert_int_eq(webhook_review_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
+        ck_assert_int_eq(
+                webhook_review_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
         ck_assert_ptr_null(a);
 }
 END_TEST

@@ -78,8 +78,10 @@ START_TEST(large_pool_review_is_not_quadratic)
                 namespaces[i] = decoded(&b, metadata_decode);
         }
         w.lists[WEBHOOK_POOLS] = (struct webhook_object_list){ (const struct object *const *)v, 2, true };
-        w.lists[WEBHOOK_SERVICES] = (struct webhook_object_list){ (const struct object *const *)services, N, true };
-        w.lists[WEBHOOK_NAMESPACES] = (struct webhook_object_list){ (const struct object *const *)namespaces, N, true };
+        w.lists[WEBHOOK_SERVICES] =
+                (struct webhook_object_list){ (const struct object *const *)services, N, true };
+        w.lists[WEBHOOK_NAMESPACES] =
+                (struct webhook_object_list){ (const struct object *const *)namespaces, N, true };
         buf_adds(&b,
                 "{\"apiVersion\":\"admission.k8s.io/v1\",\"kind\":\"AdmissionReview\",\"request\":{\"uid\":\"u\",\"kind\":"
                 "{\"group\":\"metallb.io\",\"version\":\"v1beta1\",\"kind\":\"IPAddressPool\"},"
@@ -89,7 +91,8 @@ START_TEST(large_pool_review_is_not_quadratic)
         add_pool(&b, 10, ENTRIES);
         buf_adds(&b, "}}");
         ck_assert_int_eq(
-                webhook_review_new(&a, "/validate-metallb-io-v1beta1-ipaddresspool", buf_str(&b), b.len, &e), 0);
+                webhook_review_new(&a, "/validate-metallb-io-v1beta1-ipaddresspool", buf_str(&b), b.len, &e),
+                0);
         start = unit_cpu_s();
         ck_assert_int_eq(webhook_review_respond(a, &w, &out), 0);
         start = unit_cpu_s() - start;

@@ -26,12 +26,12 @@
 #include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
-#define NS    "lb"
-#define DNS   "hook.lb.svc"
+#define NS             "lb"
+#define DNS            "hook.lb.svc"
 #define WEBHOOK_CONFIG "metallb-webhook-configuration"
-#define CRD   "bgppeers.metallb.io"
-#define LIFETIME_S  (365LL * 86400)
-#define POOLS "/validate-metallb-io-v1beta1-ipaddresspool"
+#define CRD            "bgppeers.metallb.io"
+#define LIFETIME_S     (365LL * 86400)
+#define POOLS          "/validate-metallb-io-v1beta1-ipaddresspool"
 
 static struct cert_set valid_certs; /* Generated once, because key generation is slow. */
 
@@ -216,7 +216,8 @@ static void expect(struct fixture *r, const char *review, const char *part)
 
 /* ---- certificates ---- */
 
-static const char *bundle_of(struct fixture *r, const char *resource, const char *name, const char *path, int i)
+static const char *bundle_of(
+        struct fixture *r, const char *resource, const char *name, const char *path, int i)
 {
         const cJSON *o = fake_cluster_get(r->api, resource, "", name);
         const cJSON *hooks = cJSON_GetObjectItem(o, "webhooks");
@@ -231,9 +232,11 @@ static void check_bundles(struct fixture *r)
 
         ck_assert_int_eq(json_str(data, "ca.crt", &ca), 0);
         ck_assert_str_eq(
-                bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0), ca);
+                bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0),
+                ca);
         ck_assert_str_eq(
-                bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 1), ca);
+                bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 1),
+                ca);
         ck_assert_str_eq(bundle_of(r, "customresourcedefinitions", CRD,
                                  "spec.conversion.webhook.clientConfig.caBundle", 0),
                 ca);
@@ -253,7 +256,8 @@ static const struct {
         { "cut", true, "PATCH", "secrets", FAKE_CLUSTER_RESET, 1 },
         { "somebody is faster", true, "PATCH", "secrets", 409, 1 },
         { "a bundle that is refused at first", true, "PATCH", "validatingwebhookconfigurations", 503, 1 },
-        { "a bundle's answer is lost", true, "PATCH", "customresourcedefinitions", FAKE_CLUSTER_LOSE_RESPONSE, 1 },
+        { "a bundle's answer is lost", true, "PATCH", "customresourcedefinitions", FAKE_CLUSTER_LOSE_RESPONSE,
+                1 },
 };
 
 START_TEST(generates_certificates)
@@ -261,7 +265,8 @@ START_TEST(generates_certificates)
         struct fixture r;
 
         fixture_init(&r);
-        set_fault(&r, startup_cases[_i].method, startup_cases[_i].resource, startup_cases[_i].fault, startup_cases[_i].times);
+        set_fault(&r, startup_cases[_i].method, startup_cases[_i].resource, startup_cases[_i].fault,
+                startup_cases[_i].times);
         if (startup_cases[_i].secret_exists)
                 fake_cluster_put(
                         r.api, "secrets", "{\"metadata\":{\"name\":\"cert\",\"namespace\":\"" NS "\"}}");
@@ -300,7 +305,8 @@ START_TEST(cert_includes_configured_service_name)
 
         fixture_init(&r);
         fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{"
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
+                "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{"
                 "\"service\":{\"name\":\"webhook-service\",\"namespace\":\"" NS "\"}}}]}");
         if (_i == 1)
                 put_secret(&r, &valid_certs);
@@ -346,7 +352,9 @@ static void wait_renewed(struct fixture *r)
 START_TEST(replaces_invalid_certificates)
 {
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
-        struct cert_params past = { .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S };
+        struct cert_params past = {
+                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
+        };
         struct cert_set mixed = valid_certs;
         struct fixture r;
 
@@ -388,7 +396,8 @@ static bool bundle_is_new(void *ctx)
 {
         struct change_wait *s = ctx;
 
-        return strcmp(bundle_of(s->r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0),
+        return strcmp(bundle_of(s->r, "validatingwebhookconfigurations", WEBHOOK_CONFIG,
+                              "clientConfig.caBundle", 0),
                        s->crt) != 0;
 }
 
@@ -406,7 +415,8 @@ START_TEST(rotates_ca_without_downtime)
         put_secret(&r, &valid_certs);
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
-        before = strdup(bundle_of(&r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0));
+        before = strdup(
+                bundle_of(&r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0));
         put_secret(&r, &next);
         tcp_client_run_until(&r.loop, bundle_is_new, &(struct change_wait){ &r, before });
         first = served_cert(&r);
@@ -426,7 +436,8 @@ static bool bundle_is_set(void *ctx)
 {
         struct fixture *r = ctx;
 
-        return *bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0) != '\0';
+        return *bundle_of(r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0) !=
+                '\0';
 }
 
 START_TEST(restores_removed_ca_bundle)
@@ -438,7 +449,8 @@ START_TEST(restores_removed_ca_bundle)
         open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
+                "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
         tcp_client_run_until(&r.loop, bundle_is_set, &r);
         check_bundles(&r);
@@ -465,7 +477,8 @@ START_TEST(transient_denial_does_not_stop_reconciling)
         }
         ck_assert_int_eq(r.faults, 0);
         fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
+                "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
         tcp_client_run_until(&r.loop, bundle_is_set, &r);
         check_bundles(&r);

@@ -18,15 +18,15 @@
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
-#define CR        "/apis/metallb.io/v1beta1/namespaces/lb/"
-#define SERVICE_C "/api/v1/services"
-#define ENDPOINTSLICE_C   "/apis/discovery.k8s.io/v1/endpointslices"
-#define NODE_C    "/api/v1/nodes"
-#define POOL_C    CR "ipaddresspools"
-#define L2ADV_C      CR "l2advertisements"
-#define L2STATUS_C   CR "servicel2statuses"
-#define EVENT_C   "/api/v1/namespaces/default/events"
-#define WEB       ((struct ip){ IP_V4, { 192, 168, 1, 200 } })
+#define CR              "/apis/metallb.io/v1beta1/namespaces/lb/"
+#define SERVICE_C       "/api/v1/services"
+#define ENDPOINTSLICE_C "/apis/discovery.k8s.io/v1/endpointslices"
+#define NODE_C          "/api/v1/nodes"
+#define POOL_C          CR "ipaddresspools"
+#define L2ADV_C         CR "l2advertisements"
+#define L2STATUS_C      CR "servicel2statuses"
+#define EVENT_C         "/api/v1/namespaces/default/events"
+#define WEB             ((struct ip){ IP_V4, { 192, 168, 1, 200 } })
 
 struct fixture {
         uv_loop_t loop;
@@ -51,12 +51,15 @@ static void on_closed(void *ctx)
         r->n_closed++;
 }
 
-static void send_failover_event(struct fixture *r, const struct ip *ip, enum failover_event_type type, enum failover_cause cause)
+static void send_failover_event(
+        struct fixture *r, const struct ip *ip, enum failover_event_type type, enum failover_cause cause)
 {
-        const enum failover_state state = type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_BACKUP;
+        const enum failover_state state =
+                type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_BACKUP;
         const struct failover_event failover = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
-        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
+        control_on_dataplane_event(
+                r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
 }
 
 static void on_publish(void *ctx, struct desired *d)
@@ -72,7 +75,8 @@ static void on_publish(void *ctx, struct desired *d)
                 (void)snprintf(r->desired + strlen(r->desired), sizeof(r->desired) - strlen(r->desired),
                         "%s%s", *r->desired ? " " : "", ip_format(&d->vips[i].ip, text));
                 if (!r->use_memberlist && !d->vips[i].probe_first)
-                        send_failover_event(r, &d->vips[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
+                        send_failover_event(
+                                r, &d->vips[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
         }
         desired_free(d);
 }
@@ -220,7 +224,8 @@ static bool desired_matches(void *ctx)
 static void expect_desired(struct fixture *r, const char *want)
 {
         r->want = want;
-        ck_assert_msg(fake_run_until(&r->loop, desired_matches, r), "desired \"%s\", not \"%s\"", r->desired, want);
+        ck_assert_msg(
+                fake_run_until(&r->loop, desired_matches, r), "desired \"%s\", not \"%s\"", r->desired, want);
 }
 
 /* Returns the number of log lines that contain both strings. */
@@ -306,10 +311,10 @@ START_TEST(service_produces_desired_set_logs_events_and_status)
         ck_assert(has_metric(&r, "metallb_speaker_addresses_by_candidates{able_nodes=\"3+\"} 1\n"));
         ck_assert(has_metric(&r, "metallb_k8s_client_config_loaded_bool 1\n"));
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 0\n"));
-        ck_assert_str_eq(
-                json_str_at(cJSON_GetArrayItem(
-                                    json_at(fake_kube_at(r.api, L2STATUS_C, 0), "metadata.ownerReferences"), 0),
-                        "uid", ""),
+        ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(json_at(fake_kube_at(r.api, L2STATUS_C, 0),
+                                                                "metadata.ownerReferences"),
+                                             0),
+                                 "uid", ""),
                 "pod-uid");
 
         fake_kube_remove(r.api, SERVICE_C, "default", "web");
@@ -451,8 +456,8 @@ START_TEST(invalid_object_does_not_affect_others)
         ck_assert_uint_eq(logged(&r, "IPAddressPool has an error", "\"pool\":\"bad\""), 1);
         ck_assert_uint_eq(logged(&r, "L2Advertisement has an error", "\"advertisement\":\"bad\""), 1);
         fake_run_for(&r.loop, 300);
-        ck_assert_str_eq(
-                json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
+        ck_assert_str_eq(json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"),
+                                 "status.result", ""),
                 "Invalid");
         ck_assert_ptr_nonnull(strstr(json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"),
                                              "status.errorSummary", ""),
@@ -460,8 +465,8 @@ START_TEST(invalid_object_does_not_affect_others)
         put_pool(&r, "bad", "192.168.9.0/24");
         fake_kube_remove(r.api, L2ADV_C, "lb", "bad");
         fake_run_for(&r.loop, 300);
-        ck_assert_str_eq(
-                json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"), "status.result", ""),
+        ck_assert_str_eq(json_str_at(fake_kube_get(r.api, CR "configurationstates", "speaker-n1"),
+                                 "status.result", ""),
                 "Valid");
         ck_assert(has_metric(&r, "metallb_k8s_client_config_stale_bool 0\n"));
         ck_assert_uint_eq(logged(&r, "mended", "\"name\":\"bad\""), 1);
@@ -508,7 +513,8 @@ START_TEST(missing_interface_reports_announce_failed)
         put_l2adv(&r, "a", "{\"interfaces\":[\"eth8\",\"eth7\"]}");
         put_service(&r, "web", "192.168.1.200");
         fixture_start(&r);
-        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
+        control_on_dataplane_event(r.control,
+                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         /* The VIP is published anyway, so that it is answered as soon as an interface appears. */
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 300);
@@ -520,11 +526,13 @@ START_TEST(missing_interface_reports_announce_failed)
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 0);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUS_C), 0);
-        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
+        control_on_dataplane_event(r.control,
+                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
         ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "announcing", "\"interfaces\":[\"eth7\",\"eth8\"]"), 1);
-        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
+        control_on_dataplane_event(r.control,
+                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         ck_assert(fake_run_until(&r.loop, has_no_l2status, &r));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         fixture_fini(&r);
@@ -540,7 +548,8 @@ static void send_link_state(struct fixture *r, enum link_state arp)
 {
         const struct link_state_iface eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
 
-        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+        control_on_dataplane_event(r->control,
+                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
 }
 
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
@@ -594,15 +603,17 @@ END_TEST
 START_TEST(dataplane_events_are_logged)
 {
         struct fixture r;
-        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, WEB, .mac = { 2, [5] = 9 },
-                .link = "eth0", .state = FAILOVER_ACTIVE };
+        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, WEB,
+                .mac = { 2, [5] = 9 }, .link = "eth0", .state = FAILOVER_ACTIVE };
 
         fixture_init(&r);
         fixture_start(&r);
-        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
+        control_on_dataplane_event(
+                r.control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
         ck_assert_uint_eq(
                 logged(&r, "\"event\":\"addressConflict\",\"interface\":\"eth0\"", "02:00:00:00:00:09"), 1);
-        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = "no socket" });
+        control_on_dataplane_event(
+                r.control, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = "no socket" });
         ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", "no socket"), 1);
         fixture_fini(&r);
 }
@@ -616,7 +627,8 @@ static bool events_flushed(void *ctx)
 /* A repeated Kubernetes event is delayed for up to a minute, unless the speaker is shutting down. */
 START_TEST(delayed_events_are_flushed_at_shutdown)
 {
-        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, .ip = WEB, .state = FAILOVER_ACTIVE };
+        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST,
+                .ip = WEB, .state = FAILOVER_ACTIVE };
         const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &failover };
         struct fixture r;
 
@@ -759,7 +771,9 @@ START_TEST(warm_start_without_api_server)
                                    "192.168.1.201 default/old\nend 2 8de8642b\n";
         char path[] = "/tmp/check_control_saved.XXXXXX";
         struct dataplane_probe_result results[2] = { { .ip = WEB }, { .ip = WEB } };
-        const struct dataplane_event ev = { .type = DATAPLANE_PROBE_RESULTS, .probe_results = results, .n_probe_results = 2 };
+        const struct dataplane_event ev = {
+                .type = DATAPLANE_PROBE_RESULTS, .probe_results = results, .n_probe_results = 2
+        };
         int fd = mkstemp(path);
         struct fixture r;
 

@@ -84,7 +84,8 @@ START_TEST(lost_permission_is_logged_once)
         ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), _i == 0);
         /* The other resources can still be read. */
         ck_assert_uint_eq(unit_count_log_lines(w.log, "what is announced stays as it is"), 0);
-        ck_assert((unit_count_log_lines(w.log, "\"resource\":\"endpointslices\",\"seconds\"") > 0) == (_i == 1));
+        ck_assert((unit_count_log_lines(w.log, "\"resource\":\"endpointslices\",\"seconds\"") > 0) ==
+                (_i == 1));
         fake_kube_fail(w.api, "GET", "", 0, 0);
         fake_run_for(&w.loop, 10000);
         ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), 1);

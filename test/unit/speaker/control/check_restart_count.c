@@ -9,7 +9,7 @@
 
 #include "test/lib/unit.h"
 
-#define NOW  1735689600
+#define NOW    1735689600
 #define PREFIX "metallb-speaker-starts 1 "
 
 static const struct {
@@ -52,7 +52,8 @@ static const struct {
 
 START_TEST(delay_grows_with_restarts)
 {
-        ck_assert_uint_eq(restart_count_delay(delays[_i].starts, delays[_i].failback_ms), delays[_i].delay_ms);
+        ck_assert_uint_eq(
+                restart_count_delay(delays[_i].starts, delays[_i].failback_ms), delays[_i].delay_ms);
 }
 END_TEST
 

@@ -45,10 +45,10 @@ static void write_sample(struct state_file_writer *w)
 
 /* The checksum was computed independently, with Python's zlib.crc32. */
 static const char sample[] = "metallb-speaker-announces 1\n"
-                           "node worker-1\n"
-                           "10.4.11.1 eth0 eth1 default/web\n"
-                           "fd00::1 default/web kube-system/other\n"
-                           "end 2 e26d032c\n";
+                             "node worker-1\n"
+                             "10.4.11.1 eth0 eth1 default/web\n"
+                             "fd00::1 default/web kube-system/other\n"
+                             "end 2 e26d032c\n";
 
 START_TEST(writes_documented_format)
 {
@@ -341,7 +341,8 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, invalid_interface_names_are_omitted, 0, (int)ARRAY_LEN(odd_cases));
         tcase_add_test(tc, truncated_file_is_rejected);
         tcase_add_test(tc, flipped_bit_is_rejected);
-        tcase_add_loop_test(tc, content_is_validated_despite_correct_checksum, 0, (int)ARRAY_LEN(checksummed_cases));
+        tcase_add_loop_test(
+                tc, content_is_validated_despite_correct_checksum, 0, (int)ARRAY_LEN(checksummed_cases));
         tcase_add_test(tc, embedded_nul_is_rejected);
         tcase_add_test(tc, ten_thousand_vips_round_trip);
         tcase_add_test(tc, oversized_file_is_rejected);

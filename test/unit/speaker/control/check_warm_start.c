@@ -248,7 +248,8 @@ START_TEST(announces_saved_vips_until_converged)
         ck_assert(!has_announced(&r, "2001:db8::1", "default/web"));
         send_probe_result(&r, "2001:db8::1", false);
 
-        warm_start_on_converged(r.warm_start, r.view); /* The view has no Services, so all VIPs are withdrawn. */
+        warm_start_on_converged(
+                r.warm_start, r.view); /* The view has no Services, so all VIPs are withdrawn. */
         ck_assert(!warm_start_is_active(r.warm_start));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 0\n"));
@@ -263,7 +264,8 @@ END_TEST
 
 START_TEST(vip_on_unusable_link_is_not_shown_as_announced)
 {
-        static const enum link_state states[] = { LINK_STATE_USABLE, LINK_STATE_NO_CARRIER, LINK_STATE_USABLE, LINK_STATE_NO_SOCKET };
+        static const enum link_state states[] = { LINK_STATE_USABLE, LINK_STATE_NO_CARRIER, LINK_STATE_USABLE,
+                LINK_STATE_NO_SOCKET };
         struct fixture r;
 
         fixture_init(&r);
@@ -272,7 +274,8 @@ START_TEST(vip_on_unusable_link_is_not_shown_as_announced)
         ck_assert(fake_run_until(&r.loop, has_published, &r));
         send_probe_result(&r, "192.0.2.1", false);
         for (size_t i = 0; i < ARRAY_LEN(states); i++) {
-                warm_start_on_links(r.warm_start, &(struct link_state_iface){ .name = "eth0", .arp = states[i] }, 1);
+                warm_start_on_links(
+                        r.warm_start, &(struct link_state_iface){ .name = "eth0", .arp = states[i] }, 1);
                 ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (states[i] == LINK_STATE_USABLE));
         }
         fixture_fini(&r);

@@ -161,8 +161,10 @@ START_TEST(reports_conflict)
         /* This reply proves that all five frames have been processed. */
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
         ck_assert_uint_eq(b.n_conflicts, 1);
-        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.10\"}"), 5);
-        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.11\"}"), 0);
+        ck_assert_double_eq(
+                dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.10\"}"), 5);
+        ck_assert_double_eq(
+                dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.11\"}"), 0);
         dataplane_fixture_stop(&b);
 }
 END_TEST
@@ -257,7 +259,8 @@ START_TEST(ignores_vlan_tagged_but_not_priority_tagged_requests)
                 len = lan_receive(b0, got);
                 if (len == 0)
                         dataplane_fixture_step(&b);
-                if (len == 0 || arp_parse(&m, got, len) < 0 || !eth_mac_equal(m.eth_dst, dataplane_fixture_client_mac))
+                if (len == 0 || arp_parse(&m, got, len) < 0 ||
+                        !eth_mac_equal(m.eth_dst, dataplane_fixture_client_mac))
                         continue;
                 ck_assert_int_eq(m.spa[3], _i == 0 ? 11 : 10);
                 break;
@@ -336,13 +339,18 @@ START_TEST(socket_is_open_only_while_vips_exist)
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(packet_sockets(), 1); /* No socket is opened for IPv6. */
-        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
-        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}"), 1);
-        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), 2);
+        ck_assert_double_ge(
+                dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
+        ck_assert_double_ge(
+                dataplane_fixture_metric(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}"), 1);
+        ck_assert_double_ge(
+                dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), 2);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
         dataplane_fixture_until(&b, no_sockets, NULL, "the socket is closed");
-        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), -1);
-        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), -1);
+        ck_assert_double_eq(
+                dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), -1);
+        ck_assert_double_eq(
+                dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), -1);
         dataplane_fixture_stop(&b);
 }
 END_TEST
@@ -350,7 +358,8 @@ END_TEST
 static bool limited(struct dataplane_fixture *b, const void *arg)
 {
         (void)arg;
-        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}") > 50;
+        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}") >
+                50;
 }
 
 START_TEST(replies_are_rate_limited_per_sender)
@@ -542,7 +551,8 @@ START_TEST(close_at_every_step)
                         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
                 dataplane_close(b.dataplane, count_call, &n);
                 dataplane_close(b.dataplane, count_call, &n); /* A second close has no effect. */
-                DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
+                DATAPLANE_FIXTURE_PUBLISH(
+                        &b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(n, 1);
@@ -598,7 +608,8 @@ START_TEST(set_is_retried_after_allocation_failure)
         if (!setup_lan(&b0))
                 return;
         for (unsigned n = 0; hit; n++) {
-                struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
+                struct desired *d =
+                        dataplane_fixture_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
                 struct dataplane_fixture b;
 
                 dataplane_fixture_start_inline(&b);
@@ -649,7 +660,8 @@ START_TEST(exclusion_file_is_reloaded)
         write_file(path, "announcedInterfacesToExclude: ['(']\n");
         dataplane_fixture_until(&b, warned, NULL, "a broken file is told");
         ck_assert_msg(
-                strstr(b.last_warning, path) && strstr(b.last_warning, "announcedInterfacesToExclude[0]"), "%s", b.last_warning);
+                strstr(b.last_warning, path) && strstr(b.last_warning, "announcedInterfacesToExclude[0]"),
+                "%s", b.last_warning);
         ck_assert_uint_eq(b.n_links, 2);
         ck_assert_int_eq(unlink(path), 0);
         ck_assert_int_eq(rmdir(dir), 0);
@@ -681,7 +693,8 @@ START_TEST(unreadable_exclusion_file_uses_default_list)
                 (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
                 dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
                 dataplane_fixture_until(&b, warned, NULL, "it is told");
-                ck_assert_msg(strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
+                ck_assert_msg(
+                        strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
                 (void)setfsuid(0);
                 ck_assert_int_eq(chmod(path, 0444), 0);
                 dataplane_fixture_until(&b, has_n_links, &two, "it is read as soon as it may be");

@@ -251,8 +251,10 @@ START_TEST(follows_interface_rename)
         lan_ip("link set lan name lan0");
         dataplane_fixture_until(&b, is_present, "lan0", "the new name is known");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
-        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan\"}"), -1);
-        ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan0\"}"), 1);
+        ck_assert_double_eq(
+                dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan\"}"), -1);
+        ck_assert_double_eq(
+                dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan0\"}"), 1);
         dataplane_fixture_stop(&b);
 }
 END_TEST
@@ -273,7 +275,8 @@ START_TEST(follows_added_and_removed_interface)
                 ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b1, "192.0.2.10"), A1);
                 lan_ip("link del a1");
                 dataplane_fixture_until(&b, is_absent, "a1", "a1 is gone");
-                ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"a1\"}"), -1);
+                ck_assert_double_eq(
+                        dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"a1\"}"), -1);
                 ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
                 (void)close(b1);
         }
@@ -425,8 +428,9 @@ START_TEST(no_reply_for_address_on_the_interface)
                 dataplane_fixture_step(&b);
         }
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.10", "192.0.2.11"), 1);
-        ck_assert_double_ge(
-                dataplane_fixture_metric(&b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"kernel\"}"), 1);
+        ck_assert_double_ge(dataplane_fixture_metric(
+                                    &b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"kernel\"}"),
+                1);
         dataplane_fixture_stop(&b);
 }
 END_TEST
@@ -599,7 +603,8 @@ END_TEST
 static bool own_frames_received(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
-        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >= 8;
+        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >=
+                8;
 }
 
 /* Four NICs on two LANs share two MAC addresses. The sender of a frame cannot be identified, so every NIC
@@ -658,7 +663,8 @@ END_TEST
 static bool both_open(struct dataplane_fixture *b, const void *unused)
 {
         (void)unused;
-        return b->n_links == 2 && b->links[0].arp == LINK_STATE_USABLE && b->links[1].arp == LINK_STATE_USABLE;
+        return b->n_links == 2 && b->links[0].arp == LINK_STATE_USABLE &&
+                b->links[1].arp == LINK_STATE_USABLE;
 }
 
 /* A macvlan interface and its parent are on the same LAN, although neither receives the other's frames. */
@@ -675,7 +681,8 @@ START_TEST(macvlan_and_parent_reply_once)
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         dataplane_fixture_until(&b, sharing, &two, "both are known to share the LAN");
-        dataplane_fixture_until(&b, both_open, NULL, "both have a socket: until then the one that has answers");
+        dataplane_fixture_until(
+                &b, both_open, NULL, "both have a socket: until then the one that has answers");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 1);
         DATAPLANE_FIXTURE_PUBLISH(&b, "mv0", "192.0.2.10", "192.0.2.11");
@@ -749,7 +756,8 @@ START_TEST(survives_concurrent_changes)
                 if (i % 2)
                         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
                 else
-                        DATAPLANE_FIXTURE_PUBLISH(&b, i % 4 ? "a0" : NULL, "192.0.2.10", "192.0.2.11", "fd00::11");
+                        DATAPLANE_FIXTURE_PUBLISH(
+                                &b, i % 4 ? "a0" : NULL, "192.0.2.10", "192.0.2.11", "fd00::11");
                 if (i % 10 == 5)
                         lan_veth("a1", "b1", 1);
                 if (i % 10 == 9)
@@ -759,7 +767,8 @@ START_TEST(survives_concurrent_changes)
                         lan_ip("link set a0 up");
                 }
                 for (unsigned k = 0; k < 20 && i % 15 != 14; k++) {
-                        dataplane_fixture_request(b0, k % 2 ? "192.0.2.10" : "fd00::10", k % 2 ? "192.0.2.77" : "fd00::77");
+                        dataplane_fixture_request(
+                                b0, k % 2 ? "192.0.2.10" : "fd00::10", k % 2 ? "192.0.2.77" : "fd00::77");
                         dataplane_fixture_step(&b);
                 }
         }

@@ -14,7 +14,7 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define MANY  1000
+#define MANY                1000
 #define FRAMES_PER_STEP_MAX 80 /* Maximum number of frames sent in one loop iteration. */
 
 /* Reads the next announcement. Returns its ARP operation, or 0 if none is pending, and stores the last two
@@ -229,8 +229,10 @@ START_TEST(applies_partial_sets)
         (void)dataplane_fixture_until_answered(&b, b0, "2001:db8::7");
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "10.9.0.0", "10.9.200.1"), 0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "10.9.0.1", "10.9.0.2"), 0);
-        ck_assert(!b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.0.0\"}") < 0);
-        ck_assert(!b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
+        ck_assert(
+                !b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.0.0\"}") < 0);
+        ck_assert(
+                !b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
         dataplane_fixture_stop(&b);
 }
 END_TEST

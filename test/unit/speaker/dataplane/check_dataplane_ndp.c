@@ -44,9 +44,11 @@ START_TEST(replies_only_for_owned_vips)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::12", "fd00::10"), 0);
         /* This address has the same low bits as an owned VIP. */
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd01::10", "fd00::10"), 0);
-        ck_assert_double_ge(dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
+        ck_assert_double_ge(
+                dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
-        dataplane_fixture_until_announced(&b, b0, "fd00::10", A0); /* The remaining VIP's announcement burst continues. */
+        dataplane_fixture_until_announced(
+                &b, b0, "fd00::10", A0); /* The remaining VIP's announcement burst continues. */
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
         dataplane_fixture_stop(&b);
 }
@@ -171,7 +173,8 @@ START_TEST(ignores_invalid_and_unrelated_frames)
         memcpy(frame + ignored_cases[_i].at, ignored_cases[_i].bytes, ignored_cases[_i].n);
         lan_send(b0, frame, len);
         (void)dataplane_fixture_answers_before(&b, b0, "fd00::12", "fd00::10");
-        ck_assert_msg(!dataplane_fixture_answered(b0, "fd00::11", mac), "%s: was answered", ignored_cases[_i].name);
+        ck_assert_msg(
+                !dataplane_fixture_answered(b0, "fd00::11", mac), "%s: was answered", ignored_cases[_i].name);
         if (ignored_cases[_i].counter)
                 dataplane_fixture_until(&b, counted, ignored_cases[_i].counter, ignored_cases[_i].name);
         dataplane_fixture_stop(&b);
@@ -247,7 +250,8 @@ START_TEST(joins_solicited_node_groups)
                 return;
         lan_veth("a1", "b1", 1);
         dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "fd00::10", "fd01::10"); /* These two addresses share one solicited-node group. */
+        DATAPLANE_FIXTURE_PUBLISH(
+                &b, "a0", "fd00::10", "fd01::10"); /* These two addresses share one solicited-node group. */
         until_group(&b, "a0", G10, true);
         until_group(&b, "a1", G10, false);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
@@ -286,7 +290,8 @@ START_TEST(groups_are_joined_after_allocation_failure)
         if (!setup_lan(&b0))
                 return;
         for (unsigned n = 0; hit; n++) {
-                struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ "fd00::10", NULL });
+                struct desired *d =
+                        dataplane_fixture_desired(NULL, (const char *const[]){ "fd00::10", NULL });
                 struct dataplane_fixture b;
 
                 dataplane_fixture_start_inline(&b);
@@ -399,7 +404,8 @@ START_TEST(spreads_many_groups_over_sockets)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::10:1", last), 0);
         if (many_groups_cases[_i].optmem_max)
                 ck_assert_double_ge(
-                        dataplane_fixture_metric(&b, "metallb_layer2_dropped_total{protocol=\"ndp\",reason=\"unowned\"}"),
+                        dataplane_fixture_metric(
+                                &b, "metallb_layer2_dropped_total{protocol=\"ndp\",reason=\"unowned\"}"),
                         1);
         ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         files = open_files();

@@ -16,7 +16,8 @@
 
 #define A0 0x000a
 
-#define PUBLISH_PROBE_FIRST(b, ...) dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
+#define PUBLISH_PROBE_FIRST(b, ...) \
+        dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
 
 static bool setup_lan(int *ret_b0)
 {
@@ -84,7 +85,8 @@ START_TEST(blocks_when_another_host_answers)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, ips[0], ips[1]), 0);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, ips[0], ips[1]); /* A set without probe_first overrides the block. */
+        DATAPLANE_FIXTURE_PUBLISH(
+                &b, NULL, ips[0], ips[1]); /* A set without probe_first overrides the block. */
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[0]), A0);
         dataplane_fixture_stop(&b);
 }
@@ -295,7 +297,9 @@ static struct desired *set_with_two_candidates(void)
 START_TEST(probes_after_suspend)
 {
         const struct ip peer = { IP_V4, { 127, 0, 0, 2 } };
-        struct memberlist_conf gossip = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
+        struct memberlist_conf gossip = {
+                .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan
+        };
         const struct dataplane_conf conf = { .node = "n1", .gossip = &gossip };
         struct memberlist *other;
         struct dataplane_fixture b;

@@ -52,9 +52,10 @@ static const struct {
 START_TEST(equal_lists_are_interned)
 {
         struct candidate_list_table table = { 0 };
-        struct candidate_list *a = list_of(&table, differences[_i].one), *b = list_of(&table, differences[_i].other);
+        struct candidate_list *a = list_of(&table, differences[_i].one),
+                              *b = list_of(&table, differences[_i].other);
         struct candidate_list *again = list_of(&table, differences[_i].one),
-                    *apart = list_of(NULL, differences[_i].one);
+                              *apart = list_of(NULL, differences[_i].one);
 
         ck_assert_ptr_eq(a, again);
         ck_assert_ptr_ne(a, b);

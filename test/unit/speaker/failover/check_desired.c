@@ -115,8 +115,8 @@ START_TEST(empty_set_finds_nothing)
 }
 END_TEST
 
-static uint64_t digest_of(
-        const char *first, const char *second, const char *interfaces, struct candidate_list_entry entry, bool probe_first)
+static uint64_t digest_of(const char *first, const char *second, const char *interfaces,
+        struct candidate_list_entry entry, bool probe_first)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct ip ip = ip_of("192.0.2.1");
@@ -135,7 +135,8 @@ static uint64_t digest_of(
 START_TEST(digest_changes_with_any_difference)
 {
         static const char *const eth0[] = { "eth0" };
-        const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" }, n1_eth0 = { "n1", eth0, 1 };
+        const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" },
+                                          n1_eth0 = { "n1", eth0, 1 };
         const uint64_t one = digest_of("192.0.2.1", "192.0.2.2", "", n1, false);
 
         /* The order of insertion does not matter. */

@@ -173,7 +173,9 @@ START_TEST(returns_after_the_delay)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0); /* all withhold: nobody does */
-        ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_ELECTED] + w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 0);
+        ck_assert_uint_eq(
+                w.nodes[0].lost[FAILOVER_CAUSE_PEER_ELECTED] + w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED],
+                0);
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 1000);
         failover_fixture_measure(&w);
@@ -325,7 +327,8 @@ START_TEST(gossip_cut_moves_nothing)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[1].blocked, 1);
-        ck_assert(failover_blocked_changed(w.nodes[1].failover) && !failover_blocked_changed(w.nodes[1].failover));
+        ck_assert(failover_blocked_changed(w.nodes[1].failover) &&
+                !failover_blocked_changed(w.nodes[1].failover));
         ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
         ck_assert(!held.foreign && held.since_ms > 0);
         ck_assert_str_eq(held.node, "n0");
@@ -373,7 +376,9 @@ START_TEST(who_left_may_be_back)
         failover_fixture_run(&w, 500);
         failover_fixture_kill(&w, 0);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
+                ck_assert_int_eq(
+                        failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms),
+                        0);
                 w.nodes[i].dead[0] = true;
         }
         failover_fixture_run(&w, 3000);
@@ -534,7 +539,9 @@ START_TEST(a_false_good_bye_moves_nothing)
 {
         failover_fixture_start_three(&w, LINES);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
+                ck_assert_int_eq(
+                        failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms),
+                        0);
                 failover_fixture_run(&w, 1000);
         }
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -799,8 +806,10 @@ START_TEST(random_life)
                         failover_fixture_start(&w, i);
         }
         failover_fixture_run(&w, 15000);
-        ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "round %d: %d", _i, failover_fixture_owner(&w, A, 1));
-        ck_assert_msg(failover_fixture_owner(&w, B, 1) == 2, "round %d: %d", _i, failover_fixture_owner(&w, B, 1));
+        ck_assert_msg(
+                failover_fixture_owner(&w, A, 1) == 0, "round %d: %d", _i, failover_fixture_owner(&w, A, 1));
+        ck_assert_msg(
+                failover_fixture_owner(&w, B, 1) == 2, "round %d: %d", _i, failover_fixture_owner(&w, B, 1));
         failover_fixture_measure(&w);
         failover_fixture_run(&w, 5000);
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1] + w.double_ms[0] + w.double_ms[1], 0);

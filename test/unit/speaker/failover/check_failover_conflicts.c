@@ -45,10 +45,11 @@ START_TEST(strangers_are_met)
         if (strangers[_i].while_owning)
                 failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
         failover_fixture_run(&w, 10000);
-        ck_assert_msg(
-                failover_fixture_owner(&w, A, 1) == strangers[_i].owner, "%s: %d", strangers[_i].what, failover_fixture_owner(&w, A, 1));
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == strangers[_i].owner, "%s: %d", strangers[_i].what,
+                failover_fixture_owner(&w, A, 1));
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_msg(w.nodes[0].conflicts_while_active == !holds, "%s: what is said of it", strangers[_i].what);
+        ck_assert_msg(
+                w.nodes[0].conflicts_while_active == !holds, "%s: what is said of it", strangers[_i].what);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), holds);
         ck_assert(!holds || (held.foreign && !held.node && w.now_ms - held.since_ms > 5000));
         ck_assert(failover_blocked_changed(w.nodes[0].failover));
@@ -113,7 +114,8 @@ START_TEST(strangers_are_met_after_a_stall)
         failover_fixture_run(&w, 20);
         failover_fixture_stop(&w, 0, false);
         failover_fixture_run(&w, 500);
-        ck_assert_msg(failover_fixture_owner(&w, A, 1) == after_stalls[_i].owner, "%s: %d", what, failover_fixture_owner(&w, A, 1));
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == after_stalls[_i].owner, "%s: %d", what,
+                failover_fixture_owner(&w, A, 1));
         ck_assert_msg(w.nodes[0].lost[FAILOVER_CAUSE_FOREIGN_HOST] == lost, "%s: what is said of it", what);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
@@ -271,8 +273,8 @@ START_TEST(who_has_come_delays_a_warning)
         w.conf.policy = FAILOVER_POLICY_WARN;
         w.foreign_ip = A;
         failover_fixture_start(&w, 0);
-        ck_assert_int_eq(failover_update_peer(w.nodes[0].failover, "n1", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
-                                 w.now_ms),
+        ck_assert_int_eq(failover_update_peer(w.nodes[0].failover, "n1", FAILOVER_PEER_ALIVE,
+                                 node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
                 0);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);

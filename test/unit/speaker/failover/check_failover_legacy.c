@@ -35,7 +35,8 @@ static void know_macs(void)
 
                                 memcpy(mac[0], w.nodes[k].mac, 6);
                                 mac[0][1] = two_networks;
-                                ck_assert_int_eq(failover_set_peer_macs(w.nodes[i].failover, name, mac, 1), 0);
+                                ck_assert_int_eq(
+                                        failover_set_peer_macs(w.nodes[i].failover, name, mac, 1), 0);
                         }
 }
 
@@ -49,8 +50,8 @@ static void start(size_t i, bool foreign)
 
 static void expect(const char *step, const char *ip, int owner)
 {
-        ck_assert_msg(failover_fixture_owner(&w, ip, 1) == owner, "round %d, %s: %s is node %d's, not %d's", turn, step, ip,
-                failover_fixture_owner(&w, ip, 1), owner);
+        ck_assert_msg(failover_fixture_owner(&w, ip, 1) == owner, "round %d, %s: %s is node %d's, not %d's",
+                turn, step, ip, failover_fixture_owner(&w, ip, 1), owner);
 }
 
 #define LINES A "=n0,n1,n2 " B "=n1,n2,n0 " C "=n2,n0,n1 " D "=n0,n2,n1"
@@ -68,7 +69,8 @@ static void settled(const char *step)
                         "round %d, %s: address %zu: %d ms of two, %d ms of none", turn, step, v + 1,
                         (int)w.double_ms[v], (int)w.silent_ms[v]);
         for (size_t i = 0; i < 3; i++)
-                ck_assert_uint_eq(w.nodes[i].blocked + w.nodes[i].conflicts + w.nodes[i].handovers_delayed, 0);
+                ck_assert_uint_eq(
+                        w.nodes[i].blocked + w.nodes[i].conflicts + w.nodes[i].handovers_delayed, 0);
         failover_fixture_measure(&w);
 }
 
@@ -209,7 +211,8 @@ START_TEST(strangers_are_met)
         struct failover_blocked_vip held;
 
         two_networks = _i >= 3;
-        failover_fixture_init(&w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2"); /* 2: it might have had the address */
+        failover_fixture_init(
+                &w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2"); /* 2: it might have had the address */
         start(2, true);
         start(1, false);
         failover_fixture_run(&w, 4000);

@@ -108,7 +108,9 @@ START_TEST(who_is_out_is_passed_over)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_HANDOVER] + w.nodes[1].acquired[FAILOVER_CAUSE_HANDOVER], 2);
+        ck_assert_uint_eq(
+                w.nodes[0].acquired[FAILOVER_CAUSE_HANDOVER] + w.nodes[1].acquired[FAILOVER_CAUSE_HANDOVER],
+                2);
         ck_assert_uint_eq(w.nodes[1].blocked, 0);
 }
 END_TEST

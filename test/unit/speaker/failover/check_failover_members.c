@@ -34,7 +34,8 @@ START_TEST(the_dead_are_no_strangers)
         failover_fixture_stop(&w, 0, true);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2"); /* nobody is forgotten by it */
+        failover_fixture_set_candidates(
+                &w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2"); /* nobody is forgotten by it */
         failover_fixture_measure(&w);
         failover_fixture_stop(&w, 0, false);
         failover_fixture_run(&w, 20000);
@@ -194,7 +195,8 @@ static void joins_without_macs(size_t at, const char *node, bool ours)
 
         if (!ours)
                 ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_DEAD, NULL, w.now_ms), 0);
-        ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n), w.now_ms), 0);
+        ck_assert_int_eq(
+                failover_update_peer(d, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n), w.now_ms), 0);
 }
 
 START_TEST(who_has_just_come_is_no_stranger)
@@ -213,7 +215,8 @@ START_TEST(who_has_just_come_is_no_stranger)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         if (!ours)
                 return;
-        ck_assert(again != failover_is_foreign_host(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms));
+        ck_assert(again !=
+                failover_is_foreign_host(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms));
         failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms); /* by now it would have told */
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
@@ -231,7 +234,8 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         w.nodes[0].gossip_partition = 2;
         failover_fixture_start(&w, 0);
-        failover_fixture_run(&w, 6000 + 500 * (uint64_t)_i); /* wherever between two questions to a stranger */
+        failover_fixture_run(
+                &w, 6000 + 500 * (uint64_t)_i); /* wherever between two questions to a stranger */
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 2);
         ck_assert(held.foreign);
         failover_fixture_measure(&w);
@@ -354,8 +358,8 @@ START_TEST(two_who_differ_compare)
         uint8_t bytes[NODE_META_MAX];
 
         failover_fixture_start_three(&w, LINES);
-        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
-                                 w.now_ms),
+        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE,
+                                 node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
                 0);
         failover_fixture_run(&w, 500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -419,7 +423,8 @@ START_TEST(a_machine_gets_another_name)
                 failover_fixture_set_candidates(&w, 1, A "=n2,n1"); /* n0 is forgotten */
                 failover_fixture_run(&w, 1000);
         }
-        failover_fixture_start(&w, 0); /* two machines that have the same MAC: it stays with the one that lived */
+        failover_fixture_start(
+                &w, 0); /* two machines that have the same MAC: it stays with the one that lived */
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
 }
@@ -463,8 +468,8 @@ START_TEST(a_common_lan_is_enough)
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
-        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
-                                 w.now_ms),
+        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE,
+                                 node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
                 0);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
@@ -494,7 +499,8 @@ START_TEST(who_has_come_hears_who_has_it)
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
-        failover_on_announcement(w.nodes[1].failover, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
+        failover_on_announcement(
+                w.nodes[1].failover, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_kill(&w, 2);

@@ -140,7 +140,8 @@ START_TEST(reachability_depends_on_links_and_subnets)
         struct ip ip;
 
         ck_assert_int_eq(ip_parse(&ip, reachability_cases[_i].ip), 0);
-        ck_assert_msg(node_meta_reachability(&m, &ip, names, n) == reachability_cases[_i].reach, "%s", reachability_cases[_i].what);
+        ck_assert_msg(node_meta_reachability(&m, &ip, names, n) == reachability_cases[_i].reach, "%s",
+                reachability_cases[_i].what);
         m.truncated = true;
         ck_assert(node_meta_reachability(&m, &ip, names, n) == NODE_META_REACHABLE);
         m = (struct node_meta){ .native = false };
@@ -172,13 +173,15 @@ START_TEST(detects_shared_subnet)
         const struct node_meta_link link = {
                 .name = "br0", .up = shared_subnet_cases[_i].up, .subnets = &subnet, .n_subnets = 1
         };
-        const struct node_meta other = { .native = true, .links = &link, .n_links = 1 }, none = { .native = false };
+        const struct node_meta other = { .native = true, .links = &link, .n_links = 1 },
+                               none = { .native = false };
         struct err e;
 
         ck_assert_int_eq(ip_prefix_parse(&subnet, shared_subnet_cases[_i].subnet, &e), 0);
-        ck_assert_msg(
-                node_meta_shares_subnet(&sample, names, n, &other) == shared_subnet_cases[_i].shared, "%s", shared_subnet_cases[_i].what);
-        ck_assert(!node_meta_shares_subnet(&sample, names, n, &none) && !node_meta_shares_subnet(&none, names, n, &sample));
+        ck_assert_msg(node_meta_shares_subnet(&sample, names, n, &other) == shared_subnet_cases[_i].shared,
+                "%s", shared_subnet_cases[_i].what);
+        ck_assert(!node_meta_shares_subnet(&sample, names, n, &none) &&
+                !node_meta_shares_subnet(&none, names, n, &sample));
 }
 END_TEST
 
@@ -212,7 +215,8 @@ START_TEST(members_reports_joins_and_leaves)
         ck_assert(!control_members_has(&r, "a"));
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert_str_eq(h.text, "+a+b");
-        ck_assert(r.known && control_members_has(&r, "a") && control_members_has(&r, "b") && !control_members_has(&r, "c"));
+        ck_assert(r.known && control_members_has(&r, "a") && control_members_has(&r, "b") &&
+                !control_members_has(&r, "c"));
         m[0].alive = false;
         m[2].alive = true;
         h.text[0] = '\0';
@@ -227,7 +231,8 @@ START_TEST(members_reports_joins_and_leaves)
         was = r.links_hash;
         ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), NODE_META_UNREACHABLE);
         ck_assert_int_eq(control_members_reachability(&r, "a", &ip, eth1, 1), NODE_META_REACHABLE);
-        m[2].n_meta = node_meta_encode(meta, &(struct node_meta){ .in_failback_delay = true, .links = &eth0, .n_links = 1 });
+        m[2].n_meta = node_meta_encode(
+                meta, &(struct node_meta){ .in_failback_delay = true, .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert(r.links_hash == was);
         for (unsigned n = 0;; n++) {
@@ -255,7 +260,9 @@ START_TEST(members_counts_dampened_link_as_reachable)
 {
         const struct ip ip = { IP_V4, { 10, 0, 0, 7 } };
         const struct ip_prefix lan = { { IP_V4, { 10 } }, 24 };
-        const struct node_meta_link eth0 = { .name = "eth0", .dampened = _i, .subnets = &lan, .n_subnets = 1 };
+        const struct node_meta_link eth0 = {
+                .name = "eth0", .dampened = _i, .subnets = &lan, .n_subnets = 1
+        };
         uint8_t meta[NODE_META_MAX];
         struct control_members r = { 0 };
         struct change_log h = { "" };
@@ -263,7 +270,8 @@ START_TEST(members_counts_dampened_link_as_reachable)
 
         m.n_meta = node_meta_encode(meta, &(struct node_meta){ .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, &m, 1, on_change, &h), 0);
-        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, NULL, 0), _i ? NODE_META_REACHABLE : NODE_META_UNREACHABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, NULL, 0),
+                _i ? NODE_META_REACHABLE : NODE_META_UNREACHABLE);
         control_members_fini(&r);
 }
 END_TEST
@@ -277,7 +285,8 @@ static Suite *suite(void)
         tcase_add_test(t, encoding_is_stable);
         tcase_add_test(t, truncated_or_corrupt_input_is_handled);
         tcase_add_test(t, excess_links_are_omitted);
-        tcase_add_loop_test(t, reachability_depends_on_links_and_subnets, 0, (int)ARRAY_LEN(reachability_cases));
+        tcase_add_loop_test(
+                t, reachability_depends_on_links_and_subnets, 0, (int)ARRAY_LEN(reachability_cases));
         tcase_add_loop_test(t, detects_shared_subnet, 0, (int)ARRAY_LEN(shared_subnet_cases));
         tcase_add_test(t, members_reports_joins_and_leaves);
         tcase_add_loop_test(t, members_counts_dampened_link_as_reachable, 0, 2);

@@ -115,7 +115,8 @@ START_TEST(probes_at_configured_interval)
         init(&w, 10);
         run(&w, (uint64_t)10 * INTERVAL_MS);
         for (size_t i = 0; i < 10; i++)
-                ck_assert_msg(w.probes_per_vip[i] >= 8 && w.probes_per_vip[i] <= 12, "%zu: %u", i, w.probes_per_vip[i]);
+                ck_assert_msg(w.probes_per_vip[i] >= 8 && w.probes_per_vip[i] <= 12, "%zu: %u", i,
+                        w.probes_per_vip[i]);
         ck_assert_uint_eq(w.results[SELFTEST_OK], w.n_probes);
         ck_assert(!selftest_changed(w.t));
         fini(&w);

@@ -38,7 +38,8 @@ static void set_peers(struct join_list *j, const char *peers, uint64_t now)
 
 /* Checks that exactly the peers in @want are dialed at @now, given the live @members. Each peer is one
  * letter. Peers in @ok succeed; the others connect but fail the exchange. */
-static void expect_dials(struct join_list *j, uint64_t now, const char *members, const char *ok, const char *want)
+static void expect_dials(
+        struct join_list *j, uint64_t now, const char *members, const char *ok, const char *want)
 {
         char got[64] = "", set_of[64];
         struct swim_addr to;
@@ -105,8 +106,8 @@ START_TEST(retries_forever_at_expected_rate)
                         n++;
                 }
         n /= peers;
-        ck_assert_msg(
-                n >= retry_cases[_i].min && n <= retry_cases[_i].max, "%s: %u in ten minutes", retry_cases[_i].name, n);
+        ck_assert_msg(n >= retry_cases[_i].min && n <= retry_cases[_i].max, "%s: %u in ten minutes",
+                retry_cases[_i].name, n);
         join_list_fini(&j);
 }
 END_TEST

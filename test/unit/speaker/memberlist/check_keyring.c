@@ -247,16 +247,17 @@ START_TEST(decrypts_and_reports_both_variants)
                 ck_assert_int_eq(packet_encode(&out, &c, (const uint8_t *)"\x08hi", 3, true, nonce), 0);
                 ck_assert_int_eq(
                         packet_encode_stream(&stream, &c, true, (const uint8_t *)"\x08hi", 3, nonce), 0);
-                ck_assert_int_eq(packet_decode(&plain, &c, (uint8_t *)out.p, out.len, &scratch, &why), use_sha256);
                 ck_assert_int_eq(
-                        packet_decode_stream(&plain, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &error),
+                        packet_decode(&plain, &c, (uint8_t *)out.p, out.len, &scratch, &why), use_sha256);
+                ck_assert_int_eq(packet_decode_stream(
+                                         &plain, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &error),
                         use_sha256);
                 ck_assert_uint_eq(plain.n, 3);
                 for (int i = 0; i < 2; i++) {
                         struct packet_conf remote_conf = conf_of(&remote[i], "", true);
 
-                        ck_assert_int_eq(
-                                packet_decode(&plain, &remote_conf, (uint8_t *)out.p, out.len, &scratch, &why),
+                        ck_assert_int_eq(packet_decode(&plain, &remote_conf, (uint8_t *)out.p, out.len,
+                                                 &scratch, &why),
                                 i == use_sha256 ? 0 : -EBADMSG);
                 }
         }

@@ -57,18 +57,24 @@ static const struct {
                         .port = 7946,
                         .node = B("node-c") },
                 "0185a44e61636bc2a44e6f6465a66e6f64652d63a4506f7274cd1f0aa55365714e6f07a6546172676574a40a000003" },
-        { "K1 ack, nil payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1 }, "0282a75061796c6f6164c0a55365714e6f01" },
+        { "K1 ack, nil payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1 },
+                "0282a75061796c6f6164c0a55365714e6f01" },
         { "K2 ack, empty payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1, .payload = B("") },
                 "0282a75061796c6f6164a0a55365714e6f01" },
         { "K3 ack with payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1, .payload = B("\xde\xad\xbe\xef") },
                 "0282a75061796c6f6164a4deadbeefa55365714e6f01" },
         { "N1 nack", { .type = MEMBERLIST_MSG_NACK, .seq = 7 }, "0b81a55365714e6f07" },
         { "S1 suspect",
-                { .type = MEMBERLIST_MSG_SUSPECT, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
+                { .type = MEMBERLIST_MSG_SUSPECT,
+                        .incarnation = 3,
+                        .node = B("node-b"),
+                        .from = B("node-a") },
                 "0383a446726f6da66e6f64652d61ab496e6361726e6174696f6e03a44e6f6465a66e6f64652d62" },
-        { "D1 dead", { .type = MEMBERLIST_MSG_DEAD, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
+        { "D1 dead",
+                { .type = MEMBERLIST_MSG_DEAD, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
                 "0583a446726f6da66e6f64652d61ab496e6361726e6174696f6e03a44e6f6465a66e6f64652d62" },
-        { "D2 leave", { .type = MEMBERLIST_MSG_DEAD, .incarnation = 3, .node = B("node-a"), .from = B("node-a") },
+        { "D2 leave",
+                { .type = MEMBERLIST_MSG_DEAD, .incarnation = 3, .node = B("node-a"), .from = B("node-a") },
                 "0583a446726f6da66e6f64652d61ab496e6361726e6174696f6e03a44e6f6465a66e6f64652d61" },
         { "suspect of a MetalLB ring",
                 { .type = MEMBERLIST_MSG_SUSPECT, .incarnation = 1, .node = B("n2"), .from = B("n1") },
@@ -186,7 +192,8 @@ START_TEST(truncated_message_is_rejected)
 
                 ck_assert_ptr_nonnull(part);
                 memcpy(part, bytes, len);
-                ck_assert_msg(memberlist_msg_decode(&m, part, len) == -EBADMSG, "%s: %zu", vectors[_i].name, len);
+                ck_assert_msg(
+                        memberlist_msg_decode(&m, part, len) == -EBADMSG, "%s: %zu", vectors[_i].name, len);
                 ck_assert_int_eq(memberlist_msg_decode_stream(&m, part, len, &used), -EAGAIN);
                 ck_assert_int_eq(m.type, 99);
         }
@@ -212,7 +219,8 @@ static const struct {
         { "int8", "0b81a55365714e6fd007", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
         { "int16", "0b81a55365714e6fd10107", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0x107 } },
         { "int32", "0b81a55365714e6fd200000107", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0x107 } },
-        { "int64", "0b81a55365714e6fd300000000ffffffff", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0xffffffff } },
+        { "int64", "0b81a55365714e6fd300000000ffffffff", 0,
+                { .type = MEMBERLIST_MSG_NACK, .seq = 0xffffffff } },
         { "negative", "0b81a55365714e6fff", -EBADMSG, { 0 } },
         { "negative int64", "0b81a55365714e6fd3ffffffffffffffff", -EBADMSG, { 0 } },
         { "beyond 32 bits", "0b81a55365714e6fcf0000000100000000", -EBADMSG, { 0 } },
@@ -229,7 +237,8 @@ static const struct {
         { "a key that continues", "0b81a65365714e6f7807", 0, { .type = MEMBERLIST_MSG_NACK } },
         { "key nil", "0b81c007", -EBADMSG, { 0 } },
         { "key number", "0b810107", -EBADMSG, { 0 } },
-        { "twice: the last", "0b82a55365714e6f07a55365714e6f08", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 8 } },
+        { "twice: the last", "0b82a55365714e6f07a55365714e6f08", 0,
+                { .type = MEMBERLIST_MSG_NACK, .seq = 8 } },
         { "unknown keys with nested values",
                 "0b83a178 82a161 93010203 a162 c0 a179 d60a01020304 a55365714e6f07", 0,
                 { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
@@ -520,7 +529,8 @@ START_TEST(compress_message_round_trips)
         hex_expect("compress", out.p, out.len, "0982a4416c676f00a3427566a300d194");
         ck_assert_int_eq(memberlist_compress_decode(&back, (const uint8_t *)out.p + 1, out.len - 1, &n), 0);
         ck_assert(same(back, lzw));
-        ck_assert_int_eq(memberlist_compress_decode(&back, (const uint8_t *)out.p + 1, out.len - 2, &n), -EAGAIN);
+        ck_assert_int_eq(
+                memberlist_compress_decode(&back, (const uint8_t *)out.p + 1, out.len - 2, &n), -EAGAIN);
         bytes = hex_bytes("82a4416c676f01a3427566a300d194", &n);
         ck_assert_int_eq(memberlist_compress_decode(&back, bytes, n, &n), -EBADMSG);
 }

@@ -275,7 +275,8 @@ START_TEST(decode_reports_drop_reason)
         c.verify_incoming = !decode_rows[_i].allow_plaintext;
         bytes = hex_bytes(decode_rows[_i].hex, &n);
         r = packet_decode(&plain, &c, bytes, n, &scratch, &why);
-        ck_assert_msg(why == decode_rows[_i].want, "%s: %s", decode_rows[_i].name, packet_drop_reason_name(why));
+        ck_assert_msg(
+                why == decode_rows[_i].want, "%s: %s", decode_rows[_i].name, packet_drop_reason_name(why));
         ck_assert_int_eq(r, why == PACKET_OK ? 0 : -EBADMSG);
         if (decode_rows[_i].plain)
                 hex_expect(decode_rows[_i].name, plain.p, plain.n, decode_rows[_i].plain);
@@ -308,7 +309,8 @@ START_TEST(version_0_padding_is_validated)
                 plain = hex_bytes(rows[i].plain, &n);
                 ck_assert_int_eq(memberlist_encrypt(&out, &k16.keys[0], false, &aad, nonce, plain, n), 0);
                 out.p[0] = 0; /* the tag does not cover the version byte */
-                ck_assert_int_eq(memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, out.len), rows[i].want);
+                ck_assert_int_eq(
+                        memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, out.len), rows[i].want);
                 ck_assert_uint_eq(back.len, rows[i].n);
                 ck_assert_int_eq(memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, 44), -EBADMSG);
         }
@@ -406,7 +408,8 @@ static void add_compressed(struct buf *out, const void *plain, size_t n)
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
 
         ck_assert_int_eq(lzw_encode(&lzw, plain, n), 0);
-        ck_assert_int_eq(memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
+        ck_assert_int_eq(
+                memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
 }
 
 /* A datagram may decompress to PACKET_PLAIN_MAX bytes over all its parts together. One byte more is
@@ -599,11 +602,13 @@ START_TEST(stream_parsing_is_incremental)
                 ck_assert_int_eq(memberlist_entry_encode(&all, &e), 0);
         while (len < all.len) {
                 ck_assert_int_eq(
-                        packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &error), -EAGAIN);
+                        packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &error),
+                        -EAGAIN);
                 ck_assert(len < 100 || s.offset + 100 > len);
                 len += 100;
         }
-        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &error), 0);
+        ck_assert_int_eq(
+                packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &error), 0);
         ck_assert_uint_eq(plain.n, all.len);
 }
 END_TEST
@@ -620,8 +625,8 @@ START_TEST(stream_decompression_is_limited)
         ck_assert_ptr_nonnull(zeros);
         add_compressed(&bomb, zeros, MEMBERLIST_PUSH_PULL_MAX + 1);
         ck_assert_uint_lt(bomb.len, 200000);
-        ck_assert_int_eq(
-                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &error), -EBADMSG);
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &error),
+                -EBADMSG);
         buf_reset(&bomb);
         add_compressed(&bomb, zeros, MEMBERLIST_PUSH_PULL_MAX);
         ck_assert_int_eq(

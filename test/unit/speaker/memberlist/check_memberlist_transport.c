@@ -60,7 +60,8 @@ START_TEST(members_join_leave_and_fail)
         for (unsigned i = 0; i < 3; i++)
                 for (unsigned other = 0; other < 3; other++)
                         loopback_members_until_status(&r, i, other, SWIM_ALIVE);
-        ck_assert(memberlist_initial_join_done(r.m[1].g) && memberlist_initial_join_done(r.m[2].g) && !memberlist_initial_join_done(r.m[0].g));
+        ck_assert(memberlist_initial_join_done(r.m[1].g) && memberlist_initial_join_done(r.m[2].g) &&
+                !memberlist_initial_join_done(r.m[0].g));
         ck_assert_uint_eq(r.m[0].n_events[SWIM_JOIN], 2);
 
         memberlist_leave(r.m[2].g, 5000, NULL, NULL);
@@ -70,7 +71,8 @@ START_TEST(members_join_leave_and_fail)
         loopback_members_until_status(&r, 0, 1, SWIM_DEAD);
         ck_assert_uint_eq(r.m[0].n_events[SWIM_LEAVE], 2);
         ck_assert_int_eq(
-                loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") <= 0, 1);
+                loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") <= 0,
+                1);
         loopback_members_fini(&r);
 }
 END_TEST
@@ -177,7 +179,8 @@ START_TEST(late_and_restarted_peers_join)
         loopback_members_peers(&r, 1, 0, 1);
         loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
         loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);
-        ck_assert_int_ge((int)loopback_members_metric(&r, 0, "metallb_memberlist_joins_total{result=\"failed\"}"), 2);
+        ck_assert_int_ge(
+                (int)loopback_members_metric(&r, 0, "metallb_memberlist_joins_total{result=\"failed\"}"), 2);
         loopback_members_fini(&r);
 }
 END_TEST
@@ -219,7 +222,8 @@ START_TEST(wrong_key_or_label_cannot_join)
         ck_assert_int_eq(loopback_members_status(&r, 0, 1), -1);
         ck_assert_int_eq(loopback_members_status(&r, 1, 0), -1);
         ck_assert_int_ge(
-                (int)loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}"), 1);
+                (int)loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}"),
+                1);
         ck_assert(memberlist_initial_join_done(r.m[1].g)); /* the only peer was tried */
         loopback_members_fini(&r);
 }
@@ -271,8 +275,8 @@ START_TEST(key_rotation_drops_no_packets)
         }
         for (unsigned i = 0; i < 3; i++) {
                 ck_assert_int_eq(loopback_members_status(&r, i, (i + 1) % 3), SWIM_ALIVE);
-                ck_assert(loopback_members_metric(&r, i, "metallb_memberlist_dropped_total{reason=\"decryption\"}") ==
-                        0);
+                ck_assert(loopback_members_metric(
+                                  &r, i, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == 0);
                 ck_assert(loopback_members_metric(&r, i,
                                   "metallb_memberlist_bytes_total{direction=\"in\",transport=\"udp\"}") > 0);
         }
@@ -313,7 +317,8 @@ START_TEST(member_joins_during_key_rotation)
         lost = loopback_members_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
         loopback_members_run(&r, 1000);
         ck_assert_uint_eq(r.m[3].n_events[SWIM_LEAVE], 0);
-        ck_assert(loopback_members_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
+        ck_assert(loopback_members_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}") ==
+                lost);
         ck_assert_int_eq(keyring_use(&both, &new.keys[0]), 0);
         for (unsigned i = 0; i < 3; i++)
                 memberlist_set_keys(r.m[i].g, &both);
@@ -321,7 +326,8 @@ START_TEST(member_joins_during_key_rotation)
         /* Drop the old key on one member, to check that no peer still encrypts with it. */
         memberlist_set_keys(r.m[0].g, &new);
         loopback_members_run(&r, 1000);
-        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == 0);
+        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"decryption\"}") ==
+                0);
         loopback_members_fini(&r);
 }
 END_TEST
@@ -365,7 +371,8 @@ START_TEST(interoperates_with_both_key_variants)
                         ck_assert_int_eq(loopback_members_status(&r, i, other), SWIM_ALIVE);
                 ck_assert_uint_eq(r.m[i].n_events[SWIM_LEAVE], 0);
         }
-        ck_assert(loopback_members_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
+        ck_assert(loopback_members_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}") ==
+                lost);
         loopback_members_fini(&r);
 }
 END_TEST
@@ -505,7 +512,8 @@ START_TEST(malformed_input_is_counted_and_ignored)
         ck_assert_ptr_nonnull(zeros);
         ck_assert_int_eq(lzw_encode(&lzw, zeros, 1 << 24), 0);
         ck_assert_uint_lt(lzw.len, 65000);
-        ck_assert_int_eq(memberlist_compress_encode(&bomb, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
+        ck_assert_int_eq(
+                memberlist_compress_encode(&bomb, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
         memcpy(&sa.sin_addr, r.m[0].at.ip.b, 4);
         for (int i = 0; i < 20; i++) {
                 (void)sendto(udp, bomb.p, bomb.len, 0, (struct sockaddr *)&sa, sizeof(sa));
@@ -523,7 +531,8 @@ START_TEST(malformed_input_is_counted_and_ignored)
                 (void)close(fd);
         }
         ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"crc\"}") >= 1);
-        ck_assert(loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") >= 1);
+        ck_assert(
+                loopback_members_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"message\"}") >= 1);
         ck_assert_int_eq(loopback_members_status(&r, 0, 1), SWIM_ALIVE);
         ck_assert_int_eq(loopback_members_status(&r, 1, 0), SWIM_ALIVE);
         (void)close(udp);
@@ -739,7 +748,9 @@ END_TEST
 START_TEST(wildcard_bind_uses_advertise_address)
 {
         struct loopback_members r;
-        struct memberlist_conf c = { .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopback_members_addr(0).ip };
+        struct memberlist_conf c = {
+                .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopback_members_addr(0).ip
+        };
         struct swim_addr at = loopback_members_addr(0);
         struct swim_member m;
 

@@ -32,18 +32,24 @@ static const struct rule {
         { "alive again, newer", SWIM_ALIVE, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT, true },
         { "suspect says alive, same", SWIM_SUSPECT, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_SUSPECT, 5, NO_EVENT,
                 false },
-        { "suspect says alive, newer", SWIM_SUSPECT, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT, true },
+        { "suspect says alive, newer", SWIM_SUSPECT, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT,
+                true },
         { "dead says alive, same", SWIM_DEAD, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_DEAD, 5, NO_EVENT, false },
-        { "dead says alive, newer", SWIM_DEAD, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN, true },
+        { "dead says alive, newer", SWIM_DEAD, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN,
+                true },
         { "gone says alive, same", SWIM_LEFT, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_LEFT, 5, NO_EVENT, false },
-        { "gone says alive, newer", SWIM_LEFT, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN, true },
+        { "gone says alive, newer", SWIM_LEFT, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN,
+                true },
         { "suspect, unknown", -1, MEMBERLIST_MSG_SUSPECT, 1, false, -1, 0, NO_EVENT, false },
         { "suspect, older", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
-        { "suspect, same", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 5, false, SWIM_SUSPECT, 5, SWIM_SUSPECTED, true },
-        { "suspect, newer", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 9, false, SWIM_SUSPECT, 9, SWIM_SUSPECTED, true },
-        { "suspect, suspected", SWIM_SUSPECT, MEMBERLIST_MSG_SUSPECT, 5, false, SWIM_SUSPECT, 5, NO_EVENT, true },
-        { "suspect, suspected, older", SWIM_SUSPECT, MEMBERLIST_MSG_SUSPECT, 4, false, SWIM_SUSPECT, 5, NO_EVENT,
-                false },
+        { "suspect, same", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 5, false, SWIM_SUSPECT, 5, SWIM_SUSPECTED,
+                true },
+        { "suspect, newer", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 9, false, SWIM_SUSPECT, 9, SWIM_SUSPECTED,
+                true },
+        { "suspect, suspected", SWIM_SUSPECT, MEMBERLIST_MSG_SUSPECT, 5, false, SWIM_SUSPECT, 5, NO_EVENT,
+                true },
+        { "suspect, suspected, older", SWIM_SUSPECT, MEMBERLIST_MSG_SUSPECT, 4, false, SWIM_SUSPECT, 5,
+                NO_EVENT, false },
         { "suspect, dead", SWIM_DEAD, MEMBERLIST_MSG_SUSPECT, 6, false, SWIM_DEAD, 5, NO_EVENT, false },
         { "suspect, gone", SWIM_LEFT, MEMBERLIST_MSG_SUSPECT, 6, false, SWIM_LEFT, 5, NO_EVENT, false },
         { "dead, unknown", -1, MEMBERLIST_MSG_DEAD, 1, false, -1, 0, NO_EVENT, false },
@@ -100,7 +106,8 @@ START_TEST(message_updates_member_state)
         swim_fixture_run(b, 450);
         ck_assert_msg((swim_fixture_n_sent(b, t->type, "n1", -1) > 0) == t->forwarded, "%s: told", t->name);
         if (t->forwarded)
-                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, t->type, "n1", -1)->m.incarnation, t->incarnation);
+                ck_assert_uint_eq(
+                        swim_fixture_find_sent(b, 0, t->type, "n1", -1)->m.incarnation, t->incarnation);
 }
 END_TEST
 
@@ -143,12 +150,15 @@ START_TEST(claims_about_self_are_refuted)
         ck_assert_uint_eq(counts.refutations, t->want_incarnation > 1);
         ck_assert_uint_eq(counts.health, t->want_incarnation > 1);
         /* The accuser gets an alive message at once, even if its accusation was outdated. */
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), t->type != MEMBERLIST_MSG_ALIVE);
+        ck_assert_uint_eq(
+                swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), t->type != MEMBERLIST_MSG_ALIVE);
         swim_fixture_clear(b);
         swim_fixture_run(b, 450);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->want_incarnation > 1);
+        ck_assert_uint_eq(
+                swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->want_incarnation > 1);
         if (t->want_incarnation > 1)
-                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation, t->want_incarnation);
+                ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation,
+                        t->want_incarnation);
 }
 END_TEST
 
@@ -178,7 +188,8 @@ START_TEST(unrefuted_suspect_is_declared_dead)
         swim_fixture_run(b, 500);
         ck_assert_uint_gt(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", -1), 0);
         ck_assert_uint_gt(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", -1), 0);
-        ck_assert_int_eq(memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
+        ck_assert_int_eq(
+                memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
 }
 END_TEST
 
@@ -279,7 +290,8 @@ START_TEST(address_change_conflicts_unless_left)
         struct swim_member now;
 
         memcpy(mapped + 12, was.ip.b, 4);
-        m.addr = t->mapped ? (struct memberlist_bytes){ mapped, 16 } : (struct memberlist_bytes){ other.ip.b, 4 };
+        m.addr = t->mapped ? (struct memberlist_bytes){ mapped, 16 }
+                           : (struct memberlist_bytes){ other.ip.b, 4 };
         swim_fixture_deliver(b, 2, &m);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_CONFLICT, "n1"), !t->taken);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), t->taken);
@@ -447,7 +459,9 @@ START_TEST(leave_is_broadcast_and_final)
         swim_fixture_dead(b, 0, 9, 1);
         ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_LEFT);
         ck_assert_uint_eq(b->n_events, 0);
-        swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 77, .node = swim_fixture_bytes("n0") });
+        swim_fixture_deliver(b, 1,
+                &(struct memberlist_msg){
+                        .type = MEMBERLIST_MSG_PING, .seq = 77, .node = swim_fixture_bytes("n0") });
         /* Pings are still answered until the process exits. */
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
 }
@@ -517,7 +531,10 @@ START_TEST(merged_entry_updates_member_state)
         ck_assert_msg((now.name ? (int)now.status : -1) == t->status, "%s", t->name);
         if (t->status == SWIM_SUSPECT) { /* The local member is named as the accuser. */
                 swim_fixture_run(b, 450);
-                ck_assert_int_eq(memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", -1)->m.from.p, "n0", 2), 0);
+                ck_assert_int_eq(
+                        memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", -1)->m.from.p, "n0",
+                                2),
+                        0);
         }
 }
 END_TEST
@@ -526,7 +543,8 @@ END_TEST
 START_TEST(merge_refutes_stale_local_state)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-        struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT), entry(1, 1, MEMBERLIST_STATE_ALIVE) };
+        struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT),
+                entry(1, 1, MEMBERLIST_STATE_ALIVE) };
 
         ck_assert_int_eq(merge(b, e, 2), 0);
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 8);
@@ -566,7 +584,8 @@ END_TEST
 
 START_TEST(local_state_lists_all_members)
 {
-        CLEANUP(swim_fixture_freep) struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
+        CLEANUP(swim_fixture_freep)
+        struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct memberlist_push_pull head;
         struct memberlist_reader r;
@@ -583,7 +602,8 @@ START_TEST(local_state_lists_all_members)
 
                 ck_assert_int_eq(memberlist_entry_decode(&e, &r), 0);
                 seen |= 1u << (e.name.p[1] - '0');
-                ck_assert_int_eq(e.state, e.name.p[1] == '1' ? MEMBERLIST_STATE_LEFT : MEMBERLIST_STATE_ALIVE);
+                ck_assert_int_eq(
+                        e.state, e.name.p[1] == '1' ? MEMBERLIST_STATE_LEFT : MEMBERLIST_STATE_ALIVE);
                 ck_assert_uint_eq(e.meta.n, e.name.p[1] == '0' ? 4 : 0);
         }
         ck_assert_uint_eq(seen, 31);

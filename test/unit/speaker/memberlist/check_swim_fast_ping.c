@@ -8,16 +8,19 @@
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
-#define INTERVAL   100
-#define TIMEOUT 60
+#define INTERVAL 100
+#define TIMEOUT  60
 
 static const char *const only_n1[] = { "n1" };
 
 static int set_targets(struct swim_fixture *b, const char *const *names, size_t n)
 {
         return swim_fast_ping_set(b->s,
-                &(struct swim_fast_ping_conf){
-                        .names = names, .n = n, .interval_ms = INTERVAL, .timeout_ms = TIMEOUT, .max_per_s = 200 },
+                &(struct swim_fast_ping_conf){ .names = names,
+                        .n = n,
+                        .interval_ms = INTERVAL,
+                        .timeout_ms = TIMEOUT,
+                        .max_per_s = 200 },
                 b->now_ms);
 }
 
@@ -117,8 +120,8 @@ START_TEST(first_misses_are_retried_quickly)
         sent = b->now_ms;
         swim_fixture_run(b, 1000);
         ck_assert_uint_eq(swim_fixture_find_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->n_missed, 3);
-        ck_assert_uint_eq(
-                swim_fixture_find_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->at_ms, sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
+        ck_assert_uint_eq(swim_fixture_find_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->at_ms,
+                sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
         swim_fixture_clear(b);
         swim_fixture_run(b, 10 * INTERVAL);
         n = swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1");
@@ -140,7 +143,8 @@ START_TEST(silent_target_is_declared_dead)
         while (swim_fixture_member(b, 1).status != SWIM_DEAD) {
                 swim_fixture_run(b, 10);
                 if (swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2))
-                        swim_fixture_ack(b, 2, swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->m.seq);
+                        swim_fixture_ack(
+                                b, 2, swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->m.seq);
                 b->n_msgs = b->n_datagrams = 0;
         }
         /* The first miss triggers a probe and then the suspicion, without waiting for the periodic probe. */
@@ -148,7 +152,8 @@ START_TEST(silent_target_is_declared_dead)
         ck_assert_uint_ge(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 45);
         swim_get_stats(b->s, &c);
         swim_fixture_clear(b);
-        swim_fixture_run(b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
+        swim_fixture_run(
+                b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 24);
         ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 26);
         /* from a probe that was already in flight */
@@ -422,7 +427,9 @@ START_TEST(new_target_list_replaces_old)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
         swim_get_stats(b->s, &c);
         ck_assert_uint_eq(c.fast_ping_targets, 0);
-        ck_assert_int_eq(swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ two, 2, 0, 60, 0 }, b->now_ms), -EINVAL);
+        ck_assert_int_eq(
+                swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ two, 2, 0, 60, 0 }, b->now_ms),
+                -EINVAL);
 }
 END_TEST
 

@@ -40,7 +40,9 @@ START_TEST(acks_pings_addressed_to_self)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_addr source = swim_fixture_addr(7);
-        struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") };
+        struct memberlist_msg ping = {
+                .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0")
+        };
 
         swim_fixture_add_members(b, 3);
         drain_broadcasts(b);
@@ -71,9 +73,10 @@ END_TEST
 START_TEST(dead_or_left_sender_gets_suspect_message)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-        struct memberlist_msg ping = {
-                .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0"), .source_node = swim_fixture_bytes("n1")
-        };
+        struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING,
+                .seq = 5,
+                .node = swim_fixture_bytes("n0"),
+                .source_node = swim_fixture_bytes("n1") };
 
         swim_fixture_add_members(b, 4);
         drain_broadcasts(b);
@@ -133,7 +136,8 @@ START_TEST(indirect_ack_completes_probe)
         swim_fixture_run(b, 500);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 3);
         for (size_t i = 0; i < 3; i++) {
-                const struct swim_fixture_msg *request = swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
+                const struct swim_fixture_msg *request =
+                        swim_fixture_find_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
 
                 ck_assert_uint_eq(request->m.seq, m.m.seq);
                 ck_assert(request->m.nack);
@@ -190,7 +194,8 @@ START_TEST(probe_outcome_sets_health_and_suspicion)
         swim_fixture_run(b, 600);
         ck_assert_uint_eq(b->n_streams, !t->no_tcp);
         for (unsigned i = 0; i < t->nacks; i++)
-                swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = m.m.seq });
+                swim_fixture_deliver(
+                        b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = m.m.seq });
         if (t->stream)
                 swim_stream_acked(b->s, m.m.seq, b->now_ms);
         ck_assert_uint_eq(b->n_events, 0);
@@ -228,7 +233,8 @@ START_TEST(poor_health_lengthens_probes)
                 swim_fixture_run(b, 1);
         ck_assert_uint_eq(b->now_ms - began, 3000);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 2500);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2); /* the next probe started at once */
+        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1),
+                2); /* the next probe started at once */
         swim_fixture_run(b, 900);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
         (void)m; /* this ping is never acked */
@@ -376,7 +382,8 @@ START_TEST(unknown_sequence_numbers_are_ignored)
         swim_fixture_add_members(b, 3);
         for (uint32_t seq = 0; seq < 5000; seq++) {
                 swim_fixture_ack(b, 1, seq);
-                swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = seq });
+                swim_fixture_deliver(
+                        b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = seq });
                 swim_stream_acked(b->s, seq, b->now_ms);
         }
         ck_assert_uint_eq(b->n_msgs, 0);
@@ -414,7 +421,8 @@ START_TEST(gossip_fills_packets_up_to_retransmit_limit)
         ck_assert(to[0] == false);
         swim_fixture_run(b, 20000);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 4);
-        ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
+        ck_assert_uint_le(
+                swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
         /* the dead message replaced the alive message */
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n5", -1), 0);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n5", -1), 8);
@@ -446,7 +454,9 @@ START_TEST(acks_piggyback_broadcasts)
         drain_broadcasts(b);
         swim_fixture_suspect(b, 0, 1, 1);
         swim_fixture_clear(b);
-        swim_fixture_deliver(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") });
+        swim_fixture_deliver(b, 1,
+                &(struct memberlist_msg){
+                        .type = MEMBERLIST_MSG_PING, .seq = 5, .node = swim_fixture_bytes("n0") });
         ck_assert_uint_eq(b->n_datagrams, 1);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->datagram, 0);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 1)->datagram, 0);
@@ -488,8 +498,8 @@ END_TEST
 static const struct push_pull_case {
         unsigned members;
         uint64_t interval_ms;
-} push_pull_cases[] = { { 2, 30000 }, { 32, 30000 }, { 33, 60000 }, { 64, 60000 }, { 65, 90000 }, { 128, 90000 },
-        { 1000, 180000 } };
+} push_pull_cases[] = { { 2, 30000 }, { 32, 30000 }, { 33, 60000 }, { 64, 60000 }, { 65, 90000 },
+        { 128, 90000 }, { 1000, 180000 } };
 
 START_TEST(push_pull_interval_scales_with_cluster_size)
 {
@@ -587,7 +597,8 @@ int main(void)
         tcase_add_test(g, acks_piggyback_broadcasts);
         tcase_add_test(g, dead_members_get_gossip_for_limited_time);
         tcase_add_test(g, left_members_get_no_gossip);
-        tcase_add_loop_test(g, push_pull_interval_scales_with_cluster_size, 0, (int)ARRAY_LEN(push_pull_cases));
+        tcase_add_loop_test(
+                g, push_pull_interval_scales_with_cluster_size, 0, (int)ARRAY_LEN(push_pull_cases));
         tcase_add_test(g, no_push_pull_when_alone_or_disabled);
         suite_add_tcase(s, g);
         return unit_main(s);

@@ -28,8 +28,8 @@ static const struct {
 
 START_TEST(retransmit_limit_grows_with_cluster_size)
 {
-        ck_assert_uint_eq(
-                swim_queue_retransmit_limit(limit_cases[_i].mult, limit_cases[_i].members), limit_cases[_i].want);
+        ck_assert_uint_eq(swim_queue_retransmit_limit(limit_cases[_i].mult, limit_cases[_i].members),
+                limit_cases[_i].want);
 }
 END_TEST
 
@@ -76,7 +76,8 @@ START_TEST(takes_least_sent_then_longest_first)
         enqueue(3, 20, false);
         expect_packet(54, 4, "c"); /* the newest of the longest items; nothing else fits */
         expect_packet(80, 4, "bd"); /* then the other long item, and the next that fits */
-        expect_packet(1000, 4, "acbd"); /* a was never sent; the next tier follows, newest first among equals */
+        expect_packet(
+                1000, 4, "acbd"); /* a was never sent; the next tier follows, newest first among equals */
         expect_packet(3, 4, ""); /* too small for any item */
         enqueue(4, 300, false); /* An item too long for any packet stays queued without blocking others. */
         expect_packet(200, 4, "acbd");
@@ -232,8 +233,8 @@ START_TEST(suspicion_bounds_scale_with_cluster_size)
         ck_assert_uint_eq(s.min_ms, init_cases[_i].min_ms);
         ck_assert_uint_eq(s.max_ms, init_cases[_i].max_ms);
         ck_assert_uint_eq(s.expected, init_cases[_i].wanted);
-        ck_assert_uint_eq(
-                swim_suspicion_deadline(&s), 500 + (s.expected ? init_cases[_i].max_ms : init_cases[_i].min_ms));
+        ck_assert_uint_eq(swim_suspicion_deadline(&s),
+                500 + (s.expected ? init_cases[_i].max_ms : init_cases[_i].min_ms));
 }
 END_TEST
 
@@ -256,8 +257,8 @@ static const struct {
 
 START_TEST(confirmations_shorten_suspicion)
 {
-        ck_assert_uint_eq(swim_suspicion_timeout_ms(ms_cases[_i].min_ms, ms_cases[_i].max_ms, ms_cases[_i].wanted,
-                                  ms_cases[_i].confirmed),
+        ck_assert_uint_eq(swim_suspicion_timeout_ms(ms_cases[_i].min_ms, ms_cases[_i].max_ms,
+                                  ms_cases[_i].wanted, ms_cases[_i].confirmed),
                 ms_cases[_i].want_ms);
 }
 END_TEST

@@ -162,8 +162,8 @@ static const struct {
 START_TEST(new_validates_config)
 {
         struct rng rng = { 1 };
-        struct announce_conf conf = { new_cases[_i].refresh_ms, new_cases[_i].rate_s, &rng, may_announce, primary_iface,
-                NULL };
+        struct announce_conf conf = { new_cases[_i].refresh_ms, new_cases[_i].rate_s, &rng, may_announce,
+                primary_iface, NULL };
         struct announce *a = NULL;
         int r = announce_new(&a, &conf);
 
@@ -332,7 +332,8 @@ START_TEST(readded_interface_restarts_burst)
         set_vips(&fx, 1, 2);
         run(&fx, 60000);
         ck_assert_uint_eq(fx.n, 20);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0); /* as after regaining carrier or a MAC change */
+        ck_assert_int_eq(
+                announce_add_iface(fx.a, IP_V4, 4), 0); /* as after regaining carrier or a MAC change */
         up = fx.now_ms;
         run(&fx, 60000);
         ck_assert_uint_eq(fx.n, 30);

@@ -79,8 +79,10 @@ START_TEST(classifies_frames)
                 ck_assert_msg(h.target.family == 99, "%s: output touched", classify_cases[_i].name);
                 return;
         }
-        ck_assert_msg((h.target.family == IP_V4) == classify_cases[_i].is_request, "%s: asks", classify_cases[_i].name);
-        ck_assert_msg((h.claimed.family == IP_V4) == classify_cases[_i].claims, "%s: claims", classify_cases[_i].name);
+        ck_assert_msg((h.target.family == IP_V4) == classify_cases[_i].is_request, "%s: asks",
+                classify_cases[_i].name);
+        ck_assert_msg((h.claimed.family == IP_V4) == classify_cases[_i].claims, "%s: claims",
+                classify_cases[_i].name);
         ck_assert(ip_equal(&h.claimed, &h.sender));
         ck_assert_mem_eq(h.sender_mac, frame + 22, 6);
         ck_assert_mem_eq(h.eth_src, frame + 6, 6);

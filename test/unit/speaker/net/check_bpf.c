@@ -31,7 +31,8 @@ static uint32_t load(
 }
 
 /* Runs the filter as the kernel would. Returns the number of bytes to keep, or 0 to drop the frame. */
-static uint32_t interpret(const struct bpf_socket_filter *f, const uint8_t *frame, size_t len, unsigned pkttype)
+static uint32_t interpret(
+        const struct bpf_socket_filter *f, const uint8_t *frame, size_t len, unsigned pkttype)
 {
         uint32_t a = 0;
 
@@ -69,8 +70,8 @@ static void expect_kernel_accepts(const struct bpf_socket_filter *f)
         (void)close(fd);
 }
 
-static bool passes_arp(
-        const struct bpf_socket_filter *f, uint16_t op, const struct ip *spa, const struct ip *tpa, unsigned pkttype)
+static bool passes_arp(const struct bpf_socket_filter *f, uint16_t op, const struct ip *spa,
+        const struct ip *tpa, unsigned pkttype)
 {
         uint8_t frame[ARP_FRAME_LEN];
         struct arp_msg m = { .op = op };
@@ -84,7 +85,8 @@ static bool passes_arp(
         return interpret(f, frame, sizeof(frame), pkttype) > 0;
 }
 
-static bool passes_ndp(const struct bpf_socket_filter *f, uint8_t type, const struct ip *target, unsigned pkttype)
+static bool passes_ndp(
+        const struct bpf_socket_filter *f, uint8_t type, const struct ip *target, unsigned pkttype)
 {
         uint8_t frame[NDP_FRAME_LEN];
         struct ndp_msg m = { .type = type, .has_lladdr = true };
@@ -96,7 +98,8 @@ static bool passes_ndp(const struct bpf_socket_filter *f, uint8_t type, const st
 }
 
 /* Builds a filter in which all of @ips are VIPs and this node answers for the first @n_active. */
-static void build(struct bpf_socket_filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_active)
+static void build(
+        struct bpf_socket_filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_active)
 {
         struct bpf_ranges vips = { .n = 0 }, active = { .n = 0 };
 

@@ -127,8 +127,8 @@ static void put_link(struct nl_builder *n, uint16_t message, struct iface f)
         end(n);
 }
 
-static void put_addr(
-        struct nl_builder *n, uint16_t message, unsigned index, const char *local, const char *address, uint8_t len)
+static void put_addr(struct nl_builder *n, uint16_t message, unsigned index, const char *local,
+        const char *address, uint8_t len)
 {
         struct ifaddrmsg body = { .ifa_index = index, .ifa_prefixlen = len };
         uint8_t b[16];
@@ -356,7 +356,8 @@ START_TEST(classifies_link_kinds)
         l = linktab_find(t, 4);
         ck_assert_msg(linktab_link_can_announce(l) == kind_cases[_i].can_announce, "%s", kind_cases[_i].name);
         ck_assert_msg(l->in_vrf == kind_cases[_i].in_vrf, "%s: VRF", kind_cases[_i].name);
-        ck_assert_msg(l->l2_parent == kind_cases[_i].parent, "%s: parent %u", kind_cases[_i].name, l->l2_parent);
+        ck_assert_msg(
+                l->l2_parent == kind_cases[_i].parent, "%s: parent %u", kind_cases[_i].name, l->l2_parent);
         ck_assert_uint_eq(l->vlan, f.kind && strcmp(f.kind, "vlan") == 0 ? f.vlan : 0);
         ck_assert_uint_eq(l->master, f.master);
         (void)linktab_free(t);
@@ -377,7 +378,8 @@ START_TEST(detects_bond_member_with_own_mac)
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 9, .name = "bond0", .flags = UP, .mac_last = 3 });
         (void)apply(t, &n);
         ck_assert(linktab_bond_may_use_mac(t, linktab_find(t, 2)));
-        ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 3)) && !linktab_bond_may_use_mac(t, linktab_find(t, 9)));
+        ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 3)) &&
+                !linktab_bond_may_use_mac(t, linktab_find(t, 9)));
         slave.mac_last = 3;
         put_link(&n, RTM_NEWLINK, slave);
         ck_assert(apply(t, &n).changed);
@@ -407,10 +409,14 @@ START_TEST(tracks_addresses_and_subnets)
         put_addr(&n, RTM_NEWADDR, 99, "192.0.2.9", "192.0.2.9", 24);
         ck_assert(apply(t, &n).changed);
         ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 3);
-        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &a) && linktab_link_has_ip(linktab_find(t, 2), &six));
-        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &own) && !linktab_link_has_ip(linktab_find(t, 2), &peer));
-        ck_assert(linktab_link_subnet_contains(linktab_find(t, 2), &in) && linktab_link_subnet_contains(linktab_find(t, 2), &six_in));
-        ck_assert(linktab_link_subnet_contains(linktab_find(t, 2), &peer) && !linktab_link_subnet_contains(linktab_find(t, 2), &out));
+        ck_assert(
+                linktab_link_has_ip(linktab_find(t, 2), &a) && linktab_link_has_ip(linktab_find(t, 2), &six));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &own) &&
+                !linktab_link_has_ip(linktab_find(t, 2), &peer));
+        ck_assert(linktab_link_subnet_contains(linktab_find(t, 2), &in) &&
+                linktab_link_subnet_contains(linktab_find(t, 2), &six_in));
+        ck_assert(linktab_link_subnet_contains(linktab_find(t, 2), &peer) &&
+                !linktab_link_subnet_contains(linktab_find(t, 2), &out));
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         ck_assert(!apply(t, &n).changed);
         /* another prefix length makes it a different address */
@@ -418,7 +424,8 @@ START_TEST(tracks_addresses_and_subnets)
         ck_assert(!apply(t, &n).changed);
         put_addr(&n, RTM_DELADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         ck_assert(apply(t, &n).changed);
-        ck_assert(!linktab_link_has_ip(linktab_find(t, 2), &a) && !linktab_link_subnet_contains(linktab_find(t, 2), &in));
+        ck_assert(!linktab_link_has_ip(linktab_find(t, 2), &a) &&
+                !linktab_link_subnet_contains(linktab_find(t, 2), &in));
         ck_assert(linktab_link_has_ip(linktab_find(t, 2), &six));
         /* a rename keeps the addresses */
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth9", .flags = UP });
@@ -530,7 +537,8 @@ START_TEST(sweep_removes_entries_missing_from_dump)
         ck_assert(linktab_sweep(t));
         ck_assert_uint_eq(linktab_count(t), 3);
         ck_assert_ptr_null(linktab_find(t, 3));
-        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &kept) && !linktab_link_has_ip(linktab_find(t, 2), &removed));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &kept) &&
+                !linktab_link_has_ip(linktab_find(t, 2), &removed));
         ck_assert(!linktab_sweep(t));
         (void)linktab_free(t);
 }
@@ -544,7 +552,8 @@ static const struct {
 } result_cases[] = {
         { "end of a dump", NLMSG_DONE, NLM_F_MULTI, 0, { .dump_done = true } },
         { "dump that failed at its end", NLMSG_DONE, NLM_F_MULTI, -EBUSY, { .error = -EBUSY } },
-        { "disturbed dump", NLMSG_DONE, NLM_F_MULTI | NLM_F_DUMP_INTR, 0, { .dump_done = true, .needs_dump = true } },
+        { "disturbed dump", NLMSG_DONE, NLM_F_MULTI | NLM_F_DUMP_INTR, 0,
+                { .dump_done = true, .needs_dump = true } },
         { "refusal", NLMSG_ERROR, 0, -EPERM, { .error = -EPERM } },
         { "acknowledgement", NLMSG_ERROR, 0, 0, { .dump_done = false } },
         { "error that is none", NLMSG_ERROR, 0, 77, { .dump_done = false } },
@@ -560,8 +569,8 @@ START_TEST(reports_dump_end_and_errors)
 
         put_done(&n, result_cases[_i].type, result_cases[_i].flags, result_cases[_i].code);
         got = apply(t, &n);
-        ck_assert_msg(got.changed == want.changed && got.dump_done == want.dump_done && got.needs_dump == want.needs_dump &&
-                        got.error == want.error,
+        ck_assert_msg(got.changed == want.changed && got.dump_done == want.dump_done &&
+                        got.needs_dump == want.needs_dump && got.error == want.error,
                 "%s", result_cases[_i].name);
         (void)linktab_free(t);
 }

@@ -63,7 +63,8 @@ START_TEST(identity_falls_back_to_labels)
         CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
         const struct l2object *s = decode(&without, LABELLED "}}");
 
-        ck_assert(!s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "default", "web"));
+        ck_assert(!s->status_names_service &&
+                s->identity_hash == l2object_hash_identity("n1", "default", "web"));
         s = decode(&with, LABELLED ",\"serviceName\":\"api\",\"serviceNamespace\":\"shop\"}}");
         ck_assert(s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "shop", "api"));
 }
@@ -95,8 +96,8 @@ START_TEST(reads_owners)
                 CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
                 buf_addf(&b, "{\"metadata\":{\"name\":\"x\",\"ownerReferences\":%s}}", cases[i].owners);
-                ck_assert(
-                        decode(&o, buf_str(&b))->owner_hash == (cases[i].uid ? l2object_hash_owner(cases[i].uid) : 0));
+                ck_assert(decode(&o, buf_str(&b))->owner_hash ==
+                        (cases[i].uid ? l2object_hash_owner(cases[i].uid) : 0));
         }
 }
 END_TEST

@@ -17,10 +17,10 @@
 #include "test/lib/unit.h"
 
 #define L2STATUSES "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses"
-#define POST   "POST servicel2statuses; "
-#define PATCH  "PATCH servicel2statuses/status; "
-#define CREATE POST PATCH
-#define SWEEP  "DELETE servicel2statuses; "
+#define POST       "POST servicel2statuses; "
+#define PATCH      "PATCH servicel2statuses/status; "
+#define CREATE     POST PATCH
+#define SWEEP      "DELETE servicel2statuses; "
 
 struct fixture {
         uv_loop_t loop;
@@ -208,9 +208,10 @@ START_TEST(one_object_for_each_service)
 
         announce(&r, "web", "eth0");
         expect_writes(&r, "PATCH servicel2statuses/status; ");
-        ck_assert_str_eq(json_str_at(cJSON_GetArrayItem(
-                                             json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"), 0),
-                                 "name", ""),
+        ck_assert_str_eq(
+                json_str_at(cJSON_GetArrayItem(
+                                    json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"), 0),
+                        "name", ""),
                 "eth0");
         announce(&r, "web", NULL);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
@@ -269,7 +270,8 @@ START_TEST(adopts_legacy_speaker_objects)
 
         fixture_init(&r, "n1");
         put_l2status(&r, "l2-x7kqz", "n1", "web",
-                _i == 0 ? LEGACY_METADATA "},\"status\":{\"node\":\"n1\"" : LEGACY_METADATA STATUS("n1", "web"));
+                _i == 0 ? LEGACY_METADATA "},\"status\":{\"node\":\"n1\""
+                        : LEGACY_METADATA STATUS("n1", "web"));
         fixture_start(&r);
         l2status_set_owner(r.writer, "speaker-y", "ours");
         announce(&r, "web", NULL);

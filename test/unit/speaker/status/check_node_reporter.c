@@ -82,8 +82,8 @@ static const struct dataplane_member members[] = {
 
 START_TEST(writes_one_report_per_change)
 {
-        const struct failover_blocked_vip blocked = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 }, true,
-                uv_hrtime() / 1000000 };
+        const struct failover_blocked_vip blocked = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 },
+                true, uv_hrtime() / 1000000 };
         struct dataplane_node_status self = { .joined = true, .blocked = &blocked, .n_blocked = 1 };
         const struct dataplane_event links = { .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 };
         struct fixture r;
@@ -92,7 +92,8 @@ START_TEST(writes_one_report_per_change)
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 0);
         send_event(&r, links);
-        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
+        send_event(&r,
+                (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 1);
@@ -156,7 +157,8 @@ START_TEST(large_cluster_spreads_reports_over_time)
                 /* A change that is local to this node is reported without the random delay. */
                 fixture_init(&r, true);
                 send_event(&r, members_event);
-                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+                send_event(&r,
+                        (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
                 send_event(&r, members_event);
                 ck_assert_uint_lt(ms_until_report(&r), 100);
                 ck_assert_uint_eq(r.n_reports, 1);
@@ -173,7 +175,9 @@ START_TEST(used_interfaces_survive_truncation)
         struct fixture r;
 
         for (size_t i = 0; i < ARRAY_LEN(links); i++) {
-                links[i] = (struct link_state_iface){ .up = true, .arp = LINK_STATE_UNKNOWN, .ndp = LINK_STATE_UNKNOWN };
+                links[i] = (struct link_state_iface){
+                        .up = true, .arp = LINK_STATE_UNKNOWN, .ndp = LINK_STATE_UNKNOWN
+                };
                 (void)snprintf(links[i].name, sizeof(links[i].name), "tap%zu", i);
         }
         (void)snprintf(links[150].name, sizeof(links[150].name), "bond0");
@@ -181,7 +185,9 @@ START_TEST(used_interfaces_survive_truncation)
         (void)snprintf(links[160].name, sizeof(links[160].name), "bond1");
         links[160].ndp = LINK_STATE_NO_CARRIER;
         fixture_init(&r, true);
-        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
+        send_event(&r,
+                (struct dataplane_event){
+                        .type = DATAPLANE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
         run_until_idle(&r);
         ck_assert_ptr_nonnull(strstr(r.text, "bond0"));
         ck_assert_ptr_nonnull(strstr(r.text, "bond1"));
@@ -222,14 +228,20 @@ static size_t count_warnings(int log_fd)
 /* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
 START_TEST(detects_kernel_arp_replies)
 {
-        static const struct link_state_iface a0 = { .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true };
-        struct ip_prefix lan, containers;
-        const struct link_state_iface both[] = { { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
-                { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 } };
-        struct fixture r = { .n_reports = 0 };
-        struct node_reporter_conf conf = {
-                .loop = &r.loop, .debounce_ms = 20, .write = on_write, .unannounced_ips = unannounced_ips, .ctx = &r
+        static const struct link_state_iface a0 = {
+                .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true
         };
+        struct ip_prefix lan, containers;
+        const struct link_state_iface both[] = {
+                { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
+                { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 }
+        };
+        struct fixture r = { .n_reports = 0 };
+        struct node_reporter_conf conf = { .loop = &r.loop,
+                .debounce_ms = 20,
+                .write = on_write,
+                .unannounced_ips = unannounced_ips,
+                .ctx = &r };
         char path[] = "/tmp/check_selfreport.XXXXXX";
         int log_fd = mkstemp(path);
         struct series *kernel_replies;
@@ -316,9 +328,13 @@ START_TEST(survives_allocation_failures)
         fixture_init(&r, true);
         for (unsigned n = 0;; n++) {
                 alloc_fault_arm(n);
-                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
-                send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+                send_event(&r,
+                        (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+                send_event(&r,
+                        (struct dataplane_event){
+                                .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
+                send_event(
+                        &r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
                 run_until_idle(&r);
                 if (!alloc_fault_disarm())
                         break;

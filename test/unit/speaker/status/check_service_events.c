@@ -81,10 +81,11 @@ START_TEST(logs_expected_messages)
         ck_assert_int_eq(log_set_level("debug"), 0);
         log_set_fd(pipe[1]);
         service_events_init(&r, "n1", reg);
-        ck_assert_int_eq(
-                view_new(&w.view,
-                        &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &all_members, .use_candidate_lists = true }),
+        ck_assert_int_eq(view_new(&w.view,
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &all_members,
+                                         .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(scripts[0].lines) && scripts[_i].lines[i]; i++) {
                 const char *line = scripts[_i].lines[i];

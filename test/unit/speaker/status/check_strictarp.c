@@ -24,7 +24,8 @@ static const struct {
 
 START_TEST(larger_arp_ignore_value_applies)
 {
-        ck_assert_msg(strictarp_is_off(ignore_cases[_i].all, ignore_cases[_i].per_iface) == ignore_cases[_i].is_off,
+        ck_assert_msg(
+                strictarp_is_off(ignore_cases[_i].all, ignore_cases[_i].per_iface) == ignore_cases[_i].is_off,
                 "all %u, interface %u", ignore_cases[_i].all, ignore_cases[_i].per_iface);
 }
 END_TEST

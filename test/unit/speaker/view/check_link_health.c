@@ -9,7 +9,7 @@
 #include "test/lib/unit.h"
 
 #define DEBOUNCE LINK_HEALTH_DEBOUNCE_MS
-#define RETAIN LINK_HEALTH_RETAIN_MS
+#define RETAIN   LINK_HEALTH_RETAIN_MS
 
 static const struct {
         const char *name;
@@ -59,7 +59,8 @@ static const struct {
         { "one that has a new name took its subnet along, and may lose it", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" },
                         { 10, "lan0=heard/net/was-eth0 br-1=heard", "heard" },
-                        { 20, "lan0=heard/was-eth0 br-1=heard", "heard" }, { 20 + DEBOUNCE, NULL, "heard" } } },
+                        { 20, "lan0=heard/was-eth0 br-1=heard", "heard" },
+                        { 20 + DEBOUNCE, NULL, "heard" } } },
         { "one that is named has another name", "eth0",
                 { { 0, "eth0=heard/net", "heard" }, { 10, "lan0=heard/net/was-eth0", "unknown" },
                         { 10 + DEBOUNCE, NULL, "link" } } },
@@ -174,7 +175,8 @@ static const struct {
 START_TEST(detects_that_no_socket_can_be_opened)
 {
         const enum link_state *v = socket_cases[_i].states;
-        const struct link_state_iface links[2] = { { .arp = v[0], .ndp = v[1] }, { .arp = v[2], .ndp = v[3] } };
+        const struct link_state_iface links[2] = { { .arp = v[0], .ndp = v[1] },
+                { .arp = v[2], .ndp = v[3] } };
 
         ck_assert_int_eq(link_health_no_sockets(links, 2), socket_cases[_i].no_sockets);
 }

@@ -120,9 +120,10 @@ START_TEST(every_set_carries_node_eligibility)
 {
         static const struct members all_alive;
         static struct view_script w;
-        const struct view_conf conf = {
-                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = own_nodes[_i].use_candidate_lists
-        };
+        const struct view_conf conf = { .node = "n1",
+                .lb_class = "",
+                .members = &all_alive,
+                .use_candidate_lists = own_nodes[_i].use_candidate_lists };
 
         w = (struct view_script){ .manual_activation = true };
         ck_assert_int_eq(view_new(&w.view, &conf), 0);
@@ -168,8 +169,8 @@ START_TEST(failover_follows_partial_sets)
                         int want = !order[v] ? -1 : order[v][died && order[v][1] == '0' ? 4 : 1] - '0';
 
                         (void)snprintf(ip, sizeof(ip), "10.0.0.%u", v + 1);
-                        ck_assert_msg(failover_fixture_owner(&w, ip, 1) == want, "step %u: %s is with %d", step, ip,
-                                failover_fixture_owner(&w, ip, 1));
+                        ck_assert_msg(failover_fixture_owner(&w, ip, 1) == want, "step %u: %s is with %d",
+                                step, ip, failover_fixture_owner(&w, ip, 1));
                 }
         }
         ck_assert_uint_eq(w.silent_ms[0] + w.double_ms[0], 0);

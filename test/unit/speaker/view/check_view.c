@@ -294,8 +294,8 @@ START_TEST(node_readiness_decides_without_memberlist)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(
-                view_new(&w.view, &(struct view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
+        ck_assert_int_eq(view_new(&w.view,
+                                 &(struct view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
                 if (lines[i][0] == '>')
@@ -332,7 +332,8 @@ START_TEST(dataplane_decides_announcement_without_memberlist)
 
         w = (struct view_script){ .now_ms = 1000000, .manual_activation = true };
         w.view = new_view(&w, 0);
-        for (size_t i = 0; i < ARRAY_LEN(no_memberlist_scripts[0].lines) && no_memberlist_scripts[_i].lines[i]; i++) {
+        for (size_t i = 0;
+                i < ARRAY_LEN(no_memberlist_scripts[0].lines) && no_memberlist_scripts[_i].lines[i]; i++) {
                 const char *line = no_memberlist_scripts[_i].lines[i];
 
                 if (line[0] == '>')
@@ -411,10 +412,13 @@ START_TEST(publishes_candidate_lists_and_tracks_active_vips)
         w = (struct view_script){ .now_ms = 1000000 };
         members = (struct members){ .is_alive = view_script_is_alive, .ctx = &w };
         ck_assert_int_eq(view_new(&w.view,
-                                 &(struct view_conf){
-                                         .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true }),
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &members,
+                                         .use_candidate_lists = true }),
                 0);
-        for (size_t i = 0; i < ARRAY_LEN(candidate_list_scripts[0].lines) && candidate_list_scripts[_i].lines[i]; i++) {
+        for (size_t i = 0;
+                i < ARRAY_LEN(candidate_list_scripts[0].lines) && candidate_list_scripts[_i].lines[i]; i++) {
                 const char *line = candidate_list_scripts[_i].lines[i];
 
                 if (line[0] == '>')
@@ -439,10 +443,11 @@ START_TEST(candidate_list_without_this_node_is_no_change)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(
-                view_new(&w.view,
-                        &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = true }),
+        ck_assert_int_eq(view_new(&w.view,
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &all_alive,
+                                         .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
                 view_script_exec(&w, lines[i], "");
@@ -709,8 +714,8 @@ static void compare_with_fresh(struct view_script *w, struct rng *rng, const cha
                 order[k] = i;
         }
         for (size_t i = 0; i < w->n; i++)
-                ck_assert_int_eq(view_script_update(f.view, w->objects[order[i]].kind, NULL, w->objects[order[i]].o,
-                                         w->now_ms),
+                ck_assert_int_eq(view_script_update(f.view, w->objects[order[i]].kind, NULL,
+                                         w->objects[order[i]].o, w->now_ms),
                         0);
         view_script_run(&f);
         view_script_format_desired(w->view, got);
@@ -750,17 +755,19 @@ END_TEST
 /* The control loop relies on view_desired_changed() alone to decide whether to publish. */
 START_TEST(desired_set_change_is_flagged)
 {
-        static const char *const commands[] = { "take", "lose" }, *const ips[] = { "192.168.1.200", "10.4.11.7" };
+        static const char *const commands[] = { "take", "lose" },
+                                 *const ips[] = { "192.168.1.200", "10.4.11.7" };
         static struct view_script w;
         struct rng rng = { (uint64_t)_i + 200 };
         uint64_t last = 0;
         char line[512];
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(
-                view_new(&w.view,
-                        &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = _i % 2 > 0 }),
+        ck_assert_int_eq(view_new(&w.view,
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &all_alive,
+                                         .use_candidate_lists = _i % 2 > 0 }),
                 0);
         for (unsigned step = 0; step < 3000; step++) {
                 CLEANUP(desired_freep) struct desired *d = NULL;
@@ -795,13 +802,17 @@ static void on_change_quiet(void *ctx, const struct view_change *c)
  * result is a bug. */
 static int run_with_retries(struct view_script *w, struct view **ret)
 {
-        static const struct link_state_iface eth0 = { .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE };
+        static const struct link_state_iface eth0 = {
+                .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE
+        };
         struct desired *d = NULL;
         struct view *v = NULL;
         struct ip ip;
         int r = view_new(&v,
-                &(struct view_conf){
-                        .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = w->use_candidate_lists });
+                &(struct view_conf){ .node = "n1",
+                        .lb_class = "",
+                        .members = &all_alive,
+                        .use_candidate_lists = w->use_candidate_lists });
 
         if (r < 0)
                 return r;
@@ -866,7 +877,8 @@ START_TEST(survives_allocation_failure)
                 if (!v)
                         continue;
                 for (size_t i = 0; i < w.n; i += 2)
-                        ck_assert_int_eq(view_script_update(v, w.objects[i].kind, NULL, w.objects[i].o, 0), 0);
+                        ck_assert_int_eq(
+                                view_script_update(v, w.objects[i].kind, NULL, w.objects[i].o, 0), 0);
                 ck_assert_int_eq(view_run(v, 0, SIZE_MAX, on_change_quiet, NULL), 0);
                 view_script_format_desired(v, text);
                 ck_assert_str_eq(text,
@@ -891,8 +903,10 @@ int main(void)
         tcase_add_loop_test(tc, reports_changes, 0, (int)ARRAY_LEN(scripts));
         tcase_add_test(tc, only_reachable_node_is_always_a_candidate);
         tcase_add_test(tc, node_readiness_decides_without_memberlist);
-        tcase_add_loop_test(tc, dataplane_decides_announcement_without_memberlist, 0, (int)ARRAY_LEN(no_memberlist_scripts));
-        tcase_add_loop_test(tc, publishes_candidate_lists_and_tracks_active_vips, 0, (int)ARRAY_LEN(candidate_list_scripts));
+        tcase_add_loop_test(tc, dataplane_decides_announcement_without_memberlist, 0,
+                (int)ARRAY_LEN(no_memberlist_scripts));
+        tcase_add_loop_test(tc, publishes_candidate_lists_and_tracks_active_vips, 0,
+                (int)ARRAY_LEN(candidate_list_scripts));
         tcase_add_test(tc, candidate_list_without_this_node_is_no_change);
         tcase_add_test(tc, status_updates_trigger_no_election);
         tcase_add_test(tc, deadline_tracks_grace_periods);
