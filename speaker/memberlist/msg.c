@@ -252,14 +252,14 @@ static int read_struct(
 
 int memberlist_push_pull_decode(struct memberlist_push_pull *ret, struct memberlist_reader *r)
 {
-        struct decoded_header {
+        struct push_pull_header {
                 int64_t nodes, user_len;
                 bool join;
         } h = { 0 };
         static const struct memberlist_field fields[] = {
-                { "Nodes", MEMBERLIST_FIELD_INT, offsetof(struct decoded_header, nodes) },
-                { "UserStateLen", MEMBERLIST_FIELD_INT, offsetof(struct decoded_header, user_len) },
-                { "Join", MEMBERLIST_FIELD_BOOL, offsetof(struct decoded_header, join) },
+                { "Nodes", MEMBERLIST_FIELD_INT, offsetof(struct push_pull_header, nodes) },
+                { "UserStateLen", MEMBERLIST_FIELD_INT, offsetof(struct push_pull_header, user_len) },
+                { "Join", MEMBERLIST_FIELD_BOOL, offsetof(struct push_pull_header, join) },
         };
         struct memberlist_reader at = *r;
         int rc = read_struct(&h, fields, ARRAY_LEN(fields), &at);
@@ -320,13 +320,13 @@ int memberlist_user_header_decode(size_t *ret_len, struct memberlist_reader *r)
 
 int memberlist_compress_decode(struct memberlist_bytes *ret, const uint8_t *bytes, size_t n, size_t *ret_used)
 {
-        struct decoded_header {
+        struct compress_header {
                 struct memberlist_bytes buf;
                 uint8_t algo;
         } h = { 0 };
         static const struct memberlist_field fields[] = {
-                { "Algo", MEMBERLIST_FIELD_U8, offsetof(struct decoded_header, algo) },
-                { "Buf", MEMBERLIST_FIELD_BYTES, offsetof(struct decoded_header, buf) },
+                { "Algo", MEMBERLIST_FIELD_U8, offsetof(struct compress_header, algo) },
+                { "Buf", MEMBERLIST_FIELD_BYTES, offsetof(struct compress_header, buf) },
         };
         size_t used = 0;
         int rc = memberlist_unpack(&h, fields, ARRAY_LEN(fields), bytes, n, &used);
