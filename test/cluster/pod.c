@@ -1,6 +1,5 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * Everything that runs in the cluster of the tests and is not ours to test, as one static program that an image can hold:
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The workload of the test cluster, as one static program that needs no libraries in its image:
  *
  *   pod            process 1 of a node, or of a pod's sandbox: buries orphans, ends when it is told to
  *   pod PORT...    says the host's name over HTTP and UDP on these ports, IPv4 and IPv6

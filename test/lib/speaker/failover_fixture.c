@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the simulated nodes, LAN and membership of failover_fixture.h. */
 #include "test/lib/speaker/failover_fixture.h"
 
 #include <check.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the failover state machine on simulated nodes: takeover, handover and failback. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
