@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
+
+from test.lint import c_rules, structure, tools
+from test.lint.files import ROOT, tool
+
+__all__ = ["CHECKS", "ROOT", "tool"]
+
+CHECKS = [
+    tools.check_format,
+    c_rules.check_banned,
+    c_rules.check_timers,
+    c_rules.check_pure,
+    c_rules.check_function_length,
+    structure.check_includes,
+    structure.check_folder_sizes,
+    structure.check_file_headers,
+    structure.check_type_names,
+    structure.check_unit_test_names,
+    structure.check_parts,
+    tools.check_shell,
+    tools.check_python,
+    tools.check_python_types,
+    tools.check_gcc,
+    tools.check_clang,
+    tools.check_tidy,
+]

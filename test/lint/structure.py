@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for the layout of the tree: which folder may include which, folder sizes, file headers and unique type names."""
+
+import ast
+import re
+from collections import Counter, defaultdict
+from pathlib import Path, PurePosixPath
+
+from test.lint.files import ROOT, code_of, rel, sources
+
+FOLDER_FILES = 45
+INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
+TYPE_DEFINITION = re.compile(r"\b(?:struct|union|enum) (\w+) \{|\b(?:TAILQ|STAILQ|LIST|SLIST)_HEAD\((\w+),")
+TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
+
+CORE = ("common/runtime", "common/api")
+COMMON = (*CORE, "common/kube", "common/http", "common/ipam", "common/election", "common/diagnose")
+CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks")
+SPEAKER = ("speaker/control", "speaker/status", "speaker/view", "speaker/dataplane", "speaker/failover", "speaker/net",
+           "speaker/memberlist")
+DATAPLANE_API = "speaker/dataplane/thread.h"
+
+# The folders and single headers that each folder may include, besides itself and common/base. A key that names a file adds to
+# the entry of that file's folder.
+MAY_INCLUDE: dict[str, tuple[str, ...]] = {
+    "common/base": (),
+    "common/runtime": (),
+    "common/api": (),
+    "common/kube": CORE,
+    "common/http": (*CORE, "common/kube"),
+    "common/ipam": CORE,
+    "common/election": CORE,
+    "common/diagnose": (*CORE, "common/ipam", "common/election"),
+    "cli": COMMON,
+    "controller": (*COMMON, *CONTROLLER),
+    "controller/main.c": ("cli/cli.h",),
+    "controller/service": (*COMMON, "controller/status"),
+    "controller/status": COMMON,
+    "controller/webhook": COMMON,
+    "controller/leader": COMMON,
+    "controller/tasks": COMMON,
+    "speaker": (*CORE, "common/http", *SPEAKER),
+    "speaker/control": (*CORE, "common/kube", "common/election", "common/diagnose", "speaker/status", "speaker/view",
+                        "speaker/failover", DATAPLANE_API),
+    "speaker/status": (*CORE, "common/kube", "speaker/view", "speaker/failover", "speaker/net", DATAPLANE_API),
+    "speaker/view": (*CORE, "common/election", "speaker/failover"),
+    "speaker/dataplane": (*CORE, "speaker/failover", "speaker/net", "speaker/memberlist"),
+    "speaker/failover": CORE,
+    "speaker/net": CORE,
+    "speaker/memberlist": CORE,
+}
+
+
+def folder_of(name: str) -> str:
+    return str(PurePosixPath(name).parent)
+
+
+def include_error(name: str, header: str) -> str | None:
+    """Returns the reason why the file `name` may not include `header`, or None if the include is allowed."""
+    folder = folder_of(name)
+    if not (ROOT / header).is_file():
+        return f"{header} not found; write the path from the root of the repository"
+    if name.startswith("test/") or folder_of(header) == folder:
+        return None
+    if header.endswith("internal.h"):
+        return f"{header} is private to its folder; use the public header"
+    allowed = ("common/base", *MAY_INCLUDE.get(folder, ()), *MAY_INCLUDE.get(name, ()))
+    if header in allowed or folder_of(header) in allowed:
+        return None
+    return f"{folder} may not include {header}; see MAY_INCLUDE in test/lint/structure.py"
+
+
+def product_sources() -> list[Path]:
+    return [p for p in sources(".c", ".h") if not rel(p).startswith("test/")]
+
+
+def check_includes() -> list[str]:
+    unknown = {folder_of(rel(p)) for p in product_sources()} - MAY_INCLUDE.keys()
+    return [f"{folder}: new folder; add it to MAY_INCLUDE in test/lint/structure.py" for folder in sorted(unknown)] + [
+        f"{rel(p)}: {error}" for p in sources(".c", ".h") for header in INCLUDE.findall(p.read_text())
+        if (error := include_error(rel(p), header))]
+
+
+def check_folder_sizes() -> list[str]:
+    sizes = Counter(folder_of(rel(p)) for p in sources(".c", ".h", ".py", ".go"))
+    return [f"{folder}: {n} source files, at most {FOLDER_FILES}; split the folder by subsystem"
+            for folder, n in sizes.items() if n > FOLDER_FILES]
+
+
+def check_file_headers() -> list[str]:
+    """Each source file starts with its licence and a comment that says what the file is for."""
+    bad = []
+    for p in sources(".c", ".h", ".py"):
+        text = p.read_text()
+        if text and "SPDX-License-Identifier" not in text[:200]:
+            bad.append(f"{rel(p)}: no SPDX line")
+        elif text and not (ast.get_docstring(ast.parse(text)) if p.suffix == ".py" else TOP_COMMENT.match(text)):
+            bad.append(f"{rel(p)}: no top comment; say what the file is for")
+    return bad
+
+
+def check_type_names() -> list[str]:
+    """A struct, union or enum tag is defined once in the product, so that a search or a debugger finds the right type."""
+    files = defaultdict(list)
+    for p in product_sources():
+        for m in TYPE_DEFINITION.finditer(code_of(p.read_text())):
+            files[m.group(1) or m.group(2)].append(rel(p))
+    return [f"type {name} is defined in {' and '.join(where)}; add a module prefix" for name, where in files.items() if len(where) > 1]
+
+
+def check_unit_test_names() -> list[str]:
+    """All unit test binaries share one directory, so their names must differ."""
+    names = Counter(p.name for p in (ROOT / "test/unit").rglob("check_*.c"))
+    return [f"test/unit has {n} files named {name}; rename one" for name, n in names.items() if n > 1]
+
+
+def check_parts() -> list[str]:
+    """Each Python test file runs in a part of `make test-all`."""
+    listed = (ROOT / "test/run.py").read_text()
+    return [f"{rel(p)}: no part of test/run.py names it" for p in sources(".py") if p.name.startswith("test_")
+            and p.parent.name not in ("cluster", "platforms") and f'"{p.stem.removeprefix("test_")}"' not in listed
+            and rel(p) not in listed]
