@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks compatibility with the previous release, including the state that it wrote to the cluster (format 1). The release is built from
-Git history, so these tests need a full clone."""
+"""Checks compatibility with each previous release, including the state that it wrote to the cluster (format 1). The releases are built
+from Git history, so these tests need a full clone."""
 from __future__ import annotations
 
 import os
@@ -18,7 +18,7 @@ from test.lab.process import NotYet
 from test.lab.programs import Program
 from test.lab.sandbox import ROOT
 
-RELEASE = "3e554c8"
+RELEASES = ["3e554c8", "d1bc387"]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
@@ -34,10 +34,10 @@ def run(*argv: str | Path, cwd: Path = ROOT) -> str:
     return r.stdout
 
 
-@pytest.fixture(scope="module")
-def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
+@pytest.fixture(scope="module", params=RELEASES)
+def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     tree = tmp_path_factory.mktemp("release")
-    run("git", "archive", "-o", tree / "all.tar", RELEASE)
+    run("git", "archive", "-o", tree / "all.tar", request.param)
     run("tar", "-xf", "all.tar", cwd=tree)
     run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # newer compilers add warnings
     return tree
