@@ -16,7 +16,7 @@ from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
-FOREIGN_FLAGS = {"help", "reuse-values", "set", "tail", "take-ownership"}  # flags of helm and kubectl
+FOREIGN_FLAGS = {"force-conflicts", "help", "reuse-values", "set", "tail", "take-ownership"}  # flags of helm and kubectl
 HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF\n(.*?)^EOF$", re.M | re.S)
 
 
