@@ -231,7 +231,7 @@ enum http_server_cert_state http_server_cert_state(const struct http_server *s, 
 
 /* Updates the certificate metrics, and logs one warning when the certificate is outside its validity
  * period. */
-static void report_cert_state(struct http_server *s)
+static void http_server_report_cert_state(struct http_server *s)
 {
         CLEANUP(buf_fini) struct buf reason = BUF_INIT;
         enum http_server_cert_state state = http_server_cert_state(s, &reason);
@@ -243,7 +243,7 @@ static void report_cert_state(struct http_server *s)
         s->logged_expired = state == HTTP_SERVER_CERT_EXPIRED;
 }
 
-static void install_tls_context(struct http_server *s, SSL_CTX *tls, const struct tlsctx_stamp *stamp)
+static void http_server_install_tls(struct http_server *s, SSL_CTX *tls, const struct tlsctx_stamp *stamp)
 {
         SSL_CTX_free(s->tls);
         s->tls = tls;
@@ -252,7 +252,7 @@ static void install_tls_context(struct http_server *s, SSL_CTX *tls, const struc
         s->logged_expired = false;
         tlsctx_validity(tls, &s->not_before, &s->not_after);
         series_add(s->m_reads, 1);
-        report_cert_state(s);
+        http_server_report_cert_state(s);
 }
 
 static void on_cert_checked(uv_work_t *w, int status)
@@ -263,7 +263,7 @@ static void on_cert_checked(uv_work_t *w, int status)
         s->checking = false;
         if (status == 0 && check->changed && !s->closing && check->config == s->tls_config) {
                 if (check->r == 0) {
-                        install_tls_context(s, TAKE(check->tls), &check->stamp);
+                        http_server_install_tls(s, TAKE(check->tls), &check->stamp);
                         log_info("certificate loaded", F_STR("listener", s->name ? s->name : ""));
                 } else {
                         s->tls_error = check->err;
@@ -280,7 +280,7 @@ static void on_cert_checked(uv_work_t *w, int status)
                 s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
         }
         if (!s->closing && check->config == s->tls_config)
-                report_cert_state(s);
+                http_server_report_cert_state(s);
         if (!s->closing)
                 arm_timer(s);
         SSL_CTX_free(check->tls);
@@ -328,7 +328,7 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
         }
         tlsctx_config_unref(s->tls_config);
         s->tls_config = config;
-        install_tls_context(s, ctx, &stamp);
+        http_server_install_tls(s, ctx, &stamp);
         arm_timer(s);
         return 0;
 }
@@ -378,7 +378,7 @@ void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *c
         uv_close((uv_handle_t *)&s->tick, on_handle_closed);
 }
 
-static int load_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
+static int http_server_load_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
 {
         struct err *reason = &s->tls_error;
         SSL_CTX *ctx;
@@ -389,7 +389,7 @@ static int load_tls(struct http_server *s, const struct http_server_tls *tls, st
         tlsctx_config_stamp(s->tls_config, &s->stamp);
         r = tlsctx_new(&ctx, s->tls_config, reason);
         if (r == 0) {
-                install_tls_context(s, ctx, &s->stamp);
+                http_server_install_tls(s, ctx, &s->stamp);
                 return 0;
         }
         if (!tlsctx_config_has_files(s->tls_config) || r == -EINVAL || r == -ENOMEM)
@@ -407,7 +407,7 @@ static int load_tls(struct http_server *s, const struct http_server_tls *tls, st
         /* This stamp matches neither existing nor missing files, so every check tries to load the files and
          * updates the error message. */
         memset(&s->stamp, 0xff, sizeof(s->stamp));
-        report_cert_state(s);
+        http_server_report_cert_state(s);
         return 0;
 }
 
@@ -473,7 +473,7 @@ int http_server_new(
         TAILQ_INIT(&s->conns);
         register_metrics(s, conf->reg, conf->tls != NULL);
         if (conf->tls) {
-                r = load_tls(s, conf->tls, e);
+                r = http_server_load_tls(s, conf->tls, e);
                 if (r < 0)
                         return r;
         }
