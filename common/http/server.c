@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the HTTP server's listener, the connection list with its limits, and certificate reloading.
- * server_conn.c handles the individual connections. */
+/* Implements the HTTP server's listener, its connection limits, startup and shutdown, and the timer that
+ * enforces deadlines and checks the certificate files for changes. */
 #include "common/http/server.h"
 
 #include <arpa/inet.h>
@@ -9,10 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "common/http/server_conn.h"
+#include "common/http/internal.h"
 #include "common/runtime/log.h"
 
 /* A single timer enforces connection deadlines, resumes a listener that ran out of file descriptors, and
@@ -190,7 +189,7 @@ static void on_tick(uv_timer_t *t)
         arm_timer(s);
 }
 
-/* ---- Certificates ---- */
+/* ---- Certificate reloading ---- */
 
 static void check_cert_files(uv_work_t *w)
 {
@@ -203,56 +202,6 @@ static void check_cert_files(uv_work_t *w)
         check->stamp = stamp;
         check->changed = true;
         check->r = tlsctx_new(&check->tls, check->config, &check->err);
-}
-
-enum http_server_cert_state http_server_cert_state(const struct http_server *s, struct buf *reason)
-{
-        const char *name = s->name ? s->name : "TLS";
-        int64_t now = (int64_t)time(NULL);
-
-        if (!s->tls_config)
-                return HTTP_SERVER_CERT_GOOD;
-        if (!s->tls) {
-                buf_addf(reason, "%s certificate: %s", name, s->tls_error.text);
-                return HTTP_SERVER_CERT_NONE;
-        }
-        if (now > s->not_after || now < s->not_before) {
-                buf_addf(reason, "%s certificate: %s", name,
-                        now > s->not_after ? "it has expired" : "it is not valid yet; is the clock right?");
-                return HTTP_SERVER_CERT_EXPIRED;
-        }
-        if (s->tls_error.text[0]) {
-                buf_addf(reason, "%s certificate: the files hold another one, which cannot be used: %s", name,
-                        s->tls_error.text);
-                return HTTP_SERVER_CERT_STALE;
-        }
-        return HTTP_SERVER_CERT_GOOD;
-}
-
-/* Updates the certificate metrics, and logs one warning when the certificate is outside its validity
- * period. */
-static void http_server_report_cert_state(struct http_server *s)
-{
-        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
-        enum http_server_cert_state state = http_server_cert_state(s, &reason);
-
-        series_set(s->m_expiry, s->tls ? (double)s->not_after : 0);
-        series_set(s->m_good, state == HTTP_SERVER_CERT_GOOD);
-        if (state == HTTP_SERVER_CERT_EXPIRED && !s->logged_expired)
-                log_warn("the certificate in use is not valid", F_STR("error", buf_str(&reason)));
-        s->logged_expired = state == HTTP_SERVER_CERT_EXPIRED;
-}
-
-static void http_server_install_tls(struct http_server *s, SSL_CTX *tls, const struct tlsctx_stamp *stamp)
-{
-        SSL_CTX_free(s->tls);
-        s->tls = tls;
-        s->stamp = *stamp;
-        s->tls_error.text[0] = '\0';
-        s->logged_expired = false;
-        tlsctx_validity(tls, &s->not_before, &s->not_after);
-        series_add(s->m_reads, 1);
-        http_server_report_cert_state(s);
 }
 
 static void on_cert_checked(uv_work_t *w, int status)
@@ -335,31 +284,6 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
 
 /* ---- Creation and shutdown ---- */
 
-static struct http_server *http_server_free(struct http_server *s)
-{
-        if (!s)
-                return NULL;
-        if (s->fd >= 0)
-                (void)close(s->fd);
-        SSL_CTX_free(s->tls);
-        tlsctx_config_unref(s->tls_config);
-        free(s);
-        return NULL;
-}
-DEFINE_CLEANUP(struct http_server, http_server_free);
-
-void http_server_release_ref(struct http_server *s)
-{
-        void (*closed)(void *ctx) = s->closed;
-        void *ctx = s->closed_ctx;
-
-        if (--s->n_open > 0)
-                return;
-        http_server_free(s);
-        if (closed)
-                closed(ctx);
-}
-
 static void on_handle_closed(uv_handle_t *h)
 {
         http_server_release_ref(h->data);
@@ -376,39 +300,6 @@ void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *c
                 http_server_conn_close(TAILQ_FIRST(&s->conns), -1);
         uv_close((uv_handle_t *)&s->listener, on_handle_closed);
         uv_close((uv_handle_t *)&s->tick, on_handle_closed);
-}
-
-static int http_server_load_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
-{
-        struct err *reason = &s->tls_error;
-        SSL_CTX *ctx;
-        int r = tlsctx_config_new(&s->tls_config, tls);
-
-        if (r < 0)
-                return err_set(e, r, "no memory");
-        tlsctx_config_stamp(s->tls_config, &s->stamp);
-        r = tlsctx_new(&ctx, s->tls_config, reason);
-        if (r == 0) {
-                http_server_install_tls(s, ctx, &s->stamp);
-                return 0;
-        }
-        if (!tlsctx_config_has_files(s->tls_config) || r == -EINVAL || r == -ENOMEM)
-                return err_set(e, r, "%s", reason->text);
-        /* Missing or invalid files are not fatal. The files may appear or be fixed later, and a speaker must
-         * be able to announce in the meantime. */
-        if (r == -ENOENT)
-                log_warn("certificate is not there yet, refusing connections until it is",
-                        F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
-        else
-                log_warn("certificate cannot be used, refusing connections until it can",
-                        F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
-        if (r != -ENOENT)
-                series_add(s->m_read_errors, 1);
-        /* This stamp matches neither existing nor missing files, so every check tries to load the files and
-         * updates the error message. */
-        memset(&s->stamp, 0xff, sizeof(s->stamp));
-        http_server_report_cert_state(s);
-        return 0;
 }
 
 static void register_metrics(struct http_server *s, struct metrics *reg, bool with_tls)

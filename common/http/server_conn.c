@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements one HTTP connection: the TLS handshake, reading requests, writing responses and closing. */
-#include "common/http/server_conn.h"
+#include "common/http/internal.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* server_conn - the internal state of the HTTP server and its connections. Only server.c and server_conn.c
- * include this header. */
+/* internal - the state of the HTTP server and its connections, shared by the server*.c files.
+ *
+ * The files of this folder form layers. A file calls only files on the lines below its own:
+ *
+ *     telemetry.c                       health and metrics endpoints
+ *     server.c, authz.c                 listener, limits and timer; bearer token checks
+ *     server_conn.c, server_cert.c      one connection; the certificate in use
+ *     server_ref.c                      reference count and destruction of a server
+ *     parser.c, tlsctx.c, tlsopt.c      HTTP syntax, OpenSSL contexts and TLS flags */
 #include <openssl/ssl.h>
 #include <sys/queue.h>
 
@@ -98,11 +105,29 @@ struct http_server {
         struct series *m_drops[HTTP_N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
 };
 
+/* ---- server_ref.c ---- */
+
+/* Frees @s at once, so @s must have no libuv handles. Accepts NULL. Always returns NULL. */
+struct http_server *http_server_free(struct http_server *s);
+DEFINE_CLEANUP(struct http_server, http_server_free);
+/* Decrements n_open. At zero, frees @s and calls the callback that was given to http_server_close(). */
+void http_server_release_ref(struct http_server *s);
+
+/* ---- server_cert.c ---- */
+
+/* Loads the first certificate. Missing or invalid certificate files are logged, and are not an error. */
+int http_server_load_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e);
+/* Uses @tls for new connections and takes ownership of @tls. @stamp identifies the files that were loaded. */
+void http_server_install_tls(struct http_server *s, SSL_CTX *tls, const struct tlsctx_stamp *stamp);
+/* Updates the certificate metrics, and logs one warning when the certificate is outside its validity
+ * period. */
+void http_server_report_cert_state(struct http_server *s);
+
+/* ---- server_conn.c ---- */
+
 /* Creates a connection for @fd and adds it to the server's list. Takes ownership of @fd, even on failure. */
 int http_server_conn_new(struct http_server *s, int fd) MUST_CHECK;
 /* Closes a connection; idempotent. @drop is the HTTP_DROP_* reason to count, or -1 for none. */
 void http_server_conn_close(struct http_server_request *c, int drop);
-void http_server_conn_expire(
-        struct http_server_request *c); /* Handles a connection whose deadline has passed. */
-void http_server_release_ref(
-        struct http_server *s); /* Decrements n_open, and frees @s when the count reaches zero. */
+/* Handles a connection whose deadline has passed. */
+void http_server_conn_expire(struct http_server_request *c);
