@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements error messages and the names of error codes. Also defines freep(), which base.h declares. */
+/* Implements error messages and the names of error codes. */
 #include "common/base/err.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static const struct {
@@ -28,14 +27,6 @@ static const struct {
         { -3008, "unknown name" },
         { -4095, "end of file" },
 };
-
-void freep(void *p)
-{
-        void **owner = p;
-
-        free(*owner);
-        *owner = NULL;
-}
 
 /* Removes an incomplete UTF-8 sequence that truncation left at the end of @text, so that JSON encoders pass
  * the message through unchanged. */

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the sorted key-value lists that hold labels and annotations; selector.h declares them. Pure: no
+ * I/O, clock or logging. */
+#include "common/api/selector.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+
+static int kv_cmp(const void *a, const void *b)
+{
+        const struct kv *x = a, *y = b;
+
+        return strcmp(x->key, y->key);
+}
+
+static bool should_keep(const cJSON *item, const char *const *prefixes)
+{
+        if (!cJSON_IsString(item))
+                return false;
+        if (!prefixes)
+                return true;
+        for (; *prefixes; prefixes++)
+                if (strncmp(item->string, *prefixes, strlen(*prefixes)) == 0)
+                        return true;
+        return false;
+}
+
+/* Returns a static string for a well-known label or annotation key, or else a copy in the arena. This saves
+ * memory, because most of the thousands of cached objects have some of these keys. */
+static const char *intern_key(struct arena *a, const char *key)
+{
+        static const char *const known[] = {
+                "app.kubernetes.io/component",
+                "app.kubernetes.io/instance",
+                "app.kubernetes.io/managed-by",
+                "app.kubernetes.io/name",
+                "app.kubernetes.io/part-of",
+                "app.kubernetes.io/version",
+                "helm.sh/chart",
+                "metallb.io/ip-allocated-from-pool",
+        };
+
+        for (size_t i = 0; i < ARRAY_LEN(known); i++)
+                if (strcmp(key, known[i]) == 0)
+                        return known[i];
+        return arena_dup(a, key);
+}
+
+struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes)
+{
+        struct kv_list l = { 0 };
+        const cJSON *item;
+        size_t n = 0, kept = 0;
+
+        if (!cJSON_IsObject(json))
+                return l;
+        cJSON_ArrayForEach (item, json)
+                n += should_keep(item, prefixes);
+        l.v = arena_calloc(a, n, sizeof(*l.v));
+        if (!l.v)
+                return l;
+        cJSON_ArrayForEach (item, json) {
+                if (!should_keep(item, prefixes))
+                        continue;
+                l.v[l.n].key = intern_key(a, item->string);
+                l.v[l.n++].value = arena_dup(a, item->valuestring);
+        }
+        qsort(l.v, l.n, sizeof(*l.v), kv_cmp);
+        for (size_t i = 0; i < l.n; i++) {
+                if (kept > 0 && strcmp(l.v[kept - 1].key, l.v[i].key) == 0) {
+                        /* Duplicate key. qsort() is not stable, so look up the first value in the JSON
+                         * again. */
+                        const char *first = l.v[i].value;
+
+                        /* If the first member with this key is not a string, any of the string values is
+                         * acceptable. */
+                        (void)json_str(json, l.v[i].key, &first);
+                        l.v[kept - 1].value = arena_dup(a, first);
+                        continue;
+                }
+                l.v[kept++] = l.v[i];
+        }
+        l.n = kept;
+        return l;
+}
+
+struct kv_list kv_list_from(struct arena *a, const cJSON *json)
+{
+        return kv_list_from_prefixed(a, json, NULL);
+}
+
+const char *kv_get(const struct kv_list *l, const char *key)
+{
+        const struct kv want = { key, NULL }, *found;
+
+        found = l->n > 0 ? bsearch(&want, l->v, l->n, sizeof(*l->v), kv_cmp) : NULL;
+        return found ? found->value : NULL;
+}
+
+bool kv_list_equal(const struct kv_list *a, const struct kv_list *b)
+{
+        if (a->n != b->n)
+                return false;
+        for (size_t i = 0; i < a->n; i++)
+                if (strcmp(a->v[i].key, b->v[i].key) != 0 || strcmp(a->v[i].value, b->v[i].value) != 0)
+                        return false;
+        return true;
+}
