@@ -47,7 +47,7 @@ struct authz_request {
         struct authz *a; /* NULL after authz_free(); the result is then discarded. */
         void (*done)(void *ctx, enum authz_result result); /* NULL after authz_cancel(). */
         void *ctx;
-        bool counted; /* The check is in a->pending and counts towards PENDING_MAX. */
+        bool is_pending; /* The check is in a->pending and counts towards PENDING_MAX. */
         /* Cache key: first the hash of the token, later the hash of the user, verb and path. */
         unsigned char key[32];
         char *user, *verb, *path;
@@ -57,7 +57,7 @@ struct authz {
         struct authz_conf conf;
         struct authz_cache tokens, permissions;
         struct authz_request_list pending;
-        unsigned n_open;
+        unsigned n_pending;
         struct log_limit warn_limit;
 };
 
@@ -167,7 +167,7 @@ static void finish(struct authz_request *req, enum authz_result result)
 
         if (req->a) {
                 TAILQ_REMOVE(&req->a->pending, req, link);
-                req->a->n_open--;
+                req->a->n_pending--;
         }
         request_free(req);
         if (done)
@@ -197,7 +197,7 @@ static enum authz_result post_review(struct authz_request *req, const char *path
                 .resource = resource };
         int r = buf_ok(body) ? 0 : -ENOMEM;
 
-        if (!req->counted && req->a->n_open >= PENDING_MAX)
+        if (!req->is_pending && req->a->n_pending >= PENDING_MAX)
                 return AUTHZ_BUSY;
         if (r == 0)
                 r = req->a->conf.send(req->a->conf.ctx, NULL, &call);
@@ -372,8 +372,8 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         result = cached ? review_access(req) : review_token(req, token);
         if (result != AUTHZ_PENDING)
                 return result;
-        req->counted = true;
-        a->n_open++;
+        req->is_pending = true;
+        a->n_pending++;
         TAILQ_INSERT_TAIL(&a->pending, req, link);
         *ret = TAKE(req);
         return AUTHZ_PENDING;

@@ -51,7 +51,7 @@ struct http_server_request {
         int fd;
         SSL *ssl; /* NULL for plain HTTP. */
         enum http_server_conn_state state;
-        bool closing, running, keep_alive, is_head;
+        bool closing, running, keep_alive, is_head_method;
         /* The event (UV_READABLE or UV_WRITABLE) that the last -EAGAIN is waiting for, and the event that is
          * currently being polled. */
         int wanted_events, polled_events;

@@ -194,7 +194,7 @@ static void queue_response(
         series_add(metrics_with(s->m_responses, code), 1);
         http_response_head(
                 &c->out, status, content_type, len + c->out_body.len, c->keep_alive, (int64_t)time(NULL));
-        if (c->is_head)
+        if (c->is_head_method)
                 buf_fini(&c->out_body);
         else
                 buf_add(&c->out, body, len);
@@ -320,7 +320,7 @@ static int head_complete(struct http_server_request *c)
         }
         c->in_pos = c->head_len;
         c->keep_alive = c->head.keep_alive;
-        c->is_head = strcmp(c->head.method, "HEAD") == 0;
+        c->is_head_method = strcmp(c->head.method, "HEAD") == 0;
         c->chunks = (struct http_chunks){ 0 };
         c->body.max = c->s->max_body;
         if (c->head.body == HTTP_BODY_NONE || (c->head.body == HTTP_BODY_LENGTH && c->head.length == 0))
@@ -418,7 +418,7 @@ static int next_request(struct http_server_request *c)
         buf_fini(&c->out);
         body_free(c);
         c->user_data = NULL;
-        c->is_head = false;
+        c->is_head_method = false;
         TAILQ_REMOVE(&c->s->conns, c, link);
         TAILQ_INSERT_TAIL(&c->s->conns, c, link);
         if (!c->keep_alive)

@@ -150,36 +150,36 @@ struct telemetry_scrape { /* A /metrics request that is waiting for its authoriz
 
 static void on_authz_result(void *ctx, enum authz_result result)
 {
-        struct telemetry_scrape *p = ctx;
+        struct telemetry_scrape *scrape = ctx;
 
-        reply_authz_result(p->t, p->r, result);
-        free(p);
+        reply_authz_result(scrape->t, scrape->r, result);
+        free(scrape);
 }
 
 static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
 {
-        struct telemetry_scrape *p = http_server_user_data(r);
+        struct telemetry_scrape *scrape = http_server_user_data(r);
 
-        authz_cancel(p->authz_request);
-        free(p);
+        authz_cancel(scrape->authz_request);
+        free(scrape);
 }
 
 static void authorize_scrape(struct telemetry *t, struct http_server_request *r)
 {
-        struct telemetry_scrape *p = calloc(1, sizeof(*p));
+        struct telemetry_scrape *scrape = calloc(1, sizeof(*scrape));
         enum authz_result result = AUTHZ_FAILED;
 
-        if (p) {
-                *p = (struct telemetry_scrape){ .t = t, .r = r };
-                result = authz_check(t->authz, &p->authz_request, http_server_bearer(r),
+        if (scrape) {
+                *scrape = (struct telemetry_scrape){ .t = t, .r = r };
+                result = authz_check(t->authz, &scrape->authz_request, http_server_bearer(r),
                         http_server_method(r)[0] == 'G' ? "get" : "head", http_server_path(r),
-                        on_authz_result, p);
+                        on_authz_result, scrape);
         }
         if (result == AUTHZ_PENDING) {
-                http_server_set_user_data(r, p);
+                http_server_set_user_data(r, scrape);
                 return;
         }
-        free(p);
+        free(scrape);
         reply_authz_result(t, r, result);
 }
 

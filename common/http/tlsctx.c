@@ -31,52 +31,54 @@ static bool copy_string(char **ret, const char *text)
 
 int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls)
 {
-        struct tlsctx_config *t = calloc(1, sizeof(*t));
+        struct tlsctx_config *config = calloc(1, sizeof(*config));
 
-        if (!t)
+        if (!config)
                 return -ENOMEM;
-        t->refs = 1;
-        t->min_version = tls->min_version;
-        if (!copy_string(&t->cert_file, tls->cert_file) || !copy_string(&t->key_file, tls->key_file) ||
-                !copy_string(&t->cert_pem, tls->cert_pem) || !copy_string(&t->key_pem, tls->key_pem) ||
-                !copy_string(&t->ciphers, tls->ciphers) || !copy_string(&t->groups, tls->groups)) {
-                tlsctx_config_unref(t);
+        config->refs = 1;
+        config->min_version = tls->min_version;
+        if (!copy_string(&config->cert_file, tls->cert_file) ||
+                !copy_string(&config->key_file, tls->key_file) ||
+                !copy_string(&config->cert_pem, tls->cert_pem) ||
+                !copy_string(&config->key_pem, tls->key_pem) ||
+                !copy_string(&config->ciphers, tls->ciphers) || !copy_string(&config->groups, tls->groups)) {
+                tlsctx_config_unref(config);
                 return -ENOMEM;
         }
-        *ret = t;
+        *ret = config;
         return 0;
 }
 
-struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *t)
+struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config)
 {
-        t->refs++;
-        return t;
+        config->refs++;
+        return config;
 }
 
-struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *t)
+struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config)
 {
-        if (!t || --t->refs > 0)
+        if (!config || --config->refs > 0)
                 return NULL;
-        if (t->key_pem)
-                OPENSSL_cleanse(t->key_pem, strlen(t->key_pem));
-        free(t->cert_file);
-        free(t->key_file);
-        free(t->cert_pem);
-        free(t->key_pem);
-        free(t->ciphers);
-        free(t->groups);
-        free(t);
+        if (config->key_pem)
+                OPENSSL_cleanse(config->key_pem, strlen(config->key_pem));
+        free(config->cert_file);
+        free(config->key_file);
+        free(config->cert_pem);
+        free(config->key_pem);
+        free(config->ciphers);
+        free(config->groups);
+        free(config);
         return NULL;
 }
 
-bool tlsctx_config_has_files(const struct tlsctx_config *t)
+bool tlsctx_config_has_files(const struct tlsctx_config *config)
 {
-        return t->cert_file && t->key_file;
+        return config->cert_file && config->key_file;
 }
 
-void tlsctx_config_stamp(const struct tlsctx_config *t, struct tlsctx_stamp *ret)
+void tlsctx_config_stamp(const struct tlsctx_config *config, struct tlsctx_stamp *ret)
 {
-        const char *files[] = { t->cert_file, t->key_file };
+        const char *files[] = { config->cert_file, config->key_file };
 
         memset(ret, 0, sizeof(*ret));
         for (size_t i = 0; i < ARRAY_LEN(files); i++) {
@@ -215,7 +217,7 @@ static int choose_alpn(SSL *ssl UNUSED, const unsigned char **out, unsigned char
         return SSL_TLSEXT_ERR_OK;
 }
 
-static int configure_context(SSL_CTX *ctx, const struct tlsctx_config *t, struct err *e)
+static int configure_context(SSL_CTX *ctx, const struct tlsctx_config *config, struct err *e)
 {
         /* Disable session tickets, because a resumed session would outlive the certificate. Release the
          * buffers between records, so that an idle connection uses little memory. */
@@ -228,11 +230,11 @@ static int configure_context(SSL_CTX *ctx, const struct tlsctx_config *t, struct
                 SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
                         SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
         SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, NULL);
-        if (t->min_version && SSL_CTX_set_min_proto_version(ctx, t->min_version) != 1)
+        if (config->min_version && SSL_CTX_set_min_proto_version(ctx, config->min_version) != 1)
                 return openssl_error(e, -EINVAL, "minimum TLS version");
-        if (t->ciphers && SSL_CTX_set_cipher_list(ctx, t->ciphers) != 1)
+        if (config->ciphers && SSL_CTX_set_cipher_list(ctx, config->ciphers) != 1)
                 return openssl_error(e, -EINVAL, "TLS cipher suites");
-        if (t->groups && SSL_CTX_set1_groups_list(ctx, t->groups) != 1)
+        if (config->groups && SSL_CTX_set1_groups_list(ctx, config->groups) != 1)
                 return openssl_error(e, -EINVAL, "TLS curve preferences");
         return 0;
 }
@@ -244,17 +246,17 @@ static void buf_wipe(struct buf *b)
         buf_fini(b);
 }
 
-int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *t, struct err *e)
+int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
 {
         CLEANUP(buf_wipe) struct buf cert = BUF_INIT, key = BUF_INIT;
         CLEANUP(ctx_freep) SSL_CTX *ctx = NULL;
         int r = 0;
 
-        if (tlsctx_config_has_files(t)) {
-                r = read_file(&cert, t->cert_file, e);
+        if (tlsctx_config_has_files(config)) {
+                r = read_file(&cert, config->cert_file, e);
                 if (r == 0)
-                        r = read_file(&key, t->key_file, e);
-        } else if (!t->cert_pem || !t->key_pem) {
+                        r = read_file(&key, config->key_file, e);
+        } else if (!config->cert_pem || !config->key_pem) {
                 r = err_set(e, -EINVAL, "no certificate given");
         }
         if (r < 0)
@@ -262,11 +264,11 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *t, struct err *e)
         ctx = SSL_CTX_new(TLS_server_method());
         if (!ctx)
                 return openssl_error(e, -ENOMEM, "TLS");
-        r = configure_context(ctx, t, e);
+        r = configure_context(ctx, config, e);
         if (r == 0)
-                r = use_chain(ctx, cert.p ? cert.p : t->cert_pem ? t->cert_pem : "", e);
+                r = use_chain(ctx, cert.p ? cert.p : config->cert_pem ? config->cert_pem : "", e);
         if (r == 0)
-                r = use_key(ctx, key.p ? key.p : t->key_pem ? t->key_pem : "", e);
+                r = use_key(ctx, key.p ? key.p : config->key_pem ? config->key_pem : "", e);
         if (r < 0)
                 return r;
         *ret = TAKE(ctx);

@@ -14,21 +14,22 @@
 struct tlsctx_config;
 
 int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls) MUST_CHECK;
-struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *t);
-struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *t); /* Accepts NULL. Always returns NULL. */
-bool tlsctx_config_has_files(const struct tlsctx_config *t);
+struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config);
+struct tlsctx_config *tlsctx_config_unref(
+        struct tlsctx_config *config); /* Accepts NULL. Always returns NULL. */
+bool tlsctx_config_has_files(const struct tlsctx_config *config);
 
 /* The inode, size and modification time of the certificate and key files, used to detect changes. All zero if
  * either file is missing. */
 struct tlsctx_stamp {
         uint64_t field[8];
 };
-void tlsctx_config_stamp(const struct tlsctx_config *t, struct tlsctx_stamp *ret);
+void tlsctx_config_stamp(const struct tlsctx_config *config, struct tlsctx_stamp *ret);
 
-/* Creates a context, reading the certificate and key files if @t has files. Returns 0, -ENOENT (a file is
+/* Creates a context, reading the certificate and key files if @config has files. Returns 0, -ENOENT (a file is
  * missing), ERR_MALFORMED, ERR_CONFLICT (the key does not match the certificate), ERR_TOO_BIG, -EINVAL
  * (OpenSSL does not know a setting), -ENOMEM, or the -errno of a failed read. */
-int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *t, struct err *e) MUST_CHECK;
+int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e) MUST_CHECK;
 
 /* Returns the validity period of the certificate in @ctx as Unix times. A time that is not available is 0. */
 void tlsctx_validity(SSL_CTX *ctx, int64_t *ret_not_before, int64_t *ret_not_after);
