@@ -18,25 +18,26 @@ static void require(bool condition)
 
 static void check_reply(const uint8_t *frame, size_t len)
 {
-        struct frame_info h, back;
+        struct frame_info info, back;
         uint8_t out[ARP_FRAME_LEN];
         struct arp_msg m;
 
-        if (arp_classify(&h, frame, len, local_mac) != FRAME_OK)
+        if (arp_classify(&info, frame, len, local_mac) != FRAME_OK)
                 return;
-        require(h.target.family == IP_V4 || (h.target.family == IP_NONE && h.claimed.family == IP_V4));
-        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, local_mac));
-        if (h.target.family == IP_NONE)
+        require(info.target.family == IP_V4 ||
+                (info.target.family == IP_NONE && info.claimed.family == IP_V4));
+        require(eth_mac_is_unicast(info.sender_mac) && !eth_mac_equal(info.sender_mac, local_mac));
+        if (info.target.family == IP_NONE)
                 return;
-        arp_build_reply(out, &h, local_mac);
+        arp_build_reply(out, &info, local_mac);
         require(arp_parse(&m, out, sizeof(out)) == 0 && m.op == ARP_REPLY);
-        require(eth_mac_equal(m.eth_dst, h.sender_mac) && eth_mac_equal(m.eth_src, local_mac) &&
+        require(eth_mac_equal(m.eth_dst, info.sender_mac) && eth_mac_equal(m.eth_src, local_mac) &&
                 eth_mac_equal(m.sha, local_mac));
-        require(memcmp(m.spa, h.target.b, 4) == 0 && memcmp(m.tpa, h.sender.b, 4) == 0);
+        require(memcmp(m.spa, info.target.b, 4) == 0 && memcmp(m.tpa, info.sender.b, 4) == 0);
         /* The requester must read the reply as an announcement of the address. */
-        if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&h.target))
-                require(arp_classify(&back, out, sizeof(out), h.sender_mac) == FRAME_OK &&
-                        ip_equal(&back.claimed, &h.target));
+        if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&info.target))
+                require(arp_classify(&back, out, sizeof(out), info.sender_mac) == FRAME_OK &&
+                        ip_equal(&back.claimed, &info.target));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -44,17 +44,17 @@ static char *input_to_pem(const uint8_t *data, size_t size)
 
 static void check_validation(const struct cert_set *s)
 {
-        const struct cert_params t = {
+        const struct cert_params params = {
                 .dns = "a.b.svc", .alt_dns = "c.b.svc", .now_s = NOW, .lifetime_s = 86400
         };
-        struct cert_result v;
+        struct cert_result result;
 
-        cert_validate(&v, s, &t);
-        require((v.renewal == CERT_RENEW_NONE) == (v.reason[0] == '\0'));
-        require(v.renewal != CERT_RENEW_NONE ||
-                (v.is_usable && v.renew_at_s > NOW && v.renew_at_s < v.not_after_s));
-        require(!v.is_usable || v.not_after_s > NOW);
-        require(!v.is_usable || cert_is_trusted(s->ca_crt, s->tls_crt, NOW));
+        cert_validate(&result, s, &params);
+        require((result.renewal == CERT_RENEW_NONE) == (result.reason[0] == '\0'));
+        require(result.renewal != CERT_RENEW_NONE ||
+                (result.is_usable && result.renew_at_s > NOW && result.renew_at_s < result.not_after_s));
+        require(!result.is_usable || result.not_after_s > NOW);
+        require(!result.is_usable || cert_is_trusted(s->ca_crt, s->tls_crt, NOW));
         require(ERR_peek_error() == 0);
 }
 

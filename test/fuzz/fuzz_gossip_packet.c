@@ -35,7 +35,7 @@ static void split_messages(const uint8_t *bytes, size_t n)
         require(seen <= n + PACKET_PLAIN_MAX);
 }
 
-static void check_open(const struct packet_conf *c, const uint8_t *bytes, size_t n)
+static void check_decode(const struct packet_conf *c, const uint8_t *bytes, size_t n)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         struct memberlist_bytes plain = { 0 };
@@ -60,17 +60,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (!exact)
                 return 0;
         memcpy(exact, data, size);
-        check_open(&c, exact, size);
+        check_decode(&c, exact, size);
         if (size > 0 && packet_encode(&out, &c, exact, size, false, nonce) == 0)
-                check_open(&c, (uint8_t *)out.p, out.len);
+                check_decode(&c, (uint8_t *)out.p, out.len);
         c.verify_incoming = false;
-        check_open(&c, exact, size);
+        check_decode(&c, exact, size);
         c.label = "lab1";
-        check_open(&c, exact, size);
+        check_decode(&c, exact, size);
         c.keys = NULL;
-        check_open(&c, exact, size);
+        check_decode(&c, exact, size);
         c.label = NULL;
-        check_open(&c, exact, size);
+        check_decode(&c, exact, size);
         free(exact);
         return 0;
 }

@@ -16,11 +16,11 @@ static void require(bool condition)
 }
 
 /* Passes up to @n bytes to the decoder, @step bytes at a time. */
-static int read_in_pieces(const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n,
+static int read_in_pieces(const struct packet_conf *c, bool outbound, const uint8_t *bytes, size_t n,
         size_t step, struct buf *ret)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        struct packet_stream s = { .outbound = dialer };
+        struct packet_stream s = { .outbound = outbound };
         struct memberlist_bytes plain = { 0 };
         const char *message;
         int r = -EAGAIN;
@@ -40,11 +40,11 @@ static int read_in_pieces(const struct packet_conf *c, bool dialer, const uint8_
 }
 
 static void compare_whole_and_pieces(
-        const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n, size_t step)
+        const struct packet_conf *c, bool outbound, const uint8_t *bytes, size_t n, size_t step)
 {
         CLEANUP(buf_fini) struct buf once = BUF_INIT, pieces = BUF_INIT;
-        int r = read_in_pieces(c, dialer, bytes, n, n ? n : 1, &once),
-            p = read_in_pieces(c, dialer, bytes, n, step, &pieces);
+        int r = read_in_pieces(c, outbound, bytes, n, n ? n : 1, &once),
+            p = read_in_pieces(c, outbound, bytes, n, step, &pieces);
 
         require(r == p || (r == -EBADMSG && p == -EAGAIN) || (r == -EAGAIN && p == -EBADMSG));
         require(r != 0 || (once.len == pieces.len && memcmp(once.p, pieces.p, once.len) == 0));

@@ -39,19 +39,19 @@ static void fix_checksum(uint8_t *frame, size_t size)
         eth_put_be16(frame + 56, (uint16_t)~sum);
 }
 
-static void check_reply(const struct frame_info *h)
+static void check_reply(const struct frame_info *info)
 {
         uint8_t out[NDP_FRAME_LEN];
         struct ndp_msg m;
 
-        ndp_build_reply(out, h, local_mac);
+        ndp_build_reply(out, info, local_mac);
         require(ndp_parse(&m, out, sizeof(out)) == 0 && m.type == NDP_ADVERT);
         require(eth_mac_equal(m.eth_src, local_mac) && m.has_lladdr && eth_mac_equal(m.lladdr, local_mac));
-        require(memcmp(m.target, h->target.b, 16) == 0 && memcmp(m.src, h->target.b, 16) == 0);
+        require(memcmp(m.target, info->target.b, 16) == 0 && memcmp(m.src, info->target.b, 16) == 0);
         require(!(m.flags & NDP_ROUTER) && (m.flags & NDP_OVERRIDE));
-        if (h->sender.family == IP_V6)
-                require((m.flags & NDP_SOLICITED) && eth_mac_equal(m.eth_dst, h->sender_mac) &&
-                        memcmp(m.dst, h->sender.b, 16) == 0);
+        if (info->sender.family == IP_V6)
+                require((m.flags & NDP_SOLICITED) && eth_mac_equal(m.eth_dst, info->sender_mac) &&
+                        memcmp(m.dst, info->sender.b, 16) == 0);
         else
                 require(!(m.flags & NDP_SOLICITED) && m.eth_dst[0] == 0x33 && m.dst[0] == 0xff);
 }
@@ -60,7 +60,7 @@ static void check_frame(const uint8_t *frame, size_t size)
 {
         uint8_t out[NDP_FRAME_LEN];
         struct ndp_msg m, again;
-        struct frame_info h;
+        struct frame_info info;
 
         if (ndp_parse(&m, frame, size) < 0)
                 return;
@@ -70,12 +70,13 @@ static void check_frame(const uint8_t *frame, size_t size)
         require(m.type == again.type && m.flags == again.flags && memcmp(m.target, again.target, 16) == 0);
         require(m.has_lladdr == again.has_lladdr &&
                 memcmp(m.lladdr, again.lladdr, m.has_lladdr ? 6 : 0) == 0);
-        if (ndp_classify(&h, frame, size, local_mac) != FRAME_OK)
+        if (ndp_classify(&info, frame, size, local_mac) != FRAME_OK)
                 return;
-        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, local_mac));
-        require(h.target.family == IP_V6 || h.claimed.family == IP_V6);
-        if (h.target.family == IP_V6 && h.target.b[0] != 0) /* Addresses such as :: are never announced. */
-                check_reply(&h);
+        require(eth_mac_is_unicast(info.sender_mac) && !eth_mac_equal(info.sender_mac, local_mac));
+        require(info.target.family == IP_V6 || info.claimed.family == IP_V6);
+        if (info.target.family == IP_V6 &&
+                info.target.b[0] != 0) /* Addresses such as :: are never announced. */
+                check_reply(&info);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -57,45 +57,46 @@ struct fixture {
         struct webhook_snapshot state;
 };
 
-static void fixture_init(struct fixture *w)
+static void fixture_init(struct fixture *f)
 {
-        memset(w, 0, sizeof(*w));
-        w->state.ns = "lb";
-        w->state.lb_class = "";
+        memset(f, 0, sizeof(*f));
+        f->state.ns = "lb";
+        f->state.lb_class = "";
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
-                w->state.lists[k] = (struct webhook_object_list){ w->v[k], 0, true };
+                f->state.lists[k] = (struct webhook_object_list){ f->v[k], 0, true };
         for (size_t i = 0; i < ARRAY_LEN(stored); i++) {
-                struct webhook_object_list *view = &w->state.lists[stored[i].kind];
+                struct webhook_object_list *list = &f->state.lists[stored[i].kind];
                 cJSON *json = NULL;
 
                 require(json_parse(&json, stored[i].json, strlen(stored[i].json)) == 0 &&
-                        stored[i].decode(&w->all[i], json) == 0);
+                        stored[i].decode(&f->all[i], json) == 0);
                 cJSON_Delete(json);
-                w->v[stored[i].kind][view->n++] = w->all[i];
+                f->v[stored[i].kind][list->n++] = f->all[i];
         }
 }
 
-static void fixture_fini(struct fixture *w)
+static void fixture_fini(struct fixture *f)
 {
         for (size_t i = 0; i < ARRAY_LEN(stored); i++)
-                object_free(w->all[i]);
+                object_free(f->all[i]);
 }
 
 /* ---- Response checks ---- */
 
-static char *run_admission(const struct webhook_snapshot *w, const char *path, const char *body, size_t len)
+static char *run_admission(
+        const struct webhook_snapshot *state, const char *path, const char *body, size_t len)
 {
-        CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
+        CLEANUP(webhook_review_freep) struct webhook_review *review = NULL;
         struct buf out = BUF_INIT;
         struct err e = { "" };
-        int r = webhook_review_new(&a, path, body, len, &e);
+        int r = webhook_review_new(&review, path, body, len, &e);
 
         if (r < 0) {
-                require(r != -ENOMEM && e.text[0] != '\0' && !a);
+                require(r != -ENOMEM && e.text[0] != '\0' && !review);
                 return NULL;
         }
-        require(webhook_review_required_kinds(a) < 1u << WEBHOOK_N_KINDS);
-        require(webhook_review_respond(a, w, &out) == 0 && out.len > 0);
+        require(webhook_review_required_kinds(review) < 1u << WEBHOOK_N_KINDS);
+        require(webhook_review_respond(review, state, &out) == 0 && out.len > 0);
         return buf_take(&out);
 }
 
@@ -114,12 +115,12 @@ static void check_response(const char *text)
 static void check_review(const char *path, const char *body, size_t len)
 {
         const struct webhook_snapshot empty_state = { .ns = "lb", .lb_class = "" };
-        struct fixture w;
+        struct fixture f;
         char *once, *twice;
 
-        fixture_init(&w);
-        once = run_admission(&w.state, path, body, len);
-        twice = run_admission(&w.state, path, body, len);
+        fixture_init(&f);
+        once = run_admission(&f.state, path, body, len);
+        twice = run_admission(&f.state, path, body, len);
         require(!once == !twice && (!once || strcmp(once, twice) == 0));
         if (once)
                 check_response(once);
@@ -129,7 +130,7 @@ static void check_review(const char *path, const char *body, size_t len)
         if (once)
                 check_response(once);
         free(once);
-        fixture_fini(&w);
+        fixture_fini(&f);
 }
 
 static void check_conversion(const char *body, size_t len)

@@ -31,17 +31,17 @@ static uint64_t hash_bytes(uint64_t h, const void *bytes, size_t len)
 
 static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
-        struct run_result *s = ctx;
+        struct run_result *result = ctx;
         cJSON *tree = NULL;
         struct peek p;
 
-        if (len > s->max || (truncated && len != s->max))
+        if (len > result->max || (truncated && len != result->max))
                 /* No object may exceed the limit, and a truncated object has exactly the limit's size. */
                 abort();
-        s->n++;
-        s->hash =
-                hash_bytes(hash_bytes(hash_bytes(s->hash, &len, sizeof(len)), &truncated, sizeof(truncated)),
-                        bytes, len);
+        result->n++;
+        result->hash = hash_bytes(
+                hash_bytes(hash_bytes(result->hash, &len, sizeof(len)), &truncated, sizeof(truncated)), bytes,
+                len);
         peek_names(&p, bytes, len);
         if (!truncated && json_parse(&tree, bytes, len) == 0) {
                 if (!cJSON_IsObject(tree))
@@ -52,15 +52,15 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 }
 
 static void run(
-        struct run_result *s, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
+        struct run_result *result, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
 {
         struct stream *st = NULL;
         const char *metadata;
         size_t len = 0;
 
-        if (stream_new(&st, mode, s->max, on_object, s) < 0)
+        if (stream_new(&st, mode, result->max, on_object, result) < 0)
                 abort();
-        for (size_t at = 0; at < size && s->feed_result == 0;) {
+        for (size_t at = 0; at < size && result->feed_result == 0;) {
                 size_t n = rng ? 1 + rng_below(rng, 9) : size;
                 char *exact;
 
@@ -70,14 +70,14 @@ static void run(
                 if (!exact)
                         abort();
                 memcpy(exact, data + at, n);
-                s->feed_result = stream_write(st, exact, n);
+                result->feed_result = stream_write(st, exact, n);
                 free(exact);
                 at += n;
         }
-        s->end_result = stream_end(st);
+        result->end_result = stream_end(st);
         metadata = stream_metadata(st, &len);
         if (metadata)
-                s->hash = hash_bytes(s->hash, metadata, len);
+                result->hash = hash_bytes(result->hash, metadata, len);
         (void)stream_free(st);
 }
 
