@@ -25,7 +25,7 @@ static void fill_ips(struct pod *p, const cJSON *status)
 static int fill_pod(struct object *o, const cJSON *json)
 {
         struct pod *p = (struct pod *)o;
-        const cJSON *status = json_at(json, "status"), *conditions = NULL, *item;
+        const cJSON *status = json_at(json, "status"), *conditions = NULL, *containers = NULL, *item;
 
         p->node = object_text(o->arena, json_at(json, "spec"), "nodeName");
         p->service_account = object_text(o->arena, json_at(json, "spec"), "serviceAccountName");
@@ -36,9 +36,9 @@ static int fill_pod(struct object *o, const cJSON *json)
                         p->ready = strcmp(json_str_at(item, "status", ""), "True") == 0;
         }
         fill_ips(p, status);
-        if (json_arr(json_at(json, "spec"), "containers", &conditions) == 0) {
-                p->image = object_text(o->arena, conditions->child, "image");
-                p->args = str_list_from(o->arena, json_at(conditions->child, "args"));
+        if (json_arr(json_at(json, "spec"), "containers", &containers) == 0) {
+                p->image = object_text(o->arena, containers->child, "image");
+                p->args = str_list_from(o->arena, json_at(containers->child, "args"));
         } else {
                 p->image = "";
         }
