@@ -157,10 +157,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (size == 0 || size > 65536)
                 return 0;
         path = paths[data[0] % ARRAY_LEN(paths)];
-        exact = malloc(size);
+        exact = malloc(size > 1 ? size - 1 : 1);
         if (!exact)
                 return 0;
-        memcpy(exact, data + 1, size - 1); /* A separate heap copy lets ASan detect a read past the end. */
+        memcpy(exact, data + 1, size - 1); /* An exact-size heap copy lets ASan detect a read past the end. */
         if (strcmp(path, CONVERT_PATH) == 0)
                 check_conversion(exact, size - 1);
         else
