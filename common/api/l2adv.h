@@ -4,7 +4,7 @@
  * carries an error message for the user. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
-struct l2adv_preference {
+struct l2adv_preference { /* One entry of spec.preferredNodeSelectors. */
         int64_t weight;
         const struct selector *nodes;
 };
@@ -24,7 +24,8 @@ struct l2adv {
         /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts are filled in and
          * apply. */
         const char *warning;
-        bool has_invalid_selector; /* At least one selector could not be parsed. Such a selector matches nothing. */
+        /* At least one selector could not be parsed. Such a selector matches nothing. */
+        bool has_invalid_selector;
         struct condition_list conditions;
 };
 

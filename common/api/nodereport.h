@@ -24,7 +24,7 @@
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
 #define NODEREPORT_MEMBERS_MAX 64
-#define NODEREPORT_LINKS_MAX   64 /* Interfaces beyond this number are omitted. */
+#define NODEREPORT_LINKS_MAX   64 /* A speaker reports at most this many interfaces. */
 
 struct nodereport_link { /* An interface on which this node announces or could announce. */
         const char *name;

@@ -48,11 +48,10 @@ void object_set_error(const char **error, struct arena *a, const char *fmt, ...)
         /* Truncation is acceptable in a message for the user. */
         (void)vsnprintf(text, sizeof(text), fmt, ap);
         va_end(ap);
-        for (char *c = text; *c;
-                /* Replace everything but printable ASCII. The message quotes user input that may be truncated
-                 * mid-character, and a status that contains the message must read back unchanged from the API
-                 * server. */
-                c++)
+        /* Replace everything but printable ASCII. The message quotes user input that may be truncated
+         * mid-character, and a status that contains the message must read back unchanged from the API
+         * server. */
+        for (char *c = text; *c; c++)
                 if (*c < ' ' || *c > '~')
                         *c = '?';
         *error = arena_dup(a, text);

@@ -24,10 +24,11 @@ struct pool {
         /* spec.serviceAllocation.priority. 0 (or absent) ranks last. A negative value is read as 0 and does
          * not set pool.error. */
         int64_t priority;
+        /* The other fields of spec.serviceAllocation. */
         struct str_list namespaces;
         struct selector_list ns_selectors, service_selectors;
         const char *error; /* Why the pool is invalid; NULL if it is valid. */
-        bool has_status;
+        bool has_status; /* The status has all four of the following counters. */
         /* Counters from the status; valid only if has_status is true. */
         int64_t assigned4, assigned6, available4, available6;
         /* status.withheldIPv4 and withheldIPv6; 0 if absent, as with older CRDs. */

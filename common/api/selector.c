@@ -318,9 +318,9 @@ static int check_duplicate_expressions(
                 : 0;
 }
 
-/* Rejects a list that contains the same selector twice. MetalLB does not treat selectors with the same
- * expressions in a different order as duplicates. This check does the same, because every configuration that
- * MetalLB accepts must load. */
+/* Rejects a list that contains the same selector twice. As in MetalLB, two selectors with the same
+ * expressions in a different order are not duplicates, because every configuration that MetalLB accepts must
+ * load. */
 static int check_duplicate_selectors(
         const struct selector *const *v, size_t n, struct arena *a, const char *field, struct err *e)
 {

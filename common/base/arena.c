@@ -24,8 +24,8 @@ struct arena_block {
 
 /* Ten thousand arenas can exist at once, so this header is kept small: 16 bytes on 64-bit machines. */
 struct arena {
-        struct arena_block
-                *blocks; /* All blocks except the first, newest first. Allocations go to the newest. */
+        /* All blocks except the first, newest first. Allocations go to the newest. */
+        struct arena_block *blocks;
         uint32_t used; /* Offset of the next free byte, or USED_FAILED after a failed allocation. */
         uint32_t end; /* Offset at which the current block ends. */
         _Alignas(max_align_t) char data[]; /* The first block. */

@@ -19,8 +19,8 @@ DEFINE_CLEANUP(struct arena, arena_free);
 
 bool arena_ok(const struct arena *a);
 size_t arena_size(const struct arena *a); /* Bytes taken from malloc(), for limits and metrics. */
-/* Returns the bytes allocated from the arena so far. With this value as @first_size, the same calls would fit
- * into a single block. */
+/* Returns the bytes allocated from the arena so far; meaningful only if arena_ok(). With this value as
+ * @first_size, the same calls would fit into a single block. */
 size_t arena_used(const struct arena *a);
 
 /* Allocates a zeroed array of @n elements, aligned for any type of @size bytes. If @n is 0, returns NULL

@@ -8,8 +8,8 @@
 #include "common/base/rng.h"
 
 struct backoff {
-        uint32_t base_ms; /* First delay; at least 1. */
-        uint32_t cap_ms; /* Longest delay; at least base_ms. */
+        uint32_t base_ms; /* Upper limit of the first delay. */
+        uint32_t cap_ms; /* Upper limit of every delay. */
         unsigned tries; /* Number of consecutive failures so far. */
 };
 

@@ -73,8 +73,8 @@ static bool parse_v6(uint8_t out[static 16], struct ip_substring t)
                 }
                 if (pos == start)
                         return false;
-                if (pos < t.len &&
-                        t.p[pos] == '.') { /* The last two groups may be written as a dotted quad. */
+                /* The last two groups may be written as a dotted quad. */
+                if (pos < t.len && t.p[pos] == '.') {
                         if (n > 12 || !parse_v4(b + n, (struct ip_substring){ t.p + start, t.len - start }))
                                 return false;
                         n += 4;

@@ -64,5 +64,6 @@ const char *json_str_at(const cJSON *obj, const char *path, const char *fallback
 /* Converts an RFC 3339 timestamp such as "2026-11-22T01:02:03Z" to Unix time. Fractional seconds are dropped.
  * Returns 0 or ERR_MALFORMED. */
 int json_time(const char *text, int64_t *ret) MUST_CHECK;
-/* Formats Unix time as an RFC 3339 timestamp, which uses 21 bytes of @out. Returns @out. */
+/* Formats Unix time as an RFC 3339 timestamp in UTC, which uses 21 bytes of @out. Times outside the years 0
+ * to 9999 are clamped. Returns @out. */
 const char *json_time_format(int64_t seconds, char out[static 32]);

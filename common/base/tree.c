@@ -54,7 +54,7 @@ static struct tree_node *rotate(struct tree *t, struct tree_node *p, int dir)
 }
 
 /* Rebalances @p, whose subtree on side @heavy is two levels taller than the other. Returns the new subtree
- * root. Sets *@shrunk if the height of the subtree decreased. */
+ * root. Sets *@shrunk to whether the height of the subtree decreased. */
 static struct tree_node *rebalance(struct tree *t, struct tree_node *p, int heavy, bool *shrunk)
 {
         int d = heavy ? 1 : -1, b;

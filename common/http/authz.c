@@ -14,9 +14,9 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 
-/* A check (struct authz_request) sends up to two API requests in sequence. The check stays allocated until
- * its current API request completes, which the API client guarantees. By then the caller may have cancelled,
- * or the struct authz may have been freed. A pending check is therefore freed in only one place, finish(). */
+/* A check (struct authz_request) sends up to two API requests in sequence. The API client reports the end of
+ * every request exactly once, and the check stays allocated until then, even if the caller has cancelled or
+ * the struct authz has been freed. A pending check is therefore freed in only one place, finish(). */
 
 /* Timeout of each review. Two reviews fit into the 10 s limit of an HTTP request and of a Prometheus
  * scrape. */

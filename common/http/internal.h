@@ -51,7 +51,10 @@ struct http_server_request {
         int fd;
         SSL *ssl; /* NULL for plain HTTP. */
         enum http_server_conn_state state;
-        bool closing, running, keep_alive, is_head_method;
+        bool closing;
+        bool running; /* conn_run() is on the call stack. */
+        bool keep_alive; /* The connection stays open after the current response. */
+        bool is_head_method; /* The method is HEAD, so the response has no body. */
         /* The event (UV_READABLE or UV_WRITABLE) that the last -EAGAIN is waiting for, and the event that is
          * currently being polled. */
         int wanted_events, polled_events;
@@ -61,12 +64,12 @@ struct http_server_request {
         char *in;
         /* Bytes in the input buffer, bytes of the head, and bytes consumed so far. */
         size_t in_len, head_len, in_pos;
-        size_t scanned;
+        size_t scanned; /* Input bytes that have been searched for the end of the head. */
         struct http_head head;
         struct http_chunks chunks;
         struct buf body, out;
         struct buf out_body; /* Response body from http_server_reply_take(), sent after @out. */
-        size_t out_pos;
+        size_t out_pos; /* Bytes of @out that have been sent. */
         void *user_data;
 };
 
@@ -100,7 +103,7 @@ struct http_server {
         bool logged_expired;
         bool checking; /* A worker thread is checking the certificate files. */
         uint64_t next_check_ms;
-        struct log_limit read_errors;
+        struct log_limit read_errors; /* Limits the warnings about unusable certificate files. */
         struct metrics_family *m_responses;
         struct series *m_drops[HTTP_N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
 };

@@ -34,8 +34,9 @@ struct http_head {
 size_t http_head_end(const char *bytes, size_t len, size_t from);
 
 /* Parses a head of exactly @len bytes, as measured by http_head_end(), and writes NUL terminators into
- * @bytes. Returns 0, ERR_MALFORMED (respond with 400), or ERR_REJECTED for an unsupported version, transfer
- * coding or expectation (respond with 501). On failure *ret is unchanged. */
+ * @bytes. Returns 0, ERR_MALFORMED (respond with 400), or ERR_REJECTED (respond with 501) for an unsupported
+ * version, transfer coding or Expect value, or an absolute URL without a path. On failure *ret is
+ * unchanged. */
 int http_head_parse(struct http_head *ret, char *bytes, size_t len) MUST_CHECK;
 
 /* State of the decoder for the chunked transfer coding (RFC 9112 section 7.1). Must be zero-initialized.

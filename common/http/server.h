@@ -27,7 +27,7 @@ struct http_server_tls { /* TLS settings. A NULL string means that the setting i
          * fixed. */
         const char *cert_file, *key_file;
         const char *cert_pem, *key_pem; /* PEM text, as an alternative to the files. */
-        int min_version; /* An OpenSSL constant: TLS1_2_VERSION or TLS1_3_VERSION. */
+        int min_version; /* An OpenSSL constant such as TLS1_2_VERSION; 0 for the default. */
         const char *ciphers; /* OpenSSL cipher list for TLS 1.2; NULL for the default. */
         const char *groups; /* OpenSSL group list; NULL for the default. */
 };
@@ -84,8 +84,8 @@ enum http_server_cert_state http_server_cert_state(const struct http_server *s, 
 int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e) MUST_CHECK;
 
 const char *http_server_method(const struct http_server_request *r);
-const char *http_server_path(
-        const struct http_server_request *r); /* Returns the request path without the query. */
+/* Returns the request path without the query. */
+const char *http_server_path(const struct http_server_request *r);
 /* Returns the query string, or "" if there is none. */
 const char *http_server_query(const struct http_server_request *r);
 /* Returns the token from "Authorization: Bearer", or NULL if absent. */
@@ -93,8 +93,7 @@ const char *http_server_bearer(const struct http_server_request *r);
 const char *http_server_body(const struct http_server_request *r, size_t *ret_len);
 void http_server_set_user_data(struct http_server_request *r, void *user);
 void *http_server_user_data(const struct http_server_request *r);
-/* Sends the response. @body is copied, and @content_type must be a static string. @r must not be used
- * afterwards. */
+/* Sends the response. @content_type and @body are copied. @r must not be used afterwards. */
 void http_server_reply(
         struct http_server_request *r, int status, const char *content_type, const void *body, size_t len);
 /* Like http_server_reply(), but takes over the memory of @body, which avoids copying megabytes. @body must

@@ -23,7 +23,7 @@
  * callback. A handler that closes the server inside on_request can therefore still read the request. The
  * close callback calls on_abort for a request that never got a reply. */
 
-#define STEPS_PER_RUN        16 /* Step budget per loop iteration. A step reads 4 KiB or writes 16 KiB. */
+#define STEPS_PER_RUN        16 /* Step budget per loop iteration. A step reads or writes at most 16 KiB. */
 #define WRITE_MAX            16384 /* The size of one TLS record. */
 #define IDLE_TIMEOUT_MS      120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
 #define LINGER_MS            2000
@@ -199,8 +199,8 @@ static void queue_response(
         else
                 buf_add(&c->out, body, len);
         if (!buf_ok(&c->out)) {
-                c->state =
-                        HTTP_CONN_WRITING; /* Mark the request as replied to, so that on_abort is not called. */
+                /* Mark the request as replied to, so that on_abort is not called. */
+                c->state = HTTP_CONN_WRITING;
                 http_server_conn_close(c, -1);
                 return;
         }
@@ -262,6 +262,8 @@ void http_server_conn_expire(struct http_server_request *c)
         if (s->on_abort)
                 s->on_abort(s->ctx, c);
         if (c->closing) {
+                /* The callback closed the server. Leave HTTP_CONN_HANDLING, so that on_abort is not called a
+                 * second time. */
                 c->state = HTTP_CONN_WRITING;
                 return;
         }

@@ -10,7 +10,8 @@
  *
  * The metrics listener serves "/metrics" to Prometheus, either over HTTPS with authorization
  * (common/http/authz.h) or over plain HTTP without. The status is 200, 401 for a missing or invalid token,
- * 403 for a missing permission, or 500 if the API server did not respond. */
+ * 403 for a missing permission, 500 if the API server gave no usable response, or 503 if too many checks are
+ * in flight. */
 #include "common/http/tlsopt.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
@@ -53,4 +54,5 @@ void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx);
 uint16_t telemetry_health_port(const struct telemetry *t); /* Returns 0 if the listener is disabled. */
 uint16_t telemetry_metrics_port(const struct telemetry *t);
 
+/* kube_send() with the signature of telemetry_conf.send. @kube is a struct kube. */
 int telemetry_kube_send(void *kube, struct kube_request **ret, const struct kube_call *call);

@@ -15,8 +15,8 @@ struct tlsctx_config;
 
 int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls) MUST_CHECK;
 struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config);
-struct tlsctx_config *tlsctx_config_unref(
-        struct tlsctx_config *config); /* Accepts NULL. Always returns NULL. */
+/* Accepts NULL. Always returns NULL. */
+struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config);
 bool tlsctx_config_has_files(const struct tlsctx_config *config);
 
 /* The inode, size and modification time of the certificate and key files, used to detect changes. All zero if
@@ -26,9 +26,9 @@ struct tlsctx_stamp {
 };
 void tlsctx_config_stamp(const struct tlsctx_config *config, struct tlsctx_stamp *ret);
 
-/* Creates a context, reading the certificate and key files if @config has files. Returns 0, -ENOENT (a file is
- * missing), ERR_MALFORMED, ERR_CONFLICT (the key does not match the certificate), ERR_TOO_BIG, -EINVAL
- * (OpenSSL does not know a setting), -ENOMEM, or the -errno of a failed read. */
+/* Creates a context, reading the certificate and key files if @config has files. Returns 0, -ENOENT (a file
+ * is missing), ERR_MALFORMED, ERR_CONFLICT (the key does not match the certificate), ERR_TOO_BIG, -EINVAL (no
+ * certificate is given, or OpenSSL does not know a setting), -ENOMEM, or the -errno of a failed read. */
 int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e) MUST_CHECK;
 
 /* Returns the validity period of the certificate in @ctx as Unix times. A time that is not available is 0. */

@@ -11,8 +11,7 @@
  * pipe. Long values are truncated in a way that keeps the line valid JSON. The standard fields are always
  * present, and at most 24 other fields are kept.
  *
- * Log an event once, in the I/O layer or the main() that handles the event. Libraries and pure files never
- * log.
+ * Log an event once, in the code that handles the event. Pure files never log.
  *
  * These keys are stable: service, pool, ip, node, interface, peer, error, event, op, reason. */
 #include "common/base/base.h"

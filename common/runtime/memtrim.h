@@ -6,7 +6,9 @@
  * - Free heap, with malloc_trim(3).
  * - Read-only pages of the program and its libraries, with madvise(2) and MADV_DONTNEED. Startup, a list of
  *   thousands of objects or a TLS handshake touches many such pages that are then not needed for hours. Pages
- *   that are still in use are faulted back in at once from the page cache. */
+ *   that are still in use are faulted back in at once from the page cache.
+ *
+ * A "full trim" releases both kinds. */
 #include <stdint.h>
 #include <uv.h>
 
@@ -38,4 +40,4 @@ void memtrim_close(struct memtrim *t);
 /* True if a full trim is due. Call on every tick, because the function updates @t. A @resident size of 0
  * means unknown and always gives false. */
 bool memtrim_is_due(struct memtrim *t, uint64_t resident);
-void memtrim_now(void);
+void memtrim_now(void); /* Performs a full trim. */

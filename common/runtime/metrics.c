@@ -209,6 +209,8 @@ static bool table_grow(struct metrics_family *f)
         return true;
 }
 
+/* Inserts @s and returns @s, or returns the existing series with the same key. Returns NULL if the table is
+ * full or cannot grow. */
 static struct series *table_get_or_insert(struct metrics_family *f, struct series *s)
 {
         bool equal;
@@ -447,8 +449,8 @@ static void print_series(struct buf *out, const struct series *s)
                         (double)cumulative);
         }
         print_sample(out, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
-        print_sample(
-                out, s, "_count", NULL, (double)cumulative); /* The count always equals the +Inf bucket. */
+        /* The count always equals the +Inf bucket. */
+        print_sample(out, s, "_count", NULL, (double)cumulative);
 }
 
 static void print_family_header(struct buf *out, const struct metrics_family *f)

@@ -28,7 +28,7 @@ struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, 
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
  * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family
- * would exceed 20,000 series, or if @f is NULL. */
+ * would exceed 20,000 series, if the number of values is wrong, or if @f is NULL. */
 struct series *metrics_series(struct metrics_family *f, const char *const *values);
 /* Removes the series with the given label values. Does nothing if there is no such series. */
 void metrics_remove(struct metrics_family *f, const char *const *values);

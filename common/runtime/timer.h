@@ -9,14 +9,14 @@
 
 #include "common/base/base.h"
 
-/* Runs @cb in the next loop iteration. The result of uv_timer_start() is ignored, because the call fails only
- * for a closing handle. */
+/* Runs @cb after 1 ms, and therefore not before the next loop iteration. The result of uv_timer_start() is
+ * ignored, because the call fails only for a closing handle. */
 static inline void timer_soon(uv_timer_t *t, uv_timer_cb cb)
 {
         (void)uv_timer_start(t, cb, 1, 0);
 }
 
-/* Runs @cb at @due_ms on the uv_now() clock, or in the next loop iteration if that time has passed. */
+/* Runs @cb at @due_ms on the uv_now() clock, or like timer_soon() if that time has passed. */
 static inline void timer_at(uv_timer_t *t, uv_timer_cb cb, uint64_t due_ms)
 {
         uint64_t now = uv_now(t->loop);

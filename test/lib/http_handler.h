@@ -39,8 +39,8 @@ void http_handler_read_big(
 
 void http_handler_on_request(void *ctx, struct http_server_request *r);
 void http_handler_on_closed(void *ctx);
-bool http_handler_one_pending(
-        void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
+/* Predicates for tcp_client_run_until(). */
+bool http_handler_one_pending(void *ctx);
 bool http_handler_one_aborted(void *ctx);
 
 /* Returns the value of one of the server's counters. @label is NULL for a counter without labels. */

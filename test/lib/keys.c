@@ -15,7 +15,8 @@ static _Atomic bool real_keygen;
 EVP_PKEY *__real_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...);
 EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...);
 
-/* EVP_RSA_gen() is a macro that calls this function. */
+/* EVP_RSA_gen() is a macro that calls this function. So is EVP_EC_gen(), whose curve name pointer is read as
+ * @bits and passed on unchanged. */
 EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...)
 {
         EVP_PKEY *key = keys[atomic_fetch_add(&next, 1) % N_KEYS];
