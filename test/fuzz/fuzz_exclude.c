@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the parser of the excluded-interfaces file. The file must either be rejected with a message, or give
- * the same match result for a name every time. The patterns are short, so a pattern that hits the fuzzer's
- * time limit also counts as a bug. */
+/* Fuzzes the parser of the excluded-interfaces file. A rejected file must give an error message. An accepted
+ * file must give the same result each time it is matched against a fixed list of interface names. The names
+ * are short, so a match that hits the fuzzer's time limit also counts as a bug. */
 #include <stdlib.h>
 #include <string.h>
 

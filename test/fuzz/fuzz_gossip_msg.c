@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the memberlist message decoder. The input is decoded both as one message and as a push/pull node
- * list. Anything that decodes must decode to the same value after being encoded again. */
+ * list. Decoded fields must point into the input, and must keep their values through a round trip of encoding
+ * and decoding. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,8 +10,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const uint8_t *input_start,
-        *input_end; /* Bounds of the input. Decoded pointers must lie within these bounds. */
+/* Bounds of the input. Decoded pointers must lie within these bounds. */
+static const uint8_t *input_start, *input_end;
 
 static void require(bool condition)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the decoding of a received memberlist datagram, with and without an encryption key and a label. The
- * input is also encrypted first, so that the fuzzer reaches the code behind decryption. The extracted
- * messages must stay within the size limits. */
+/* Fuzzes the decoding of a received memberlist datagram, with and without an encryption key and a label. An
+ * encrypted copy of the input is decoded too, so that the fuzzer reaches the code behind decryption. A
+ * dropped datagram must have a drop reason. The extracted messages must be neither compound nor compressed,
+ * and their total size must stay within the limit. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,8 +23,8 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 
         require(n > 0 && bytes[0] != MEMBERLIST_MSG_COMPOUND && bytes[0] != MEMBERLIST_MSG_COMPRESS);
         *(size_t *)ctx += n;
-        require(memberlist_msg_decode(&m, bytes, n) <=
-                0); /* fuzz_gossip_msg.c checks messages in more detail. */
+        /* fuzz_gossip_msg.c checks messages in more detail. */
+        require(memberlist_msg_decode(&m, bytes, n) <= 0);
 }
 
 static void split_messages(const uint8_t *bytes, size_t n)

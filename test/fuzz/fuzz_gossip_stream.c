@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the decoding of a memberlist TCP stream. The result must be the same whether the stream arrives at
- * once or in pieces. The first input byte sets the piece size. */
+/* Fuzzes the decoding of a memberlist TCP stream, with and without an encryption key and a label. The first
+ * input byte sets a piece size. The stream must give the same message whether it arrives at once or in
+ * pieces. If there is no message, one way may report an error while the other still waits for more bytes. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

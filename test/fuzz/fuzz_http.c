@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the HTTP parser with the bytes of a connection: one request head, followed by a chunked body. Both
- * must parse the same way however the input is split. */
+/* Fuzzes the HTTP parser with the bytes of a connection. The bytes after the request head are always read as
+ * a chunked body. The end of the head and the decoded body must be the same whether the input arrives at once
+ * or byte by byte. The strings of a parsed head must lie within the head. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the Kubernetes object decoders with JSON from an API server or an impostor. The first input byte
- * selects the decoder, and the rest is the object. A decoder may fail only if the name is missing, decoding
- * twice must use the same amount of memory, and every decoded list must be safe to iterate. */
+/* Fuzzes the Kubernetes object decoders in the table kinds[] with untrusted JSON. The first input byte is the
+ * letter of a decoder, and the rest is the object. A decoder may fail only if the name is missing, and
+ * decoding twice must use the same amount of memory. The main lists of the decoded object are read, and
+ * checked for order where they must be sorted. */
 #include <stdlib.h>
 #include <string.h>
 

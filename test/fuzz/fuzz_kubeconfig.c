@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the kubeconfig parser with untrusted input. A kubeconfig must either be rejected with a message, or
- * give a configuration that owns all its strings. The same applies to the settings of an exec credential
- * plugin and to the plugin's output. */
+/* Fuzzes the kubeconfig parser with input that is valid YAML. A kubeconfig must either be rejected with a
+ * message, or give a configuration that has a server URL and can be copied. If the configuration has an exec
+ * credential plugin, its settings are parsed, and the same input then serves as the plugin's output. Each
+ * rejection must have a message. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the decoder of the node reports that speakers publish. A decoded report must survive a round trip
- * through the encoder. */
+/* Fuzzes the decoder of the node reports that speakers publish. A decoded report must encode within the size
+ * limit and decode again. Unless entries were dropped, the copy must have as many addresses and interfaces,
+ * and must encode to the same length. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the parsers of IP addresses, prefixes and ranges. Any accepted input must parse to the same value
- * from its canonical form. An address literal must be accepted exactly if inet_pton() accepts it, and must
- * give the same bytes. */
+/* Fuzzes the parsers of IP addresses, prefixes and ranges. An accepted address or range must parse to the
+ * same value from its canonical form, and an accepted prefix must contain its own network address. An address
+ * must be accepted exactly if inet_pton() accepts it, and must give the same bytes. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the webhook with AdmissionReviews and ConversionReviews, which any client that reaches the webhook
- * port can send. The first input byte selects the URL path, and the rest is the request body. Every response
- * must be valid JSON with a uid and a result, and repeating an AdmissionReview must give the same
- * response. */
+ * port can send. The first input byte selects the URL path, and the rest is the request body. A request must
+ * either be rejected with a message, or get a JSON response with a uid and a result. Repeating an
+ * AdmissionReview must give the same response. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

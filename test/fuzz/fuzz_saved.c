@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the parser of the speaker's state file. A file must either be rejected with a message, or survive
- * being written and parsed again. A fuzzer cannot guess the checksum, so the input is the file's content and
- * the target appends the correct checksum. */
+ * being written and parsed again. A fuzzer cannot guess the checksum, so the input is the file without its
+ * checksum, and the target appends the correct one. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes a memberlist (SWIM) node with datagrams and push/pull messages from untrusted hosts, advancing time
  * between messages. Each message starts with a control byte. If bit 0x80 is set, the rest of the input is a
- * push/pull message. Otherwise the byte is the length of a datagram. */
+ * push/pull message. Otherwise the byte is the length of a datagram.
+ *
+ * The node must stay within its member limit, send no datagram that is too large for UDP, and report no
+ * member without a name. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -66,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                         abort();
                 data += n + 1;
                 size -= n + 1;
-                for (int i = 0; i < 20; i++) { /* Advance time by a few seconds. */
+                for (int i = 0; i < 20; i++) { /* Advance time through the next 20 deadlines. */
                         now_ms = MAX(now_ms, swim_deadline(s));
                         swim_tick(s, now_ms);
                 }

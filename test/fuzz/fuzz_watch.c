@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the splitter for list and watch responses from the API server. The first input byte selects the mode
  * and how the data is split into chunks. The second byte sets the size limit of an object. The objects, the
- * metadata and the result code must not depend on the chunking. As in the informer, each object is passed on
- * to the JSON parser or to peek_names(). */
+ * metadata and the result codes must not depend on the chunking. Each object is also passed to peek_names()
+ * and, unless it is truncated, to the JSON parser. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the YAML parser. Printing the parsed tree as JSON and parsing that JSON must give the same tree. */
+/* Fuzzes the YAML parser. A rejected input must give an error message. Printing a parsed tree as JSON and
+ * parsing that JSON must give the same tree. */
 #include <stdlib.h>
 #include <string.h>
 
