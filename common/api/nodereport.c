@@ -184,6 +184,7 @@ static void put_memberlist(struct buf *b, struct nodereport *r)
 
 void nodereport_encode(struct buf *out, struct nodereport *r)
 {
+        assert(out->len == 0); /* The size limit applies to the whole buffer. */
         sort_array(r->members, r->n_members, sizeof(*r->members), compare_members);
         sort_array(r->blocked, r->n_blocked, sizeof(*r->blocked), compare_addresses);
         sort_array(r->anomalies, r->n_anomalies, sizeof(*r->anomalies), compare_addresses);

@@ -25,6 +25,7 @@ struct object *object_ref(const struct object *o)
         /* Casting away const is safe, because only this file reads the reference count. */
         struct object *writable = (struct object *)(uintptr_t)o;
 
+        assert(o->extra_refs < UINT16_MAX);
         writable->extra_refs++;
         return writable;
 }
@@ -113,6 +114,7 @@ int object_build(struct object **ret, const struct object_kind *kind, const cJSO
         const char *name = "";
         int r;
 
+        assert(kind->size >= sizeof(struct object));
         (void)json_str(json_at(json, "metadata"), "name", &name);
         if (name[0] == '\0')
                 return ERR_MALFORMED;

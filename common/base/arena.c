@@ -102,6 +102,7 @@ static void *alloc_aligned(struct arena *a, size_t size, size_t align)
                 return NULL;
         if ((offset > a->end || size > a->end - offset) && !add_block(a, offset, size))
                 return mark_failed(a);
+        assert(offset + size <= a->end);
         a->used = (uint32_t)(offset + size);
         return a->blocks ? a->blocks->data + (offset - a->blocks->start_offset) : a->data + offset;
 }

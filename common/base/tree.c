@@ -84,6 +84,7 @@ void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent,
         struct tree_node *p = parent;
         bool shrunk;
 
+        assert(parent ? !parent->child[dir] : !t->root);
         node->child[0] = node->child[1] = NULL;
         node->parent_balance = (uintptr_t)p;
         set_balance(node, 0);
@@ -149,6 +150,8 @@ void tree_remove(struct tree *t, struct tree_node *node)
         struct tree_node *p = parent_of(node), *next = node->child[1], *hole;
         int dir = p && p->child[1] == node;
 
+        assert(t->n > 0);
+        assert((p ? p->child[dir] : t->root) == node); /* Catches a node that was already removed. */
         t->n--;
         if (!node->child[0] || !node->child[1]) {
                 replace_child(t, p, node, node->child[0] ? node->child[0] : node->child[1]);

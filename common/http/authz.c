@@ -165,7 +165,9 @@ static void finish(struct authz_request *req, enum authz_result result)
         void (*done)(void *ctx, enum authz_result result) = req->a ? req->done : NULL;
         void *ctx = req->ctx;
 
+        assert(req->is_pending && result != AUTHZ_PENDING);
         if (req->a) {
+                assert(req->a->n_pending > 0);
                 TAILQ_REMOVE(&req->a->pending, req, link);
                 req->a->n_pending--;
         }
@@ -372,6 +374,7 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         result = cached ? review_access(req) : review_token(req, token);
         if (result != AUTHZ_PENDING)
                 return result;
+        assert(a->n_pending < PENDING_MAX); /* post_review() refuses a new check at the limit. */
         req->is_pending = true;
         a->n_pending++;
         TAILQ_INSERT_TAIL(&a->pending, req, link);

@@ -339,6 +339,7 @@ int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes,
 {
         size_t at = 0;
 
+        assert(body->max > 0 && body->len <= body->max);
         while (at < len && c->state != CHUNK_DONE) {
                 size_t n = c->left < len - at ? (size_t)c->left : len - at;
 

@@ -209,6 +209,7 @@ static void on_cert_checked(uv_work_t *w, int status)
         struct http_server_cert_check *check = container_of(w, struct http_server_cert_check, work);
         struct http_server *s = check->s;
 
+        assert(s->checking);
         s->checking = false;
         if (status == 0 && check->changed && !s->closing && check->config == s->tls_config) {
                 if (check->r == 0) {
@@ -242,6 +243,7 @@ static void start_cert_check(struct http_server *s)
 {
         struct http_server_cert_check *check = calloc(1, sizeof(*check));
 
+        assert(!s->checking && !s->closing);
         s->next_check_ms = uv_now(s->loop) + CERT_CHECK_INTERVAL_MS;
         if (!check)
                 return; /* The next check retries. */

@@ -91,6 +91,7 @@ static void input_free(struct http_server_request *c)
 
 static void body_free(struct http_server_request *c)
 {
+        assert(c->s->total_body >= c->body.len);
         c->s->total_body -= c->body.len;
         buf_fini(&c->body);
 }
@@ -118,6 +119,7 @@ void http_server_conn_close(struct http_server_request *c, int drop)
         c->closing = true;
         if (drop >= 0)
                 series_add(c->s->m_drops[drop], 1);
+        assert(c->s->n_conns > 0);
         TAILQ_REMOVE(&c->s->conns, c, link);
         c->s->n_conns--;
         SSL_free(c->ssl);
@@ -156,6 +158,7 @@ int http_server_conn_new(struct http_server *s, int fd)
         struct http_server_request *c = calloc(1, sizeof(*c));
         int r = -ENOMEM, on = 1;
 
+        assert(!s->closing && s->n_conns < s->max_connections);
         if (c) {
                 c->s = s;
                 c->fd = fd;
@@ -190,6 +193,9 @@ static void queue_response(
         struct http_server *s = c->s;
         char code[16];
 
+        /* A request gets one response, and the previous response has been sent. */
+        assert(c->state == HTTP_CONN_HEAD || c->state == HTTP_CONN_BODY || c->state == HTTP_CONN_HANDLING);
+        assert(c->out.len == 0);
         (void)snprintf(code, sizeof(code), "%d", status);
         series_add(metrics_with(s->m_responses, code), 1);
         http_response_head(
@@ -371,6 +377,7 @@ static int step_body(struct http_server_request *c)
         bool done;
         int r = 0;
 
+        assert(c->head_len <= c->in_pos && c->in_pos <= c->in_len);
         if (c->head.body == HTTP_BODY_LENGTH) {
                 n = (size_t)MIN((uint64_t)n, c->head.length - c->body.len);
                 buf_add(&c->body, c->in + c->in_pos, n);
@@ -417,6 +424,7 @@ static int next_request(struct http_server_request *c)
 {
         size_t leftover = c->in_len - c->in_pos;
 
+        assert(c->in_pos <= c->in_len);
         buf_fini(&c->out);
         body_free(c);
         c->user_data = NULL;
@@ -475,6 +483,8 @@ static void conn_run(struct http_server_request *c)
                 [HTTP_CONN_LINGER] = step_linger };
         int r = 0, budget = STEPS_PER_RUN;
 
+        assert(!c->running);
+        assert(c->state != HTTP_CONN_HANDLING); /* This state has no step. */
         c->running = true;
         while (r == 0 && budget-- > 0 && !c->closing)
                 r = steps[c->state](c);

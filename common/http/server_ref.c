@@ -22,8 +22,11 @@ void http_server_release_ref(struct http_server *s)
         void (*closed)(void *ctx) = s->closed;
         void *ctx = s->closed_ctx;
 
+        assert(s->n_open > 0);
         if (--s->n_open > 0)
                 return;
+        assert(s->closing && !s->checking);
+        assert(s->n_conns == 0 && s->total_body == 0);
         http_server_free(s);
         if (closed)
                 closed(ctx);

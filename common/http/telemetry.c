@@ -160,6 +160,7 @@ static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
 {
         struct telemetry_scrape *scrape = http_server_user_data(r);
 
+        assert(scrape); /* Every other request gets its reply inside on_metrics(). */
         authz_cancel(scrape->authz_request);
         free(scrape);
 }
@@ -228,6 +229,7 @@ static void on_child_closed(void *ctx)
         void (*closed)(void *ctx) = t->closed;
         void *closed_ctx = t->closed_ctx;
 
+        assert(t->closing && t->n_open > 0);
         if (--t->n_open > 0)
                 return;
         telemetry_free(t);

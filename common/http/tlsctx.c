@@ -57,6 +57,7 @@ struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config)
 
 struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config)
 {
+        assert(!config || config->refs > 0);
         if (!config || --config->refs > 0)
                 return NULL;
         if (config->key_pem)

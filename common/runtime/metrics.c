@@ -137,6 +137,8 @@ struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, 
         if (!f)
                 return NULL;
         if (type == METRIC_HISTOGRAM) {
+                for (size_t i = 1; i < n_bounds; i++)
+                        assert(bounds[i - 1] < bounds[i]);
                 f->bounds = bounds;
                 f->n_bounds = n_bounds;
                 f->n_buckets = n_bounds + 1;
@@ -223,6 +225,7 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         } else if (!table_grow(f)) {
                 s = NULL;
         } else {
+                assert(f->n_series < f->cap);
                 memmove(f->table + at + 1, f->table + at, (f->n_series - at) * sizeof(struct series *));
                 f->table[at] = s;
                 f->n_series++;
