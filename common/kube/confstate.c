@@ -81,36 +81,37 @@ struct confstate_cached { /* A decoded ConfigurationState, as cached by the info
         const char *owners;
 };
 
-static int fill_owners(struct confstate_cached *s, const cJSON *list)
+static int fill_owners(struct confstate_cached *cached, const cJSON *list)
 {
-        struct arena *a = s->meta.arena;
+        struct arena *a = cached->meta.arena;
         const cJSON *item;
         char *text;
 
-        s->owners = "";
+        cached->owners = "";
         if (!cJSON_IsArray(list) || !list->child)
                 return 0;
-        s->owner_uids.v = arena_calloc(a, (size_t)cJSON_GetArraySize(list), sizeof(*s->owner_uids.v));
+        cached->owner_uids.v =
+                arena_calloc(a, (size_t)cJSON_GetArraySize(list), sizeof(*cached->owner_uids.v));
         cJSON_ArrayForEach (item, list)
-                if (s->owner_uids.v)
-                        s->owner_uids.v[s->owner_uids.n++] = object_text(a, item, "uid");
+                if (cached->owner_uids.v)
+                        cached->owner_uids.v[cached->owner_uids.n++] = object_text(a, item, "uid");
         text = cJSON_PrintUnformatted(list);
         if (!text)
                 return -ENOMEM;
-        s->owners = arena_dup_n(a, text + 1, strlen(text) - 2);
+        cached->owners = arena_dup_n(a, text + 1, strlen(text) - 2);
         cJSON_free(text);
         return 0;
 }
 
 static int fill_object(struct object *o, const cJSON *json)
 {
-        struct confstate_cached *s = (struct confstate_cached *)o;
+        struct confstate_cached *cached = (struct confstate_cached *)o;
         const cJSON *status = json_at(json, "status");
 
-        s->result = object_text(o->arena, status, "result");
-        s->summary = object_text(o->arena, status, "errorSummary");
-        s->conditions = condition_list_from(o->arena, json_at(status, "conditions"));
-        return fill_owners(s, json_at(json, "metadata.ownerReferences"));
+        cached->result = object_text(o->arena, status, "result");
+        cached->summary = object_text(o->arena, status, "errorSummary");
+        cached->conditions = condition_list_from(o->arena, json_at(status, "conditions"));
+        return fill_owners(cached, json_at(json, "metadata.ownerReferences"));
 }
 
 static int decode(struct object **ret, const cJSON *json)
@@ -147,47 +148,48 @@ static bool label_is(const struct object *o, const char *key, const char *want)
         return have && strcmp(have, want) == 0;
 }
 
-static bool annotation_matches(const struct confstate *c, const struct confstate_cached *s)
+static bool annotation_matches(const struct confstate *c, const struct confstate_cached *cached)
 {
-        const char *have = c->annotation_key ? kv_get(&s->meta.annotations, c->annotation_key) : NULL;
+        const char *have = c->annotation_key ? kv_get(&cached->meta.annotations, c->annotation_key) : NULL;
 
         return !c->annotation_key || (have && strcmp(have, c->annotation) == 0);
 }
 
-static bool metadata_matches(const struct confstate *c, const struct confstate_cached *s)
+static bool metadata_matches(const struct confstate *c, const struct confstate_cached *cached)
 {
         char node[LABEL_VALUE_MAX];
 
-        if (!annotation_matches(c, s))
+        if (!annotation_matches(c, cached))
                 return false;
 
-        if (!label_is(&s->meta, "metallb.io/component-type", component(c)))
+        if (!label_is(&cached->meta, "metallb.io/component-type", component(c)))
                 return false;
-        if (c->node && !label_is(&s->meta, "metallb.io/node-name", label_value(node, c->node)))
+        if (c->node && !label_is(&cached->meta, "metallb.io/node-name", label_value(node, c->node)))
                 return false;
-        return !c->uid || str_list_has(&s->owner_uids, c->uid);
+        return !c->uid || str_list_has(&cached->owner_uids, c->uid);
 }
 
-static bool status_matches(const struct confstate *c, const struct confstate_cached *s)
+static bool status_matches(const struct confstate *c, const struct confstate_cached *cached)
 {
-        const struct condition *k = condition_get(&s->conditions, condition_type(c));
+        const struct condition *cond = condition_get(&cached->conditions, condition_type(c));
 
         if (!c->has_result)
-                return !c->skips_validation || s->result[0] != '\0';
-        if (strcmp(s->result, result_text(c->result)) != 0 || strcmp(s->summary, c->message) != 0)
+                return !c->skips_validation || cached->result[0] != '\0';
+        if (strcmp(cached->result, result_text(c->result)) != 0 || strcmp(cached->summary, c->message) != 0)
                 return false;
         if (c->result == CONFSTATE_UNKNOWN)
-                return s->conditions.n == 0;
-        return s->conditions.n == 1 && k &&
-                strcmp(k->status, c->result == CONFSTATE_VALID ? "True" : "False") == 0 &&
-                strcmp(k->reason, c->result == CONFSTATE_VALID ? "Reconciled" : "ConfigurationError") == 0 &&
-                strcmp(k->message, c->message) == 0;
+                return cached->conditions.n == 0;
+        return cached->conditions.n == 1 && cond &&
+                strcmp(cond->status, c->result == CONFSTATE_VALID ? "True" : "False") == 0 &&
+                strcmp(cond->reason, c->result == CONFSTATE_VALID ? "Reconciled" : "ConfigurationError") ==
+                0 &&
+                strcmp(cond->message, c->message) == 0;
 }
 
-/* Appends the desired labels, annotation and owners. @s is the existing object, or NULL if there is none yet.
+/* Appends the desired labels, annotation and owners. @cached is the existing object, or NULL if there is none yet.
  * Other owners are kept, because their Pods may still be running and would add themselves again. The garbage
  * collector removes owners that no longer exist. */
-static void add_metadata(struct buf *b, const struct confstate *c, const struct confstate_cached *s)
+static void add_metadata(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
 {
         char node[LABEL_VALUE_MAX];
 
@@ -202,10 +204,10 @@ static void add_metadata(struct buf *b, const struct confstate *c, const struct 
                 buf_add_json(b, c->annotation);
                 buf_adds(b, "}");
         }
-        if (c->uid && !(s && str_list_has(&s->owner_uids, c->uid))) {
+        if (c->uid && !(cached && str_list_has(&cached->owner_uids, c->uid))) {
                 buf_adds(b, ",\"ownerReferences\":[");
-                buf_adds(b, s ? s->owners : "");
-                buf_adds(b, s && *s->owners ? "," : "");
+                buf_adds(b, cached ? cached->owners : "");
+                buf_adds(b, cached && *cached->owners ? "," : "");
                 buf_adds(b, "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":");
                 buf_add_json(b, c->pod);
                 buf_adds(b, ",\"uid\":");
@@ -228,9 +230,9 @@ static void add_object(struct buf *b, const struct confstate *c)
 
 /* Appends a status patch that replaces the whole list of conditions, which no other writer shares.
  * lastTransitionTime is kept if the condition's status is unchanged. */
-static void add_status(struct buf *b, const struct confstate *c, const struct confstate_cached *s)
+static void add_status(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
 {
-        const struct condition *before = condition_get(&s->conditions, condition_type(c));
+        const struct condition *before = condition_get(&cached->conditions, condition_type(c));
         const char *status = c->result == CONFSTATE_VALID ? "True" : "False";
         bool same = before && strcmp(before->status, status) == 0 && before->last_transition_s > 0;
         char when[32];
@@ -368,25 +370,25 @@ static void send_write(
         c->phase = PHASE_WRITING;
 }
 
-static enum confstate_action next_action(const struct confstate *c, const struct confstate_cached *s)
+static enum confstate_action next_action(const struct confstate *c, const struct confstate_cached *cached)
 {
-        if (!s)
+        if (!cached)
                 return ACTION_CREATE;
-        if (!metadata_matches(c, s))
+        if (!metadata_matches(c, cached))
                 return ACTION_PATCH_METADATA;
-        return status_matches(c, s) ? ACTION_NONE : ACTION_PATCH_STATUS;
+        return status_matches(c, cached) ? ACTION_NONE : ACTION_PATCH_STATUS;
 }
 
 static void reconcile(struct confstate *c)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct confstate_cached *s;
+        const struct confstate_cached *cached;
         enum confstate_action action;
 
         if (c->closing || c->phase != PHASE_IDLE || !informer_is_synced(c->informer))
                 return;
-        s = (const struct confstate_cached *)informer_get(c->informer, c->ns, c->name);
-        action = next_action(c, s);
+        cached = (const struct confstate_cached *)informer_get(c->informer, c->ns, c->name);
+        action = next_action(c, cached);
         if (action != ACTION_NONE && action == c->last_action) {
                 c->last_action = ACTION_NONE;
                 wait_in_phase(c, PHASE_BACKOFF_REVERTED, backoff_next(&c->backoff, &c->rng));
@@ -401,12 +403,12 @@ static void reconcile(struct confstate *c)
                 break;
         case ACTION_PATCH_METADATA:
                 buf_adds(&body, "{\"metadata\":{");
-                add_metadata(&body, c, s);
+                add_metadata(&body, c, cached);
                 buf_adds(&body, "}}");
                 send_write(c, "PATCH", c->name, NULL, &body);
                 break;
         case ACTION_PATCH_STATUS:
-                add_status(&body, c, s);
+                add_status(&body, c, cached);
                 send_write(c, "PATCH", c->name, "status", &body);
                 break;
         }

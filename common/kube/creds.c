@@ -137,16 +137,17 @@ static void on_defer_closed(uv_handle_t *h)
 /* Runs on the worker thread. Reads every file whose stamp has changed. */
 static void check_files(uv_work_t *work)
 {
-        struct creds_check *l = container_of(work, struct creds_check, work);
+        struct creds_check *check = container_of(work, struct creds_check, work);
 
         for (int i = 0; i < CREDS_PARTS; i++) {
                 struct file_stamp now;
 
-                if (!l->path[i] || file_stat(&now, l->path[i]) < 0 || file_stamp_equal(&now, &l->stamp[i]))
+                if (!check->path[i] || file_stat(&now, check->path[i]) < 0 ||
+                        file_stamp_equal(&now, &check->stamp[i]))
                         continue;
-                if (file_read(&l->text[i], l->path[i], &l->stamp[i], NULL) < 0)
+                if (file_read(&check->text[i], check->path[i], &check->stamp[i], NULL) < 0)
                         /* The file is being replaced or memory ran out; the next check tries again. */
-                        l->text[i] = NULL;
+                        check->text[i] = NULL;
         }
 }
 
@@ -181,14 +182,14 @@ static void on_check_done(uv_work_t *work, int status UNUSED)
 
 static void check_start(struct creds *c)
 {
-        struct creds_check *l = &c->check;
+        struct creds_check *check = &c->check;
 
         for (int i = 0; i < CREDS_PARTS; i++) {
-                l->path[i] = c->parts[i].path;
-                l->stamp[i] = c->parts[i].stamp;
-                l->text[i] = NULL;
+                check->path[i] = c->parts[i].path;
+                check->stamp[i] = c->parts[i].stamp;
+                check->text[i] = NULL;
         }
-        c->checking = uv_queue_work(c->loop, &l->work, check_files, on_check_done) == 0;
+        c->checking = uv_queue_work(c->loop, &check->work, check_files, on_check_done) == 0;
 }
 
 static void on_defer(uv_timer_t *t)

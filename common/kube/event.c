@@ -334,7 +334,7 @@ void events_record(struct events *ev, const struct event_object *object, enum ev
         const char *reason, const char *fmt, ...)
 {
         char message[EVENT_MESSAGE_MAX];
-        const struct event_spec text = {
+        const struct event_spec spec = {
                 .object = object, .type = type, .reason = reason, .message = message
         };
         struct timespec wall;
@@ -349,7 +349,7 @@ void events_record(struct events *ev, const struct event_object *object, enum ev
         va_end(ap);
         (void)clock_gettime(CLOCK_REALTIME, &wall); /* Cannot fail. */
         r = event_correlator_record(ev->correlator, now_ms(ev),
-                (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &text);
+                (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &spec);
         if (r < 0)
                 report_lost(ev, ev->counters.dropped, r == ERR_FULL ? "too many" : err_name(r));
         else

@@ -243,18 +243,18 @@ static void schedule_entry(struct event_correlator *c, struct event_entry *e, ui
 
 /* Builds the deduplication key: all strings of the event, followed by the type. The first *ret_object_len
  * bytes identify the object. */
-static void build_key(struct buf *key, const struct event_spec *t, size_t *ret_object_len)
+static void build_key(struct buf *key, const struct event_spec *spec, size_t *ret_object_len)
 {
-        const struct event_object *on = t->object;
+        const struct event_object *on = spec->object;
         const char *const object[] = { on->kind, on->ns, on->name, on->uid, on->api_version };
 
         for (size_t i = 0; i < ARRAY_LEN(object); i++)
                 buf_add(key, object[i] ? object[i] : "", object[i] ? strlen(object[i]) + 1 : 1);
         *ret_object_len = key->len;
-        buf_add(key, t->reason, strlen(t->reason) + 1);
-        buf_add(key, t->message, strnlen(t->message, EVENT_MESSAGE_MAX));
+        buf_add(key, spec->reason, strlen(spec->reason) + 1);
+        buf_add(key, spec->message, strnlen(spec->message, EVENT_MESSAGE_MAX));
         buf_addc(key, '\0');
-        buf_addc(key, (char)t->type);
+        buf_addc(key, (char)spec->type);
 }
 
 static int copy_fields(struct event_entry *e, const struct buf *key)
@@ -305,7 +305,7 @@ static int count_repeat(struct event_correlator *c, struct event_entry *e, uint6
 }
 
 static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
-        const struct event_spec *t, const struct buf *key, uint64_t digest)
+        const struct event_spec *spec, const struct buf *key, uint64_t digest)
 {
         struct event_entry *e = calloc(1, sizeof(*e));
 
@@ -318,7 +318,7 @@ static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_
         (void)tree_insert(&c->all, &e->key.node, digest_cmp);
         c->last_ns = MAX(wall_ns, c->last_ns + 1);
         e->first_ns = e->last_ns = c->last_ns;
-        e->type = (uint8_t)t->type;
+        e->type = (uint8_t)spec->type;
         e->count = 1;
         e->recorded_ms = now_ms;
         e->state = ENTRY_NEW;
@@ -328,7 +328,7 @@ static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_
 }
 
 int event_correlator_record(
-        struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *t)
+        struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *spec)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         struct event_entry *e;
@@ -337,7 +337,7 @@ int event_correlator_record(
         uint64_t digest;
         int r;
 
-        build_key(&key, t, &object_len);
+        build_key(&key, spec, &object_len);
         if (!buf_ok(&key))
                 return -ENOMEM;
         digest = fnv_bytes(FNV_BASIS, key.p, key.len);
@@ -350,7 +350,7 @@ int event_correlator_record(
         r = make_room(c, now_ms);
         if (r == 0)
                 r = window_take(c, now_ms, key.p, object_len);
-        return r == 0 ? add_entry(c, now_ms, wall_ns, t, &key, digest) : r;
+        return r == 0 ? add_entry(c, now_ms, wall_ns, spec, &key, digest) : r;
 }
 
 /* ---- scheduling writes ---- */

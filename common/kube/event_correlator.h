@@ -56,8 +56,8 @@ DEFINE_CLEANUP(struct event_correlator, event_correlator_free);
 
 /* Records one occurrence of an event. @now_ms is monotonic time and @wall_ns is Unix time. Returns 0 if the
  * event was added or counted as a repeat, ERR_FULL if a limit dropped the event, or -ENOMEM. */
-int event_correlator_record(
-        struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *t) MUST_CHECK;
+int event_correlator_record(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
+        const struct event_spec *spec) MUST_CHECK;
 /* Returns the time at which event_correlator_next() will return an entry if nothing changes, or UINT64_MAX if
  * no write is pending. */
 uint64_t event_correlator_deadline(struct event_correlator *c, uint64_t now_ms);

@@ -54,19 +54,19 @@ static void notify_if_finished(struct list_once *l)
 
 static void on_synced(void *ctx)
 {
-        struct list_once_collection *s = ctx;
+        struct list_once_collection *coll = ctx;
 
-        s->listed = true;
-        notify_if_finished(s->l);
+        coll->listed = true;
+        notify_if_finished(coll->l);
 }
 
 static void on_state(void *ctx, bool ok, int code, const char *message UNUSED)
 {
-        struct list_once_collection *s = ctx;
+        struct list_once_collection *coll = ctx;
 
-        if (!ok && (code == ERR_DENIED || code == ERR_MISSING) && !s->listed) {
-                s->unavailable = true;
-                notify_if_finished(s->l);
+        if (!ok && (code == ERR_DENIED || code == ERR_MISSING) && !coll->listed) {
+                coll->unavailable = true;
+                notify_if_finished(coll->l);
         }
 }
 
@@ -101,7 +101,7 @@ void list_once_close(struct list_once *l, void (*closed)(void *ctx), void *ctx)
         uv_close((uv_handle_t *)&l->timer, on_timer_closed);
 }
 
-static int start_informer(struct list_once_collection *s, const struct list_once_spec *spec)
+static int start_informer(struct list_once_collection *coll, const struct list_once_spec *spec)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct informer_conf conf = { .resource = spec->resource,
@@ -109,15 +109,15 @@ static int start_informer(struct list_once_collection *s, const struct list_once
                 .query = spec->query,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                .ctx = s };
+                .ctx = coll };
         int r;
 
         kube_path(&path, spec->group, spec->version, spec->ns, spec->resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        r = informer_new(&s->inf, s->l->k, &conf);
-        s->l->n_open += r == 0;
+        r = informer_new(&coll->inf, coll->l->k, &conf);
+        coll->l->n_open += r == 0;
         return r;
 }
 

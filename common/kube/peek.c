@@ -19,41 +19,41 @@ struct peek_scanner {
         struct peek_span path[MAX_DEPTH + 1]; /* path[d] is the most recent member name at depth d. */
 };
 
-static bool span_equals(struct peek_span t, const char *word)
+static bool span_equals(struct peek_span span, const char *word)
 {
-        return t.len == strlen(word) && memcmp(t.p, word, t.len) == 0;
+        return span.len == strlen(word) && memcmp(span.p, word, span.len) == 0;
 }
 
-/* Copies @t only if @out is still empty, @t fits, and @t contains no escapes. Valid Kubernetes names never
+/* Copies @span only if @out is still empty, @span fits, and @span contains no escapes. Valid Kubernetes names never
  * need escapes. */
-static void span_copy(char *out, size_t size, struct peek_span t)
+static void span_copy(char *out, size_t size, struct peek_span span)
 {
-        if (t.len >= size || memchr(t.p, '\\', t.len) || out[0] != '\0')
+        if (span.len >= size || memchr(span.p, '\\', span.len) || out[0] != '\0')
                 return;
-        memcpy(out, t.p, t.len);
-        out[t.len] = '\0';
+        memcpy(out, span.p, span.len);
+        out[span.len] = '\0';
 }
 
-/* Reads the string whose opening quote is at w->p. Returns false if the input ends before the closing
+/* Reads the string whose opening quote is at scan->p. Returns false if the input ends before the closing
  * quote. */
-static bool scan_string(struct peek_scanner *w, struct peek_span *ret)
+static bool scan_string(struct peek_scanner *scan, struct peek_span *ret)
 {
         size_t n = 1;
 
-        while (n < w->left && w->p[n] != '"')
-                n += w->p[n] == '\\' ? 2 : 1;
-        if (n >= w->left)
+        while (n < scan->left && scan->p[n] != '"')
+                n += scan->p[n] == '\\' ? 2 : 1;
+        if (n >= scan->left)
                 return false;
-        *ret = (struct peek_span){ w->p + 1, n - 1 };
-        w->p += n + 1;
-        w->left -= n + 1;
+        *ret = (struct peek_span){ scan->p + 1, n - 1 };
+        scan->p += n + 1;
+        scan->left -= n + 1;
         return true;
 }
 
-static void on_value(struct peek *ret, const struct peek_scanner *w, struct peek_span value)
+static void on_value(struct peek *ret, const struct peek_scanner *scan, struct peek_span value)
 {
-        const struct peek_span *path = w->path + 1;
-        size_t depth = w->depth;
+        const struct peek_span *path = scan->path + 1;
+        size_t depth = scan->depth;
 
         if (depth == 1 && span_equals(path[0], "type"))
                 span_copy(ret->type, sizeof(ret->type), value);
@@ -71,46 +71,46 @@ static void on_value(struct peek *ret, const struct peek_scanner *w, struct peek
                 span_copy(ret->rv, sizeof(ret->rv), value);
 }
 
-static bool is_complete(const struct peek *p, const struct peek_scanner *w)
+static bool is_complete(const struct peek *p, const struct peek_scanner *scan)
 {
-        return p->rv[0] && p->name[0] && p->ns[0] && (p->type[0] || span_equals(w->path[1], "metadata"));
+        return p->rv[0] && p->name[0] && p->ns[0] && (p->type[0] || span_equals(scan->path[1], "metadata"));
 }
 
 void peek_names(struct peek *ret, const char *bytes, size_t len)
 {
-        struct peek_scanner w = { .p = bytes, .left = len };
+        struct peek_scanner scan = { .p = bytes, .left = len };
         bool after_colon = false;
 
         *ret = (struct peek){ .type = "" };
         for (size_t i = 0; i <= MAX_DEPTH; i++)
-                w.path[i] = (struct peek_span){ "", 0 };
-        while (w.left > 0 && !is_complete(ret, &w)) {
-                char c = *w.p;
-                struct peek_span t;
+                scan.path[i] = (struct peek_span){ "", 0 };
+        while (scan.left > 0 && !is_complete(ret, &scan)) {
+                char c = *scan.p;
+                struct peek_span span;
 
                 if (c == '"') {
-                        if (!scan_string(&w, &t))
+                        if (!scan_string(&scan, &span))
                                 return;
                         if (after_colon)
-                                on_value(ret, &w, t);
-                        else if (w.depth <= MAX_DEPTH)
-                                w.path[w.depth] = t;
+                                on_value(ret, &scan, span);
+                        else if (scan.depth <= MAX_DEPTH)
+                                scan.path[scan.depth] = span;
                         after_colon = false;
                         continue;
                 }
                 if (c == '{' || c == '[') {
-                        w.depth++;
-                        if (w.depth <= MAX_DEPTH)
-                                w.path[w.depth] = (struct peek_span){ "", 0 };
+                        scan.depth++;
+                        if (scan.depth <= MAX_DEPTH)
+                                scan.path[scan.depth] = (struct peek_span){ "", 0 };
                 } else if (c == '}' || c == ']') {
-                        if (w.depth-- <= 1)
+                        if (scan.depth-- <= 1)
                                 return;
                 }
                 if (c == ':')
                         after_colon = true;
                 else if (c != ' ' && c != '\n' && c != '\r' && c != '\t')
                         after_colon = false;
-                w.p++;
-                w.left--;
+                scan.p++;
+                scan.left--;
         }
 }

@@ -19,32 +19,32 @@ bool permission_is_rbac_denial(const char *message)
                 strncmp(colon, user, strlen(user)) == 0;
 }
 
-void permission_note_granted(struct permission_state *r)
+void permission_note_granted(struct permission_state *perm)
 {
-        *r = (struct permission_state){ .was_granted = true };
+        *perm = (struct permission_state){ .was_granted = true };
 }
 
-bool permission_note_denied(struct permission_state *r, uint64_t now_ms)
+bool permission_note_denied(struct permission_state *perm, uint64_t now_ms)
 {
-        if (r->last_denied_ms > 0)
-                r->denied_for_ms += now_ms - r->last_denied_ms;
-        r->last_denied_ms = now_ms;
-        r->all_denied_since_ms = 0;
-        return r->denied_for_ms >= (r->was_granted ? REVOKED_AFTER_MS : MISSING_AFTER_MS);
+        if (perm->last_denied_ms > 0)
+                perm->denied_for_ms += now_ms - perm->last_denied_ms;
+        perm->last_denied_ms = now_ms;
+        perm->all_denied_since_ms = 0;
+        return perm->denied_for_ms >= (perm->was_granted ? REVOKED_AFTER_MS : MISSING_AFTER_MS);
 }
 
-bool permission_note_all_denied(struct permission_state *r, uint64_t now_ms)
+bool permission_note_all_denied(struct permission_state *perm, uint64_t now_ms)
 {
-        uint64_t since_ms = r->all_denied_since_ms ? r->all_denied_since_ms : now_ms;
+        uint64_t since_ms = perm->all_denied_since_ms ? perm->all_denied_since_ms : now_ms;
 
-        permission_note_inconclusive(r);
-        r->all_denied_since_ms = since_ms;
+        permission_note_inconclusive(perm);
+        perm->all_denied_since_ms = since_ms;
         return now_ms - since_ms >= REVOKED_AFTER_MS;
 }
 
-void permission_note_inconclusive(struct permission_state *r)
+void permission_note_inconclusive(struct permission_state *perm)
 {
-        r->last_denied_ms = r->all_denied_since_ms = 0;
-        if (!r->was_granted)
-                r->denied_for_ms = 0;
+        perm->last_denied_ms = perm->all_denied_since_ms = 0;
+        if (!perm->was_granted)
+                perm->denied_for_ms = 0;
 }

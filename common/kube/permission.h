@@ -32,13 +32,13 @@ struct permission_state { /* Denial history of one verb on one resource. Initial
  * unrecognized message is treated as such a rejection too. */
 bool permission_is_rbac_denial(const char *message);
 
-void permission_note_granted(struct permission_state *r);
+void permission_note_granted(struct permission_state *perm);
 /* Records a denial at a time when other requests are granted. Returns true if the permission is now
  * considered missing. */
-bool permission_note_denied(struct permission_state *r, uint64_t now_ms);
+bool permission_note_denied(struct permission_state *perm, uint64_t now_ms);
 /* Records a denial at a time when all other requests are denied too. Returns true if the permission is now
  * considered missing. */
-bool permission_note_all_denied(struct permission_state *r, uint64_t now_ms);
+bool permission_note_all_denied(struct permission_state *perm, uint64_t now_ms);
 /* Records a result that is no evidence about this permission: other requests were denied too, or the server
  * did not respond. */
-void permission_note_inconclusive(struct permission_state *r);
+void permission_note_inconclusive(struct permission_state *perm);

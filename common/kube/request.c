@@ -80,7 +80,7 @@ static char *host_and_port(CURLU *u) /* Returns "host:port", or NULL if out of m
 
 /* Implements tls-server-name of the kubeconfig: curl connects to the server's real host, while the URL, SNI
  * and certificate verification use @name. */
-static int set_tls_server_name(struct kube_transport *s, CURLU *u, const char *name)
+static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *name)
 {
         struct buf to = BUF_INIT, host_header = BUF_INIT;
         char *port = url_part(u, CURLUPART_PORT), *url = NULL;
@@ -88,11 +88,11 @@ static int set_tls_server_name(struct kube_transport *s, CURLU *u, const char *n
 
         if (port && curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK &&
                 curl_url_get(u, CURLUPART_URL, &url, 0) == CURLUE_OK) {
-                buf_addf(&to, "%s:%s:%s", name, port, s->host);
-                buf_addf(&host_header, "Host: %s", s->host);
-                s->connect_to = buf_ok(&to) ? curl_slist_append(NULL, buf_str(&to)) : NULL;
-                s->host_header = buf_take(&host_header);
-                r = s->connect_to && s->host_header ? dup_optional(&s->base_url, url) : -ENOMEM;
+                buf_addf(&to, "%s:%s:%s", name, port, t->host);
+                buf_addf(&host_header, "Host: %s", t->host);
+                t->connect_to = buf_ok(&to) ? curl_slist_append(NULL, buf_str(&to)) : NULL;
+                t->host_header = buf_take(&host_header);
+                r = t->connect_to && t->host_header ? dup_optional(&t->base_url, url) : -ENOMEM;
         }
         buf_fini(&to);
         buf_fini(&host_header);
@@ -117,7 +117,7 @@ static bool is_loopback(CURLU *u)
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
         const struct kube_limits *limits, struct err *e)
 {
-        struct kube_transport s = { .conf = conf,
+        struct kube_transport t = { .conf = conf,
                 .creds = creds,
                 .connect_ms = limits->connect_ms,
                 .max_response = limits->max_response };
@@ -130,66 +130,66 @@ int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf
                 r = -ENOMEM;
         else if (code != CURLUE_OK)
                 r = err_set(e, -EINVAL, "server \"%s\" is no URL", conf->server);
-        if (r == 0 && !(s.host = host_and_port(u)))
+        if (r == 0 && !(t.host = host_and_port(u)))
                 r = -ENOMEM;
-        s.is_tls = strncmp(conf->server, "https:", 6) == 0;
-        s.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_loopback(u) ? "" : NULL;
+        t.is_tls = strncmp(conf->server, "https:", 6) == 0;
+        t.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_loopback(u) ? "" : NULL;
         if (r == 0 && conf->tls_server_name)
-                r = set_tls_server_name(&s, u, conf->tls_server_name);
+                r = set_tls_server_name(&t, u, conf->tls_server_name);
         else if (r == 0)
-                r = dup_optional(&s.base_url, conf->server);
-        for (size_t len = r == 0 ? strlen(s.base_url) : 0; len > 0 && s.base_url[len - 1] == '/'; len--)
-                s.base_url[len - 1] = '\0';
+                r = dup_optional(&t.base_url, conf->server);
+        for (size_t len = r == 0 ? strlen(t.base_url) : 0; len > 0 && t.base_url[len - 1] == '/'; len--)
+                t.base_url[len - 1] = '\0';
         buf_addf(&agent, "%s/%s (linux)", program_invocation_short_name, VERSION);
-        s.user_agent = buf_take(&agent);
+        t.user_agent = buf_take(&agent);
         buf_fini(&agent);
         curl_url_cleanup(u);
-        if (r == 0 && !s.user_agent)
+        if (r == 0 && !t.user_agent)
                 r = -ENOMEM;
         if (r < 0) {
-                kube_transport_fini(&s);
+                kube_transport_fini(&t);
                 return r;
         }
-        *ret = s;
+        *ret = t;
         return 0;
 }
 
-static void trim_idle_to(struct kube_transport *s, size_t n)
+static void trim_idle_to(struct kube_transport *t, size_t n)
 {
-        while (s->n_idle > n)
-                curl_easy_cleanup(s->idle[--s->n_idle]);
+        while (t->n_idle > n)
+                curl_easy_cleanup(t->idle[--t->n_idle]);
 }
 
-void kube_transport_trim_idle(struct kube_transport *s)
+void kube_transport_trim_idle(struct kube_transport *t)
 {
-        trim_idle_to(s, 1);
+        trim_idle_to(t, 1);
 }
 
-void kube_transport_invalidate_handles(struct kube_transport *s)
+void kube_transport_invalidate_handles(struct kube_transport *t)
 {
-        trim_idle_to(s, 0);
-        s->creds_gen++;
+        trim_idle_to(t, 0);
+        t->creds_gen++;
 }
 
-void kube_transport_fini(struct kube_transport *s)
+void kube_transport_fini(struct kube_transport *t)
 {
-        kube_transport_invalidate_handles(s);
-        free(s->base_url);
-        curl_slist_free_all(s->connect_to);
-        free(s->host);
-        free(s->host_header);
-        free(s->user_agent);
-        *s = (struct kube_transport){ .base_url = NULL };
+        kube_transport_invalidate_handles(t);
+        free(t->base_url);
+        curl_slist_free_all(t->connect_to);
+        free(t->host);
+        free(t->host_header);
+        free(t->user_agent);
+        *t = (struct kube_transport){ .base_url = NULL };
 }
 
 /* ---- curl callbacks ---- */
 
-static bool is_2xx(int status)
+static bool kube_status_is_2xx(int status)
 {
         return status >= 200 && status < 300;
 }
 
-static int http_status(CURL *easy)
+static int kube_http_status(CURL *easy)
 {
         long status = 0;
 
@@ -211,7 +211,7 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
 {
         struct kube_request *r = ctx;
         size_t len = size * n;
-        int status = http_status(r->easy);
+        int status = kube_http_status(r->easy);
 
         kube_note_activity(r->k, status > 0);
         if (r->cancelled)
@@ -221,7 +221,7 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
         if (len == 0 || (bytes[0] != '\r' && bytes[0] != '\n') || status < 200 || r->headers_received)
                 return len;
         r->headers_received = true;
-        if (!r->call.stream || !is_2xx(status))
+        if (!r->call.stream || !kube_status_is_2xx(status))
                 return len;
         r->deadline_ms = UINT64_MAX;
         return deliver_stream_data(r, "", 0) ? len : len + 1;
@@ -231,7 +231,7 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *ctx)
 {
         struct kube_request *r = ctx;
         size_t len = size * n, room;
-        bool is_success = is_2xx(http_status(r->easy));
+        bool is_success = kube_status_is_2xx(kube_http_status(r->easy));
 
         kube_note_activity(r->k, true);
         if (r->cancelled)
@@ -277,17 +277,17 @@ static bool add_header_lines(struct kube_request *r, const char *lines)
         return ok;
 }
 
-static bool build_headers(struct kube_request *r, const struct kube_transport *s)
+static bool build_headers(struct kube_request *r, const struct kube_transport *t)
 {
-        const char *token = creds_text(s->creds, CREDS_TOKEN);
+        const char *token = creds_text(t->creds, CREDS_TOKEN);
 
         /* Accept-Encoding is not sent: on a cluster network, the memory needed for decompression outweighs
          * the transfer time saved. */
         return add_header(r, "Accept: ", "application/json") && add_header(r, "Expect:", "") &&
                 (!r->call.body || add_header(r, "Content-Type: ", r->call.content_type)) &&
-                (!s->host_header || add_header(r, s->host_header, "")) &&
+                (!t->host_header || add_header(r, t->host_header, "")) &&
                 (!token || add_header(r, "Authorization: Bearer ", token)) &&
-                add_header_lines(r, s->conf->impersonate_headers) &&
+                add_header_lines(r, t->conf->impersonate_headers) &&
                 curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
 }
 
@@ -303,13 +303,13 @@ static bool set_blob(CURL *easy, CURLoption option, const char *text)
         return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
 }
 
-static bool build_tls(CURL *easy, const struct kube_transport *s)
+static bool build_tls(CURL *easy, const struct kube_transport *t)
 {
-        long verify = s->conf->insecure ? 0 : 1;
+        long verify = t->conf->insecure ? 0 : 1;
 
-        return set_blob(easy, CURLOPT_CAINFO_BLOB, creds_text(s->creds, CREDS_CA)) &&
-                set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(s->creds, CREDS_CERT)) &&
-                set_blob(easy, CURLOPT_SSLKEY_BLOB, creds_text(s->creds, CREDS_KEY)) &&
+        return set_blob(easy, CURLOPT_CAINFO_BLOB, creds_text(t->creds, CREDS_CA)) &&
+                set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(t->creds, CREDS_CERT)) &&
+                set_blob(easy, CURLOPT_SSLKEY_BLOB, creds_text(t->creds, CREDS_KEY)) &&
                 /* Set an empty password, because curl dereferences NULL if the key is encrypted and no
                  * password is set. */
                 curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "") == CURLE_OK &&
@@ -318,12 +318,12 @@ static bool build_tls(CURL *easy, const struct kube_transport *s)
                 curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK;
 }
 
-static bool build_target(struct kube_request *r, const struct kube_transport *s)
+static bool build_target(struct kube_request *r, const struct kube_transport *t)
 {
         struct buf url = BUF_INIT;
         bool ok;
 
-        buf_adds(&url, s->base_url);
+        buf_adds(&url, t->base_url);
         buf_adds(&url, r->call.path);
         ok = buf_ok(&url) && curl_easy_setopt(r->easy, CURLOPT_URL, url.p) == CURLE_OK;
         buf_fini(&url);
@@ -340,15 +340,15 @@ static bool build_target(struct kube_request *r, const struct kube_transport *s)
                 curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, r) == CURLE_OK;
 }
 
-static bool build_connect_to(struct kube_request *r, const struct kube_transport *s)
+static bool build_connect_to(struct kube_request *r, const struct kube_transport *t)
 {
-        char to[sizeof(s->fallback_addr) + 2];
+        char to[sizeof(t->fallback_addr) + 2];
 
-        r->used_fallback = s->fallback_addr[0] != '\0';
+        r->used_fallback = t->fallback_addr[0] != '\0';
         if (!r->used_fallback)
-                return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, s->connect_to) == CURLE_OK;
+                return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, t->connect_to) == CURLE_OK;
         /* The empty first two fields match any host and port. */
-        (void)snprintf(to, sizeof(to), "::%s", s->fallback_addr);
+        (void)snprintf(to, sizeof(to), "::%s", t->fallback_addr);
         r->connect_to = curl_slist_append(NULL, to);
         return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
 }
@@ -359,31 +359,31 @@ static bool build_connect_to(struct kube_request *r, const struct kube_transport
  *   only learn that from the first response.
  * - Buffers are small, because responses are streamed.
  * - QUICK_EXIT abandons a hanging resolver thread instead of joining the thread on the event loop. */
-static bool build_transport(CURL *h, const struct kube_transport *s)
+static bool build_transport(CURL *h, const struct kube_transport *t)
 {
         bool ok = curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PIPEWAIT, s->is_tls ? 1L : 0L) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_PIPEWAIT, t->is_tls ? 1L : 0L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_UPLOAD_BUFFERSIZE, 16384L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)s->connect_ms) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_ms) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_USERAGENT, s->user_agent) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_USERAGENT, t->user_agent) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_PATH_AS_IS, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, on_header) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK;
 
-        if (ok && s->proxy)
-                ok = curl_easy_setopt(h, CURLOPT_PROXY, s->proxy) == CURLE_OK;
+        if (ok && t->proxy)
+                ok = curl_easy_setopt(h, CURLOPT_PROXY, t->proxy) == CURLE_OK;
         return ok;
 }
 
-static CURL *handle_new(const struct kube_transport *s)
+static CURL *kube_transport_new_handle(const struct kube_transport *t)
 {
         CURL *h = curl_easy_init();
 
-        if (h && build_transport(h, s) && build_tls(h, s))
+        if (h && build_transport(h, t) && build_tls(h, t))
                 return h;
         curl_easy_cleanup(h); /* Accepts NULL. */
         return NULL;
@@ -406,28 +406,28 @@ static bool clear_request_options(CURL *h)
  * leave state in the handle. */
 static void recycle_handle(struct kube_request *r)
 {
-        struct kube_transport *s = r->transport;
+        struct kube_transport *t = r->transport;
 
-        if (r->handle_gen == s->creds_gen && s->n_idle < KUBE_TRANSPORT_IDLE_MAX &&
+        if (r->handle_gen == t->creds_gen && t->n_idle < KUBE_TRANSPORT_IDLE_MAX &&
                 clear_request_options(r->easy))
-                s->idle[s->n_idle++] = TAKE(r->easy);
+                t->idle[t->n_idle++] = TAKE(r->easy);
 }
 
-int kube_request_prepare(struct kube_request *r, struct kube_transport *s)
+int kube_request_prepare(struct kube_request *r, struct kube_transport *t)
 {
         free_handle(r);
         buf_reset(&r->body);
-        r->body.max = s->max_response;
+        r->body.max = t->max_response;
         r->headers_received = r->too_big = false;
         r->status = r->code = r->abort_code = 0;
         r->retry_after_s = 0;
         r->error[0] = '\0';
-        r->transport = s;
-        r->handle_gen = s->creds_gen;
-        r->easy = s->n_idle > 0 ? s->idle[--s->n_idle] : handle_new(s);
+        r->transport = t;
+        r->handle_gen = t->creds_gen;
+        r->easy = t->n_idle > 0 ? t->idle[--t->n_idle] : kube_transport_new_handle(t);
         if (!r->easy)
                 return -ENOMEM;
-        if (build_target(r, s) && build_connect_to(r, s) && build_headers(r, s))
+        if (build_target(r, t) && build_connect_to(r, t) && build_headers(r, t))
                 return 0;
         free_handle(r);
         return -ENOMEM;
@@ -485,7 +485,7 @@ void kube_request_finish(struct kube_request *r, CURLcode code)
 {
         curl_off_t after = 0;
 
-        r->status = http_status(r->easy);
+        r->status = kube_http_status(r->easy);
         r->code = error_from_curl(code, r->easy);
         if (curl_easy_getinfo(r->easy, CURLINFO_RETRY_AFTER, &after) == CURLE_OK && after > 0)
                 r->retry_after_s = (unsigned)MIN(after, (curl_off_t)UINT16_MAX);
@@ -495,7 +495,7 @@ void kube_request_finish(struct kube_request *r, CURLcode code)
                 kube_request_fail(r, ERR_TOO_BIG, "the answer is too big");
         else if (!buf_ok(&r->body))
                 kube_request_fail(r, -ENOMEM, err_name(-ENOMEM));
-        else if (r->code == 0 && !is_2xx(r->status))
+        else if (r->code == 0 && !kube_status_is_2xx(r->status))
                 read_error_message(r);
         else if (r->code == 0)
                 r->error[0] = '\0';
@@ -556,7 +556,7 @@ int kube_response_code(const struct kube_response *res)
 {
         if (res->code < 0)
                 return res->code;
-        if (is_2xx(res->status))
+        if (kube_status_is_2xx(res->status))
                 return 0;
         switch (res->status) {
         case 401: return ERR_UNAUTHENTICATED;

@@ -83,14 +83,14 @@ struct kube_transport {
  * in @e, or -ENOMEM. */
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
         const struct kube_limits *limits, struct err *e) MUST_CHECK;
-void kube_transport_fini(struct kube_transport *s);
+void kube_transport_fini(struct kube_transport *t);
 /* Frees all cached handles but one; the others are only needed for concurrent requests. */
-void kube_transport_trim_idle(struct kube_transport *s);
+void kube_transport_trim_idle(struct kube_transport *t);
 /* Ensures that no existing handle is reused. Call this when the credentials have changed. */
-void kube_transport_invalidate_handles(struct kube_transport *s);
+void kube_transport_invalidate_handles(struct kube_transport *t);
 
 /* Sets up r->easy for sending and discards any earlier response. Returns 0 or -ENOMEM. */
-int kube_request_prepare(struct kube_request *r, struct kube_transport *s) MUST_CHECK;
+int kube_request_prepare(struct kube_request *r, struct kube_transport *t) MUST_CHECK;
 /* Records the status, error code and error message of a finished transfer, and releases the curl handle. The
  * handle must already have been removed from the multi handle. */
 void kube_request_finish(struct kube_request *r, CURLcode code);

@@ -49,85 +49,85 @@ struct elector {
         void *closed_ctx;
 };
 
-static void step(struct elector *l);
+static void step(struct elector *el);
 
-static uint64_t now(const struct elector *l)
+static uint64_t now(const struct elector *el)
 {
-        return uv_now(kube_loop(l->k));
+        return uv_now(kube_loop(el->k));
 }
 
-static void free_if_closed(struct elector *l)
+static void free_if_closed(struct elector *el)
 {
-        void (*closed)(void *ctx) = l->closed;
-        void *ctx = l->closed_ctx;
+        void (*closed)(void *ctx) = el->closed;
+        void *ctx = el->closed_ctx;
 
-        if (!l->timer_closed || l->request)
+        if (!el->timer_closed || el->request)
                 return;
-        free(l->ns);
-        free(l->identity);
-        free(l);
+        free(el->ns);
+        free(el->identity);
+        free(el);
         closed(ctx);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct elector *l = container_of(t, struct elector, timer);
+        struct elector *el = container_of(t, struct elector, timer);
 
-        if (!l->closing)
-                step(l);
+        if (!el->closing)
+                step(el);
 }
 
-static void notify_if_changed(struct elector *l)
+static void notify_if_changed(struct elector *el)
 {
-        bool leading = leader_lock_may_write(&l->lock, now(l), 0);
-        const char *lock = l->lock.lockless ? "none"
-                : l->lock.uses_annotation   ? LEADER_LOCK_ANNOTATION
-                                            : LEADER_LOCK_LEASE_NAME;
+        bool leading = leader_lock_may_write(&el->lock, now(el), 0);
+        const char *lock = el->lock.lockless ? "none"
+                : el->lock.uses_annotation   ? LEADER_LOCK_ANNOTATION
+                                             : LEADER_LOCK_LEASE_NAME;
 
-        if (l->notified_leading == leading || l->lock.releasing)
+        if (el->notified_leading == leading || el->lock.releasing)
                 return;
-        l->notified_leading = leading;
-        series_set(l->gauge, leading);
-        series_add(l->changes, 1);
+        el->notified_leading = leading;
+        series_set(el->gauge, leading);
+        series_add(el->changes, 1);
         if (leading)
                 log_info("leading: this controller assigns addresses", F_STR("event", "leader"),
-                        F_STR("lease", lock), F_STR("identity", l->identity));
+                        F_STR("lease", lock), F_STR("identity", el->identity));
         else
                 log_warn("not leading any more: this controller assigns nothing", F_STR("event", "leader"),
-                        F_STR("identity", l->identity),
-                        F_STR("holder", leader_lock_holder(&l->lock, now(l))));
-        l->on_change(l->ctx, leading);
+                        F_STR("identity", el->identity),
+                        F_STR("holder", leader_lock_holder(&el->lock, now(el))));
+        el->on_change(el->ctx, leading);
 }
 
-static void log_fallback_once(struct elector *l)
+static void log_fallback_once(struct elector *el)
 {
-        bool is_new_fallback = l->lock.uses_annotation && !l->annotation_logged;
+        bool is_new_fallback = el->lock.uses_annotation && !el->annotation_logged;
         const char *instead = is_new_fallback ? "an annotation of the ConfigurationState says who leads"
                                               : "it leads without a lock: never run two of these controllers";
 
-        if (!is_new_fallback && (!l->lock.lockless || l->lockless_logged))
+        if (!is_new_fallback && (!el->lock.lockless || el->lockless_logged))
                 return;
-        l->annotation_logged |= l->lock.uses_annotation;
-        l->lockless_logged |= l->lock.lockless;
-        if (permission_is_rbac_denial(l->denial.text))
+        el->annotation_logged |= el->lock.uses_annotation;
+        el->lockless_logged |= el->lock.lockless;
+        if (permission_is_rbac_denial(el->denial.text))
                 log_warn("this role may not use Leases", F_STR("instead", instead),
-                        F_STR("error", l->denial.text));
+                        F_STR("error", el->denial.text));
         else
                 log_warn("the API server refuses the Lease", F_STR("instead", instead),
-                        F_STR("error", l->denial.text));
+                        F_STR("error", el->denial.text));
 }
 
-static void log_failure(struct elector *l, const struct kube_response *res)
+static void log_failure(struct elector *el, const struct kube_response *res)
 {
         uint64_t suppressed = 0;
 
-        if (log_limit_ok(&l->log_limit, now(l), LOG_INTERVAL_MS, &suppressed))
+        if (log_limit_ok(&el->log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
                 log_warn("the API server does not serve the lease, retrying",
-                        F_STR("server", kube_server(l->k)), F_STR("error", res->error),
+                        F_STR("server", kube_server(el->k)), F_STR("error", res->error),
                         F_UINT("more", suppressed));
 }
 
-static enum lease_result classify_response(const struct elector *l, const struct kube_response *res)
+static enum lease_result classify_response(const struct elector *el, const struct kube_response *res)
 {
         int code = kube_response_code(res);
 
@@ -136,7 +136,7 @@ static enum lease_result classify_response(const struct elector *l, const struct
         if (code == ERR_CONFLICT)
                 return LEASE_CONFLICT;
         /* On create, a 404 means that the namespace is missing, not the object. */
-        if (code == ERR_MISSING && l->current_op.action != LEASE_CREATE)
+        if (code == ERR_MISSING && el->current_op.action != LEASE_CREATE)
                 return LEASE_MISSING;
         /* 422 counts as a denial: an admission policy that sets no reason responds with 422, and the objects
          * written here are never invalid. */
@@ -145,62 +145,62 @@ static enum lease_result classify_response(const struct elector *l, const struct
 
 static void on_done(void *ctx, const struct kube_response *res)
 {
-        struct elector *l = ctx;
+        struct elector *el = ctx;
         CLEANUP(json_deletep) cJSON *object = NULL;
-        enum lease_result result = classify_response(l, res);
+        enum lease_result result = classify_response(el, res);
         int code = kube_response_code(res);
 
-        l->request = NULL;
-        if (l->closing) {
-                free_if_closed(l);
+        el->request = NULL;
+        if (el->closing) {
+                free_if_closed(el);
                 return;
         }
-        l->healthy = res->status > 0 && code != ERR_BUSY;
-        if (l->current_op.target == LEADER_LOCK_ON_LEASE)
-                l->denied_status = code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED
+        el->healthy = res->status > 0 && code != ERR_BUSY;
+        if (el->current_op.target == LEADER_LOCK_ON_LEASE)
+                el->denied_status = code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED
                         ? res->status
                         : 0;
-        if (l->current_op.target == LEADER_LOCK_ON_LEASE && result == LEASE_DENIED)
-                (void)err_set(&l->denial, 0, "%s", res->error);
+        if (el->current_op.target == LEADER_LOCK_ON_LEASE && result == LEASE_DENIED)
+                (void)err_set(&el->denial, 0, "%s", res->error);
         if (result == LEASE_DONE)
                 /* On a parse error, object stays NULL and the lock is read again. */
                 (void)!json_parse(&object, res->body, res->len);
-        leader_lock_handle_result(&l->lock, l->current_op, result, object, now(l));
-        if (result == LEASE_FAILED || (l->denied_status && !l->lock.uses_annotation && !l->lock.lockless))
-                log_failure(l, res);
-        log_fallback_once(l);
-        step(l);
+        leader_lock_handle_result(&el->lock, el->current_op, result, object, now(el));
+        if (result == LEASE_FAILED || (el->denied_status && !el->lock.uses_annotation && !el->lock.lockless))
+                log_failure(el, res);
+        log_fallback_once(el);
+        step(el);
 }
 
-static void build_path(const struct elector *l, struct leader_lock_op op, struct buf *path)
+static void build_path(const struct elector *el, struct leader_lock_op op, struct buf *path)
 {
         bool create = op.action == LEASE_CREATE;
 
         if (op.target == LEADER_LOCK_ON_LEASE) {
-                kube_path(path, "coordination.k8s.io", "v1", l->ns, "leases",
+                kube_path(path, "coordination.k8s.io", "v1", el->ns, "leases",
                         create ? NULL : LEADER_LOCK_LEASE_NAME, NULL);
         } else if (op.target == LEADER_LOCK_ON_POOLS) {
-                kube_path(path, "metallb.io", "v1beta1", l->ns, "ipaddresspools", NULL, NULL);
+                kube_path(path, "metallb.io", "v1beta1", el->ns, "ipaddresspools", NULL, NULL);
                 buf_adds(path, "?limit=1");
         } else {
-                kube_path(path, "metallb.io", "v1beta1", l->ns, "configurationstates",
+                kube_path(path, "metallb.io", "v1beta1", el->ns, "configurationstates",
                         op.action == LEASE_UPDATE ? LEADER_LOCK_CONFSTATE_NAME : NULL, NULL);
                 if (op.action == LEASE_READ)
                         buf_adds(path, "?fieldSelector=metadata.name%3D" LEADER_LOCK_CONFSTATE_NAME);
         }
 }
 
-static int send_op(struct elector *l, struct leader_lock_op op)
+static int send_op(struct elector *el, struct leader_lock_op op)
 {
         static const char *const resources[] = { "leases", "configurationstates", "ipaddresspools" };
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         bool on_lease = op.target == LEADER_LOCK_ON_LEASE;
-        struct kube_call call = { .on_done = on_done, .ctx = l, .resource = resources[op.target] };
+        struct kube_call call = { .on_done = on_done, .ctx = el, .resource = resources[op.target] };
         uv_timeval64_t wall = { 0 };
 
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
-        build_path(l, op, &path);
+        build_path(el, op, &path);
         if (op.action == LEASE_READ) {
                 call.method = "GET";
                 call.verb = on_lease ? "get" : "list";
@@ -209,153 +209,153 @@ static int send_op(struct elector *l, struct leader_lock_op op)
                 call.method = op.action == LEASE_CREATE ? "POST" : on_lease ? "PUT" : "PATCH";
                 call.verb = op.action == LEASE_CREATE ? "create" : on_lease ? "update" : "patch";
                 call.content_type = op.action == LEASE_UPDATE && !on_lease ? KUBE_MERGE_PATCH : NULL;
-                call.timeout_ms = l->lock.releasing ? RELEASE_TIMEOUT_MS : WRITE_TIMEOUT_MS;
+                call.timeout_ms = el->lock.releasing ? RELEASE_TIMEOUT_MS : WRITE_TIMEOUT_MS;
                 leader_lock_format_body(
-                        &l->lock, op, &body, l->ns, now(l), wall.tv_sec * 1000000 + wall.tv_usec);
+                        &el->lock, op, &body, el->ns, now(el), wall.tv_sec * 1000000 + wall.tv_usec);
                 call.body = buf_str(&body);
         }
         if (!buf_ok(&path) || !buf_ok(&body))
                 return -ENOMEM;
         call.path = buf_str(&path);
         call.body_len = body.len;
-        l->current_op = op;
-        return kube_send(l->k, &l->request, &call);
+        el->current_op = op;
+        return kube_send(el->k, &el->request, &call);
 }
 
-static void finish_release(struct elector *l)
+static void finish_release(struct elector *el)
 {
-        void (*done)(void *ctx) = l->on_released;
+        void (*done)(void *ctx) = el->on_released;
 
-        l->on_released = NULL;
+        el->on_released = NULL;
         if (done)
-                done(l->released_ctx);
+                done(el->released_ctx);
 }
 
-static void step(struct elector *l)
+static void step(struct elector *el)
 {
         struct leader_lock_op op;
-        uint64_t at_ms, now_ms = now(l);
+        uint64_t at_ms, now_ms = now(el);
 
-        notify_if_changed(l); /* The on_change callback may close the elector. */
-        if (l->closing || l->request)
+        notify_if_changed(el); /* The on_change callback may close the elector. */
+        if (el->closing || el->request)
                 return;
-        op = leader_lock_next(&l->lock, now_ms, &at_ms);
+        op = leader_lock_next(&el->lock, now_ms, &at_ms);
         if (op.action != LEASE_WAIT) {
-                if (send_op(l, op) == 0)
+                if (send_op(el, op) == 0)
                         return;
-                leader_lock_handle_result(&l->lock, op, LEASE_FAILED, NULL, now_ms);
+                leader_lock_handle_result(&el->lock, op, LEASE_FAILED, NULL, now_ms);
                 at_ms = now_ms + RETRY_MS;
         }
-        if (l->lock.releasing)
-                finish_release(l);
+        if (el->lock.releasing)
+                finish_release(el);
         else if (at_ms != UINT64_MAX)
-                timer_at(&l->timer, on_timer, at_ms);
+                timer_at(&el->timer, on_timer, at_ms);
 }
 
 int elector_new(struct elector **ret, const struct elector_conf *conf)
 {
         struct metrics *m = kube_metrics(conf->kube);
-        struct elector *l = calloc(1, sizeof(*l));
+        struct elector *el = calloc(1, sizeof(*el));
         int r;
 
-        if (!l)
+        if (!el)
                 return -ENOMEM;
-        l->k = conf->kube;
-        l->on_change = conf->on_change;
-        l->ctx = conf->ctx;
-        l->ns = strdup(conf->ns);
-        l->identity = strdup(conf->identity);
-        r = l->ns && l->identity ? leader_lock_init(&l->lock, conf->identity, now(l)) : -ENOMEM;
+        el->k = conf->kube;
+        el->on_change = conf->on_change;
+        el->ctx = conf->ctx;
+        el->ns = strdup(conf->ns);
+        el->identity = strdup(conf->identity);
+        r = el->ns && el->identity ? leader_lock_init(&el->lock, conf->identity, now(el)) : -ENOMEM;
         if (r == 0)
-                r = uv_timer_init(kube_loop(l->k), &l->timer);
+                r = uv_timer_init(kube_loop(el->k), &el->timer);
         if (r < 0) {
-                free(l->ns);
-                free(l->identity);
-                free(l);
+                free(el->ns);
+                free(el->identity);
+                free(el);
                 return r;
         }
         if (m) {
-                l->gauge = metrics_series(metrics_family(m, METRIC_GAUGE, "metallb_controller_leader",
-                                                  "1 while this process assigns addresses.", NULL, NULL, 0),
+                el->gauge = metrics_series(metrics_family(m, METRIC_GAUGE, "metallb_controller_leader",
+                                                   "1 while this process assigns addresses.", NULL, NULL, 0),
                         NULL);
-                l->changes = metrics_series(
+                el->changes = metrics_series(
                         metrics_family(m, METRIC_COUNTER, "metallb_controller_leader_changes_total",
                                 "How often this process began or stopped to lead.", NULL, NULL, 0),
                         NULL);
         }
-        timer_soon(&l->timer, on_timer); /* Send the first request from the event loop. */
-        *ret = l;
+        timer_soon(&el->timer, on_timer); /* Send the first request from the event loop. */
+        *ret = el;
         return 0;
 }
 
-bool elector_is_leading(const struct elector *l)
+bool elector_is_leading(const struct elector *el)
 {
-        return elector_may_write(l, 0);
+        return elector_may_write(el, 0);
 }
 
-bool elector_may_write(const struct elector *l, unsigned for_ms)
+bool elector_may_write(const struct elector *el, unsigned for_ms)
 {
-        return leader_lock_may_write(&l->lock, now(l), for_ms);
+        return leader_lock_may_write(&el->lock, now(el), for_ms);
 }
 
-bool elector_has_lease(const struct elector *l)
+bool elector_has_lease(const struct elector *el)
 {
-        return l->lock.leads_by_lease;
+        return el->lock.leads_by_lease;
 }
 
-bool elector_is_healthy(const struct elector *l)
+bool elector_is_healthy(const struct elector *el)
 {
-        return l->healthy;
+        return el->healthy;
 }
 
-const char *elector_status_text(struct elector *l)
+const char *elector_status_text(struct elector *el)
 {
-        const char *holder = leader_lock_holder(&l->lock, now(l));
+        const char *holder = leader_lock_holder(&el->lock, now(el));
 
-        if (l->lock.releasing)
+        if (el->lock.releasing)
                 return "ending";
-        if (l->lock.lockless)
+        if (el->lock.lockless)
                 return "leading without a lease";
-        if (elector_is_leading(l))
+        if (elector_is_leading(el))
                 return "leading";
-        if (l->denied_status && !l->lock.uses_annotation) {
-                (void)snprintf(l->status_text, sizeof(l->status_text),
-                        "the API server refuses the lease (%d)", l->denied_status);
-                return l->status_text;
+        if (el->denied_status && !el->lock.uses_annotation) {
+                (void)snprintf(el->status_text, sizeof(el->status_text),
+                        "the API server refuses the lease (%d)", el->denied_status);
+                return el->status_text;
         }
         if (holder[0] == '\0')
                 return "looking for the lease";
-        (void)snprintf(l->status_text, sizeof(l->status_text), "standby, %s leads", holder);
-        return l->status_text;
+        (void)snprintf(el->status_text, sizeof(el->status_text), "standby, %s leads", holder);
+        return el->status_text;
 }
 
-void elector_release(struct elector *l, void (*done)(void *ctx), void *ctx)
+void elector_release(struct elector *el, void (*done)(void *ctx), void *ctx)
 {
-        l->on_released = done;
-        l->released_ctx = ctx;
-        l->notified_leading = false;
-        leader_lock_release(&l->lock);
-        series_set(l->gauge, 0);
+        el->on_released = done;
+        el->released_ctx = ctx;
+        el->notified_leading = false;
+        leader_lock_release(&el->lock);
+        series_set(el->gauge, 0);
         /* Deferred, so that @done is not called before this function returns. */
-        timer_soon(&l->timer, on_timer);
+        timer_soon(&el->timer, on_timer);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct elector *l = container_of(h, struct elector, timer);
+        struct elector *el = container_of(h, struct elector, timer);
 
-        l->timer_closed = true;
-        free_if_closed(l);
+        el->timer_closed = true;
+        free_if_closed(el);
 }
 
-void elector_close(struct elector *l, void (*closed)(void *ctx), void *ctx)
+void elector_close(struct elector *el, void (*closed)(void *ctx), void *ctx)
 {
-        if (l->closing)
+        if (el->closing)
                 return;
-        l->closing = true;
-        l->closed = closed;
-        l->closed_ctx = ctx;
-        if (l->request)
-                kube_cancel(l->request);
-        uv_close((uv_handle_t *)&l->timer, on_timer_closed);
+        el->closing = true;
+        el->closed = closed;
+        el->closed_ctx = ctx;
+        if (el->request)
+                kube_cancel(el->request);
+        uv_close((uv_handle_t *)&el->timer, on_timer_closed);
 }

@@ -20,22 +20,22 @@ struct elector_conf { /* Copied by elector_new(). */
 
 int elector_new(struct elector **ret, const struct elector_conf *conf) MUST_CHECK;
 /* Closes asynchronously, without releasing the lock. */
-void elector_close(struct elector *l, void (*closed)(void *ctx), void *ctx);
+void elector_close(struct elector *el, void (*closed)(void *ctx), void *ctx);
 
-bool elector_is_leading(const struct elector *l);
+bool elector_is_leading(const struct elector *el);
 /* True if this process is the leader and would still be the leader at the end of a request that takes up to
  * @for_ms. */
-bool elector_may_write(const struct elector *l, unsigned for_ms);
+bool elector_may_write(const struct elector *el, unsigned for_ms);
 /* True if this process leads by holding the Lease, as opposed to the fallback annotation or no lock. */
-bool elector_has_lease(const struct elector *l);
+bool elector_has_lease(const struct elector *el);
 /* True if the API server responded to the elector's last request, other than with 429 or 5xx. A standby that
  * cannot see the Lease is not ready. */
-bool elector_is_healthy(const struct elector *l);
+bool elector_is_healthy(const struct elector *el);
 /* Describes the current state: "leading", "leading without a lease", "standby, NAME leads", "looking for the
  * lease", "the API server refuses the lease (403)" or "ending". The string is valid until the next loop
  * iteration. A process that is neither the leader nor a standby is not ready. */
-const char *elector_status_text(struct elector *l);
+const char *elector_status_text(struct elector *el);
 
 /* Releases the lock so that a standby can take over immediately. The process stops leading as of this call,
  * and on_change is not called. @done is called once, even if the release failed or the lock was not held. */
-void elector_release(struct elector *l, void (*done)(void *ctx), void *ctx);
+void elector_release(struct elector *el, void (*done)(void *ctx), void *ctx);

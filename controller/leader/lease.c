@@ -92,17 +92,17 @@ static void read_text(char *out, size_t cap, const cJSON *spec, const char *key)
         copy_text(out, cap, text);
 }
 
-static void parse_record(struct lease_record *s, const cJSON *json)
+static void parse_record(struct lease_record *record, const cJSON *json)
 {
         const cJSON *spec = json_at(json, "spec");
 
-        *s = (struct lease_record){ .duration_s = 0 };
-        read_text(s->holder, sizeof(s->holder), spec, "holderIdentity");
-        read_text(s->renew_time, sizeof(s->renew_time), spec, "renewTime");
-        read_text(s->acquire_time, sizeof(s->acquire_time), spec, "acquireTime");
-        (void)json_int(spec, "leaseDurationSeconds", &s->duration_s); /* Stays 0 if absent or invalid. */
-        (void)json_int(spec, "leaseTransitions", &s->transitions); /* Stays 0 if absent or invalid. */
-        copy_text(s->rv, sizeof(s->rv), json_str_at(json, "metadata.resourceVersion", ""));
+        *record = (struct lease_record){ .duration_s = 0 };
+        read_text(record->holder, sizeof(record->holder), spec, "holderIdentity");
+        read_text(record->renew_time, sizeof(record->renew_time), spec, "renewTime");
+        read_text(record->acquire_time, sizeof(record->acquire_time), spec, "acquireTime");
+        (void)json_int(spec, "leaseDurationSeconds", &record->duration_s); /* Stays 0 if absent or invalid. */
+        (void)json_int(spec, "leaseTransitions", &record->transitions); /* Stays 0 if absent or invalid. */
+        copy_text(record->rv, sizeof(record->rv), json_str_at(json, "metadata.resourceVersion", ""));
 }
 
 /* Called when l->observed is up to date. Determines whether this process holds the lease, and when to send

@@ -68,20 +68,20 @@ static void mark_denials_inconclusive(struct leader_lock *l)
 }
 
 /* Returns the time at which to retry a denied request. */
-static uint64_t denied_retry_at(const struct permission_state *r, uint64_t now_ms)
+static uint64_t denied_retry_at(const struct permission_state *perm, uint64_t now_ms)
 {
         return now_ms +
-                MIN(MAX(r->denied_for_ms, (uint64_t)DENIED_RETRY_MIN_MS), (uint64_t)DENIED_RETRY_MAX_MS);
+                MIN(MAX(perm->denied_for_ms, (uint64_t)DENIED_RETRY_MIN_MS), (uint64_t)DENIED_RETRY_MAX_MS);
 }
 
-/* Records that @r was denied while other requests of the same role were granted, and returns true if the
+/* Records that @perm was denied while other requests of the same role were granted, and returns true if the
  * permission should be treated as missing. Without the Lease marker, no process is known to lead by the
  * Lease, so a few seconds of denials are enough. That lets a controller that starts under upstream MetalLB's
  * roles assign IPs soon. */
-static bool note_denial(const struct leader_lock *l, struct permission_state *r, uint64_t now_ms)
+static bool note_denial(const struct leader_lock *l, struct permission_state *perm, uint64_t now_ms)
 {
-        return permission_note_denied(r, now_ms) ||
-                (!l->has_lease_marker && !r->was_granted && r->denied_for_ms >= FAST_FALLBACK_MS);
+        return permission_note_denied(perm, now_ms) ||
+                (!l->has_lease_marker && !perm->was_granted && perm->denied_for_ms >= FAST_FALLBACK_MS);
 }
 
 /* ---- Lease ---- */

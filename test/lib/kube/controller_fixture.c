@@ -70,7 +70,7 @@ static void on_events_closed(void *ctx)
         kube_close(s->k, on_kube_closed, s);
 }
 
-static void on_reconcile_closed(void *ctx)
+static void on_manager_closed(void *ctx)
 {
         struct controller_fixture *s = ctx;
 
@@ -80,7 +80,7 @@ static void on_reconcile_closed(void *ctx)
 
 void controller_fixture_fini(struct controller_fixture *s)
 {
-        manager_close(s->r, on_reconcile_closed, s);
+        manager_close(s->r, on_manager_closed, s);
         fake_finish_loop(&s->loop);
         ck_assert(s->closed);
         metrics_free(s->m);

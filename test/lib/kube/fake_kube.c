@@ -622,7 +622,7 @@ static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UN
         return 0;
 }
 
-static void ignore_answer(void *ctx UNUSED, const struct kube_response *res UNUSED)
+static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
 {
 }
 
@@ -632,7 +632,7 @@ void fake_kube_open_authorized_watch(struct kube *client)
                 .path = "/api/v1/services?watch=1&resourceVersion=0",
                 .stream = true,
                 .on_data = ignore_data,
-                .on_done = ignore_answer };
+                .on_done = ignore_response };
 
         if (kube_send(client, NULL, &call) < 0)
                 abort();

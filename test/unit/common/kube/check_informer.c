@@ -184,7 +184,7 @@ START_TEST(idle_timeout_grows_for_silent_watches)
 }
 END_TEST
 
-static void ignore_answer(void *ctx, const struct kube_response *res)
+static void ignore_response(void *ctx, const struct kube_response *res)
 {
         *(bool *)ctx = kube_response_code(res) == 0;
 }
@@ -243,7 +243,7 @@ static void open_other_watch(struct model *m, bool *answered)
                 .path = "/api/v1/others?watch=1&allowWatchBookmarks=true&timeoutSeconds=300&resourceVersion=100",
                 .stream = true,
                 .on_data = ignore_data,
-                .on_done = ignore_answer,
+                .on_done = ignore_response,
                 .ctx = answered };
 
         m->watch_fault = SILENT;
@@ -372,7 +372,7 @@ START_TEST(any_response_ends_outage_backoff)
                 .script_len = 6 };
         bool answered = false;
         const struct kube_call call = {
-                .method = "GET", .path = "/livez", .on_done = ignore_answer, .ctx = &answered
+                .method = "GET", .path = "/livez", .on_done = ignore_response, .ctx = &answered
         };
 
         open_client(&m);

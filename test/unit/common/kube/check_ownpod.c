@@ -43,7 +43,7 @@ static int ignore_data(void *ctx UNUSED, const char *bytes UNUSED, size_t len UN
         return 0;
 }
 
-static void ignore_answer(void *ctx UNUSED, const struct kube_response *res UNUSED)
+static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
 {
 }
 
@@ -68,7 +68,7 @@ START_TEST(only_missing_permission_is_logged)
                 .path = "/api/v1/services?watch=1",
                 .stream = true,
                 .on_data = ignore_data,
-                .on_done = ignore_answer };
+                .on_done = ignore_response };
         FILE *log = tmpfile();
         struct ownpod *pod;
 
