@@ -88,7 +88,8 @@ static void schedule_dispatch(struct kube *k)
                 (void)uv_timer_start(&k->dispatch_timer, on_dispatch, 0, 0);
 }
 
-void kube_note_activity(struct kube *k, bool is_http_response)
+/* Records that bytes have arrived from the server. @is_http_response is true if the bytes belong to an HTTP response. */
+static void kube_note_activity(struct kube *k, bool is_http_response)
 {
         k->last_activity_ms = uv_now(k->loop);
         if (is_http_response && !k->reachable && !TAILQ_EMPTY(&k->waiters))
@@ -111,6 +112,30 @@ static void notify_waiters(struct kube *k)
                  * reachable. */
                 w->on_reachable(w->ctx);
         }
+}
+
+/* ---- curl's receive callbacks ---- */
+
+static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
+{
+        struct kube_request *r = ctx;
+
+        kube_note_activity(r->k, kube_http_status(r->easy) > 0);
+        return kube_request_receive_header(r, bytes, size * n);
+}
+
+static size_t on_body(char *bytes, size_t size, size_t n, void *ctx)
+{
+        struct kube_request *r = ctx;
+
+        kube_note_activity(r->k, true);
+        return kube_request_receive_body(r, bytes, size * n);
+}
+
+static bool set_receive_callbacks(struct kube_request *r)
+{
+        return curl_easy_setopt(r->easy, CURLOPT_HEADERFUNCTION, on_header) == CURLE_OK &&
+                curl_easy_setopt(r->easy, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK;
 }
 
 /* ---- metrics ---- */
@@ -226,7 +251,7 @@ static void start_request(struct kube_request *r)
         uint64_t now = uv_now(k->loop), timeout_ms = r->call.timeout_ms;
         int code = kube_request_prepare(r, &k->transport);
 
-        if (code == 0 && !curl_uv_prepare(k->cu, r->easy))
+        if (code == 0 && !(set_receive_callbacks(r) && curl_uv_prepare(k->cu, r->easy)))
                 code = -ENOMEM;
         if (code == 0)
                 code = curl_uv_add(k->cu, r->easy);

@@ -182,14 +182,14 @@ void kube_transport_fini(struct kube_transport *t)
         *t = (struct kube_transport){ .base_url = NULL };
 }
 
-/* ---- curl callbacks ---- */
+/* ---- receiving ---- */
 
 static bool kube_status_is_2xx(int status)
 {
         return status >= 200 && status < 300;
 }
 
-static int kube_http_status(CURL *easy)
+int kube_http_status(CURL *easy)
 {
         long status = 0;
 
@@ -207,13 +207,10 @@ static bool deliver_stream_data(struct kube_request *r, const char *bytes, size_
         return code == 0 && !r->cancelled;
 }
 
-static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
+size_t kube_request_receive_header(struct kube_request *r, const char *bytes, size_t len)
 {
-        struct kube_request *r = ctx;
-        size_t len = size * n;
         int status = kube_http_status(r->easy);
 
-        kube_note_activity(r->k, status > 0);
         if (r->cancelled)
                 return len + 1;
         /* Wait for the blank line that ends the headers of the final response. Interim responses (RFC 9110
@@ -227,13 +224,11 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
         return deliver_stream_data(r, "", 0) ? len : len + 1;
 }
 
-static size_t on_body(char *bytes, size_t size, size_t n, void *ctx)
+size_t kube_request_receive_body(struct kube_request *r, const char *bytes, size_t len)
 {
-        struct kube_request *r = ctx;
-        size_t len = size * n, room;
+        size_t room;
         bool is_success = kube_status_is_2xx(kube_http_status(r->easy));
 
-        kube_note_activity(r->k, true);
         if (r->cancelled)
                 return len + 1;
         if (r->call.stream && is_success)
@@ -370,9 +365,7 @@ static bool build_transport(CURL *h, const struct kube_transport *t)
                 curl_easy_setopt(h, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_USERAGENT, t->user_agent) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_PATH_AS_IS, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, on_header) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK;
+                curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK;
 
         if (ok && t->proxy)
                 ok = curl_easy_setopt(h, CURLOPT_PROXY, t->proxy) == CURLE_OK;

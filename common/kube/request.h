@@ -98,6 +98,8 @@ void kube_request_finish(struct kube_request *r, CURLcode code);
 void kube_request_fail(struct kube_request *r, int code, const char *message);
 struct kube_response kube_request_response(const struct kube_request *r);
 
-/* Tells the client that bytes have arrived from the server. @is_http_response is true if the bytes belong to
- * an HTTP response. Defined in client.c. */
-void kube_note_activity(struct kube *k, bool is_http_response);
+/* Process one header line, or one chunk of the body, of a running transfer. As in curl's own callbacks, any result other than @len aborts the transfer. */
+size_t kube_request_receive_header(struct kube_request *r, const char *bytes, size_t len);
+size_t kube_request_receive_body(struct kube_request *r, const char *bytes, size_t len);
+/* Returns the HTTP status that the transfer has received so far, or 0. */
+int kube_http_status(CURL *easy);
