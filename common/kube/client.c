@@ -20,7 +20,7 @@
 #include <string.h>
 
 #include "common/kube/curl_uv.h"
-#include "common/kube/request.h"
+#include "common/kube/internal.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 

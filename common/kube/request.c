@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements request.h: curl options, curl callbacks and the mapping of results to error codes. Also defines
- * kube_response_code() and kube_error_hint() of kube.h. */
-#include "common/kube/request.h"
-
+/* One request: turns a kube_call into curl options, collects the response, and maps curl's result to an error code. client.c decides when a request starts and ends, and calls on_done. The only caller callback that this file invokes is on_data. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/kube/internal.h"
 
 struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call)
 {
@@ -51,143 +49,7 @@ struct kube_request *kube_request_free(struct kube_request *r)
         return NULL;
 }
 
-/* ---- transport ---- */
-
-static int dup_optional(char **ret, const char *text)
-{
-        *ret = text ? strdup(text) : NULL;
-        return text && !*ret ? -ENOMEM : 0;
-}
-
-static char *url_part(CURLU *u, CURLUPart part)
-{
-        char *text = NULL;
-
-        return curl_url_get(u, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK ? text : NULL;
-}
-
-static char *host_and_port(CURLU *u) /* Returns "host:port", or NULL if out of memory. */
-{
-        CLEANUP(buf_fini) struct buf both = BUF_INIT;
-        char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT);
-
-        if (host && port)
-                buf_addf(&both, "%s:%s", host, port);
-        curl_free(host);
-        curl_free(port);
-        return both.len > 0 ? buf_take(&both) : NULL;
-}
-
-/* Implements tls-server-name of the kubeconfig: curl connects to the server's real host, while the URL, SNI
- * and certificate verification use @name. */
-static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *name)
-{
-        struct buf to = BUF_INIT, host_header = BUF_INIT;
-        char *port = url_part(u, CURLUPART_PORT), *url = NULL;
-        int r = -ENOMEM;
-
-        if (port && curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK &&
-                curl_url_get(u, CURLUPART_URL, &url, 0) == CURLUE_OK) {
-                buf_addf(&to, "%s:%s:%s", name, port, t->host);
-                buf_addf(&host_header, "Host: %s", t->host);
-                t->connect_to = buf_ok(&to) ? curl_slist_append(NULL, buf_str(&to)) : NULL;
-                t->host_header = buf_take(&host_header);
-                r = t->connect_to && t->host_header ? dup_optional(&t->base_url, url) : -ENOMEM;
-        }
-        buf_fini(&to);
-        buf_fini(&host_header);
-        curl_free(port);
-        curl_free(url);
-        return r;
-}
-
-/* True if the server is on this machine (kind, minikube, a tunnel). Like Go programs, this client ignores the
- * proxy environment variables for such a server. */
-static bool is_loopback(CURLU *u)
-{
-        char *host = url_part(u, CURLUPART_HOST);
-        bool yes = host &&
-                (strcmp(host, "localhost") == 0 || strncmp(host, "127.", 4) == 0 ||
-                        strcmp(host, "[::1]") == 0);
-
-        curl_free(host);
-        return yes;
-}
-
-int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
-        const struct kube_limits *limits, struct err *e)
-{
-        struct kube_transport t = { .conf = conf,
-                .creds = creds,
-                .connect_ms = limits->connect_ms,
-                .max_response = limits->max_response };
-        struct buf agent = BUF_INIT;
-        CURLU *u = curl_url();
-        CURLUcode code = u ? curl_url_set(u, CURLUPART_URL, conf->server, 0) : CURLUE_OUT_OF_MEMORY;
-        int r = 0;
-
-        if (code == CURLUE_OUT_OF_MEMORY)
-                r = -ENOMEM;
-        else if (code != CURLUE_OK)
-                r = err_set(e, -EINVAL, "server \"%s\" is no URL", conf->server);
-        if (r == 0 && !(t.host = host_and_port(u)))
-                r = -ENOMEM;
-        t.is_tls = strncmp(conf->server, "https:", 6) == 0;
-        t.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_loopback(u) ? "" : NULL;
-        if (r == 0 && conf->tls_server_name)
-                r = set_tls_server_name(&t, u, conf->tls_server_name);
-        else if (r == 0)
-                r = dup_optional(&t.base_url, conf->server);
-        for (size_t len = r == 0 ? strlen(t.base_url) : 0; len > 0 && t.base_url[len - 1] == '/'; len--)
-                t.base_url[len - 1] = '\0';
-        buf_addf(&agent, "%s/%s (linux)", program_invocation_short_name, VERSION);
-        t.user_agent = buf_take(&agent);
-        buf_fini(&agent);
-        curl_url_cleanup(u);
-        if (r == 0 && !t.user_agent)
-                r = -ENOMEM;
-        if (r < 0) {
-                kube_transport_fini(&t);
-                return r;
-        }
-        *ret = t;
-        return 0;
-}
-
-static void trim_idle_to(struct kube_transport *t, size_t n)
-{
-        while (t->n_idle > n)
-                curl_easy_cleanup(t->idle[--t->n_idle]);
-}
-
-void kube_transport_trim_idle(struct kube_transport *t)
-{
-        trim_idle_to(t, 1);
-}
-
-void kube_transport_invalidate_handles(struct kube_transport *t)
-{
-        trim_idle_to(t, 0);
-        t->creds_gen++;
-}
-
-void kube_transport_fini(struct kube_transport *t)
-{
-        kube_transport_invalidate_handles(t);
-        free(t->base_url);
-        curl_slist_free_all(t->connect_to);
-        free(t->host);
-        free(t->host_header);
-        free(t->user_agent);
-        *t = (struct kube_transport){ .base_url = NULL };
-}
-
 /* ---- receiving ---- */
-
-static bool kube_status_is_2xx(int status)
-{
-        return status >= 200 && status < 300;
-}
 
 int kube_http_status(CURL *easy)
 {
@@ -286,33 +148,6 @@ static bool build_headers(struct kube_request *r, const struct kube_transport *t
                 curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
 }
 
-static bool set_blob(CURL *easy, CURLoption option, const char *text)
-{
-        struct curl_blob blob = { .flags = CURL_BLOB_COPY };
-
-        if (!text)
-                return true;
-        /* Drops const. The field is not const, but curl only copies the data. */
-        memcpy(&blob.data, &text, sizeof(text));
-        blob.len = strlen(text);
-        return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
-}
-
-static bool build_tls(CURL *easy, const struct kube_transport *t)
-{
-        long verify = t->conf->insecure ? 0 : 1;
-
-        return set_blob(easy, CURLOPT_CAINFO_BLOB, creds_text(t->creds, CREDS_CA)) &&
-                set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(t->creds, CREDS_CERT)) &&
-                set_blob(easy, CURLOPT_SSLKEY_BLOB, creds_text(t->creds, CREDS_KEY)) &&
-                /* Set an empty password, because curl dereferences NULL if the key is encrypted and no
-                 * password is set. */
-                curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "") == CURLE_OK &&
-                curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify) == CURLE_OK &&
-                curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2 * verify) == CURLE_OK &&
-                curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK;
-}
-
 static bool build_target(struct kube_request *r, const struct kube_transport *t)
 {
         struct buf url = BUF_INIT;
@@ -346,40 +181,6 @@ static bool build_connect_to(struct kube_request *r, const struct kube_transport
         (void)snprintf(to, sizeof(to), "::%s", t->fallback_addr);
         r->connect_to = curl_slist_append(NULL, to);
         return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
-}
-
-/* Sets the options that are the same for every request.
- * - PIPEWAIT makes a transfer wait for a connection that is being established, so that all transfers share
- *   one HTTP/2 connection. The option is off without TLS, because sharing is then impossible and curl would
- *   only learn that from the first response.
- * - Buffers are small, because responses are streamed.
- * - QUICK_EXIT abandons a hanging resolver thread instead of joining the thread on the event loop. */
-static bool build_transport(CURL *h, const struct kube_transport *t)
-{
-        bool ok = curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PIPEWAIT, t->is_tls ? 1L : 0L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_UPLOAD_BUFFERSIZE, 16384L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_ms) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_USERAGENT, t->user_agent) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PATH_AS_IS, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK;
-
-        if (ok && t->proxy)
-                ok = curl_easy_setopt(h, CURLOPT_PROXY, t->proxy) == CURLE_OK;
-        return ok;
-}
-
-static CURL *kube_transport_new_handle(const struct kube_transport *t)
-{
-        CURL *h = curl_easy_init();
-
-        if (h && build_transport(h, t) && build_tls(h, t))
-                return h;
-        curl_easy_cleanup(h); /* Accepts NULL. */
-        return NULL;
 }
 
 /* Clears every option that points into the finished request. Returns false on failure. */
@@ -520,44 +321,4 @@ struct kube_response kube_request_response(const struct kube_request *r)
                 .len = answered ? r->body.len : 0,
                 .retry_after_s = answered ? r->retry_after_s : 0,
                 .error = r->error };
-}
-
-const char *kube_error_hint(int code)
-{
-        switch (code) {
-        case -EAGAIN:
-                return "nothing, if it passes: an API server that was just started refuses everything; else apply the roles of this "
-                       "release, by helm upgrade with rbac.create=true or kubectl apply of its manifests";
-        case ERR_DENIED:
-                return "this service account lacks a right: apply the roles of this release, by helm upgrade with "
-                       "rbac.create=true or kubectl apply of its manifests";
-        case ERR_UNAUTHENTICATED:
-                return "the API server does not accept the token of this service account: if that lasts, delete this Pod, and the new "
-                       "one gets another";
-        case ERR_MISSING:
-                return "the kind is not installed: apply the CustomResourceDefinitions of this release, by helm upgrade with "
-                       "crds.enabled=true or kubectl apply --server-side";
-        case ERR_REJECTED:
-                return "if the reason names a webhook, a policy or a quota, let that except this object; else the kind is of another "
-                       "release: apply the CustomResourceDefinitions of this one, by helm upgrade with crds.enabled=true or kubectl "
-                       "apply --server-side";
-        default: return "nothing, as long as the API server comes back";
-        }
-}
-
-int kube_response_code(const struct kube_response *res)
-{
-        if (res->code < 0)
-                return res->code;
-        if (kube_status_is_2xx(res->status))
-                return 0;
-        switch (res->status) {
-        case 401: return ERR_UNAUTHENTICATED;
-        case 403: return ERR_DENIED;
-        case 404: return ERR_MISSING;
-        case 409: return ERR_CONFLICT;
-        case 410: return ERR_GONE;
-        case 429: return ERR_BUSY;
-        default: return res->status >= 500 ? ERR_BUSY : ERR_REJECTED;
-        }
 }

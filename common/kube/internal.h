@@ -1,15 +1,67 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* request - converts one kube_call into a curl handle, and the finished transfer into a kube_response.
+/* internal - declarations shared by the files that implement kube.h.
  *
- * Internal to common/kube. client.c decides when a request starts and ends, and calls on_done. The only
- * caller callback that this module invokes is on_data. */
+ * Layers of the client; each file calls only files below it:
+ * - client.c: request queue, timeouts, liveness and shutdown
+ * - request.c: one request and its response
+ * - transport.c: connection settings and curl handles
+ * - response.c, curl_uv.c, creds.c
+ *
+ * The informer, the event recorder and the other users of the client in this folder need only kube.h. */
 #include <curl/curl.h>
 #include <sys/queue.h>
 
 #include "common/base/buf.h"
 #include "common/kube/creds.h"
 #include "common/kube/kube.h"
+
+/* ---- response.c ---- */
+
+bool kube_status_is_2xx(int status);
+
+/* ---- transport.c ---- */
+
+#define KUBE_TRANSPORT_IDLE_MAX 16
+
+/* Connection settings and cached curl handles that all requests share. Built once per client. */
+struct kube_transport {
+        char *base_url; /* Server URL, to which the request path is appended. */
+        /* CURLOPT_CONNECT_TO entry ("name:port:host:port") if the TLS server name differs from the host;
+         * otherwise NULL. */
+        struct curl_slist *connect_to;
+        char *host_header; /* Host header for the real host; set only together with connect_to. */
+        char *host; /* The server's "host:port". */
+        /* "address:port" that new requests connect to instead of the Service; "" if no fallback is in use. */
+        char fallback_addr[IP_TEXT_MAX + 8];
+        char *user_agent;
+        /* Proxy URL; "" disables proxying, and NULL uses the proxy environment variables. */
+        const char *proxy;
+        bool is_tls;
+        const struct kube_conf *conf;
+        const struct creds *creds;
+        unsigned connect_ms;
+        size_t max_response;
+        /* Handles from successful transfers, kept for reuse. Creating a handle costs more than sending a
+         * small request with it. */
+        CURL *idle[KUBE_TRANSPORT_IDLE_MAX];
+        size_t n_idle;
+        /* Incremented whenever the credentials change, because handles hold copies of the credentials. */
+        unsigned creds_gen;
+};
+/* Initializes a transport, which must outlive every transfer that uses it. Returns 0, -EINVAL with a message
+ * in @e, or -ENOMEM. */
+int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
+        const struct kube_limits *limits, struct err *e) MUST_CHECK;
+void kube_transport_fini(struct kube_transport *t);
+/* Frees all cached handles but one; the others are only needed for concurrent requests. */
+void kube_transport_trim_idle(struct kube_transport *t);
+/* Ensures that no existing handle is reused. Call this when the credentials have changed. */
+void kube_transport_invalidate_handles(struct kube_transport *t);
+/* Creates a curl handle with the shared settings and the current credentials. Returns NULL on failure. */
+CURL *kube_transport_new_handle(const struct kube_transport *t);
+
+/* ---- request.c ---- */
 
 enum kube_request_state {
         KUBE_REQUEST_WAITING, /* Queued; not yet handed to curl. */
@@ -51,43 +103,6 @@ TAILQ_HEAD(kube_request_list, kube_request);
 struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call) MUST_CHECK;
 /* @r must already have been removed from its list and from curl. */
 struct kube_request *kube_request_free(struct kube_request *r);
-
-#define KUBE_TRANSPORT_IDLE_MAX 16
-
-/* Connection settings and cached curl handles that all requests share. Built once per client. */
-struct kube_transport {
-        char *base_url; /* Server URL, to which the request path is appended. */
-        /* CURLOPT_CONNECT_TO entry ("name:port:host:port") if the TLS server name differs from the host;
-         * otherwise NULL. */
-        struct curl_slist *connect_to;
-        char *host_header; /* Host header for the real host; set only together with connect_to. */
-        char *host; /* The server's "host:port". */
-        /* "address:port" that new requests connect to instead of the Service; "" if no fallback is in use. */
-        char fallback_addr[IP_TEXT_MAX + 8];
-        char *user_agent;
-        /* Proxy URL; "" disables proxying, and NULL uses the proxy environment variables. */
-        const char *proxy;
-        bool is_tls;
-        const struct kube_conf *conf;
-        const struct creds *creds;
-        unsigned connect_ms;
-        size_t max_response;
-        /* Handles from successful transfers, kept for reuse. Creating a handle costs more than sending a
-         * small request with it. */
-        CURL *idle[KUBE_TRANSPORT_IDLE_MAX];
-        size_t n_idle;
-        /* Incremented whenever the credentials change, because handles hold copies of the credentials. */
-        unsigned creds_gen;
-};
-/* Initializes a transport, which must outlive every transfer that uses it. Returns 0, -EINVAL with a message
- * in @e, or -ENOMEM. */
-int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
-        const struct kube_limits *limits, struct err *e) MUST_CHECK;
-void kube_transport_fini(struct kube_transport *t);
-/* Frees all cached handles but one; the others are only needed for concurrent requests. */
-void kube_transport_trim_idle(struct kube_transport *t);
-/* Ensures that no existing handle is reused. Call this when the credentials have changed. */
-void kube_transport_invalidate_handles(struct kube_transport *t);
 
 /* Sets up r->easy for sending and discards any earlier response. Returns 0 or -ENOMEM. */
 int kube_request_prepare(struct kube_request *r, struct kube_transport *t) MUST_CHECK;
