@@ -319,10 +319,11 @@ void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx)
 
 void events_defer(struct events *ev, unsigned ms)
 {
-        uint64_t now = now_ms(ev);
+        uint64_t now;
 
         if (ev->closing)
-                return;
+                return; /* The client may have been freed already. */
+        now = now_ms(ev);
         if (now > ev->paused_until_ms + 1000)
                 ev->defer_start_ms = now;
         if (now - ev->defer_start_ms < DEFER_MAX_MS)

@@ -729,6 +729,30 @@ START_TEST(close_at_any_time)
 }
 END_TEST
 
+static void defer_on_kube_closed(void *ctx)
+{
+        struct fixture *w = ctx;
+
+        w->n_kube_closed++;
+        ck_assert_uint_eq(w->n_closed, 0); /* The recorder is closing, but has not been freed yet. */
+        events_defer(w->ev, 100);
+        events_flush(w->ev);
+        events_record(w->ev, &service, EVENT_NORMAL, "Reason", "too late");
+}
+
+/* The client may be closed without waiting for the recorder, and can then be freed first. */
+START_TEST(closing_recorder_does_not_read_freed_client)
+{
+        struct fixture w = { .status = 0 };
+
+        fixture_open(&w, 201);
+        events_close(w.ev, on_closed, &w.n_closed);
+        kube_close(w.k, defer_on_kube_closed, &w);
+        fake_run_for(&w.loop, 100);
+        fixture_close(&w);
+}
+END_TEST
+
 START_TEST(any_allocation_may_fail)
 {
         struct fixture w = { .status = 0 };
@@ -794,6 +818,7 @@ int main(void)
         tcase_add_test(tc, flush_writes_pending_events);
         tcase_add_test(tc, events_lost_at_close_are_counted);
         tcase_add_test(tc, close_at_any_time);
+        tcase_add_test(tc, closing_recorder_does_not_read_freed_client);
         tcase_add_test(tc, any_allocation_may_fail);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
