@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the request queue, timeouts and liveness detection of kube.h.
  *
- * A request moves through the states waiting -> running -> ended, and each state has its own list. A request
+ * A request moves through the states waiting -> running -> ended, and is always in the list for its state. A request
  * can return to waiting once after a 401 (by way of the awaiting_token list), and once after the Service
  * refused the connection (see kube_set_fallback_servers()).
  *
@@ -51,14 +51,15 @@ struct kube {
         struct series *probe_failures, *connections;
         uint64_t connections_reported;
 
+        /* Each request is in the list for its state. Requests that max_in_flight does not limit (streams and the liveness probe) wait in waiting_streams. */
         struct kube_request_list waiting, waiting_streams, running, awaiting_token, ended;
         unsigned n_waiting; /* Length of the list `waiting`. */
         unsigned n_in_flight; /* Number of running requests, not counting streams and the liveness probe. */
-        uint64_t token_gen;
+        uint64_t token_gen; /* Incremented whenever a credential file has new content. */
 
         uv_timer_t dispatch_timer, timeout_timer;
-        uint64_t
-                last_activity_ms; /* Time of the last byte received, or of the first request after an idle period. */
+        /* Time of the last byte received, or of the first request after an idle period. */
+        uint64_t last_activity_ms;
         uint64_t probe_sent_ms; /* Time at which the last liveness probe was sent. */
         uint64_t grace_start_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
         /* The liveness probe, from its start until its on_done call; otherwise NULL. */
@@ -71,7 +72,8 @@ struct kube {
         uint16_t fallback_port;
         bool fallback_logged;
 
-        bool closing, handles_closing;
+        bool closing; /* kube_close() was called. */
+        bool handles_closing; /* All requests have completed, and the timers and child modules are closing. */
         unsigned n_open; /* Number of handles and child modules that have not finished closing. */
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -442,8 +444,8 @@ static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
         if (r->code < 0 && r->code != -ECANCELED && !r->headers_received && !r->cancelled)
                 k->reachable = false;
         if (r->code == 0 && r->status == 401 && !r->token_retried && creds_has_files(k->creds)) {
-                r->token_retried =
-                        true; /* The token file may have been replaced since the request was sent. */
+                /* The token file may have been replaced since the request was sent. */
+                r->token_retried = true;
                 set_state(r, KUBE_REQUEST_AWAITING_TOKEN);
                 if (r->token_gen == k->token_gen)
                         creds_refresh(k->creds, uv_now(k->loop), true);

@@ -30,18 +30,19 @@
 #define GROUP        "metallb.io"
 #define VERSION_NAME "v1beta1"
 #define RESOURCE     "configurationstates"
-#define OBSERVE_WRITE_TIMEOUT_MS \
-        10000 /* How long to wait for the watch to deliver this process's own write. */
+/* How long to wait for the watch to deliver this process's own write. */
+#define OBSERVE_WRITE_TIMEOUT_MS 10000
 /* Maximum size of the error text in bytes. A condition's message is limited to 32,768. */
 #define ERRORS_MAX   30000
 #define ERROR_PREFIX "configuration error: "
 
 enum confstate_phase {
-        PHASE_IDLE,
-        PHASE_WRITING,
+        PHASE_IDLE, /* The only phase in which reconcile() acts. */
+        PHASE_WRITING, /* A request is in flight. */
+        /* Waits for the watch to deliver the last write. Also used with a zero delay to defer reconcile(). */
         PHASE_AWAITING_WATCH,
-        PHASE_BACKOFF_FAILED,
-        PHASE_BACKOFF_REVERTED
+        PHASE_BACKOFF_FAILED, /* The last write failed. */
+        PHASE_BACKOFF_REVERTED /* The last write succeeded but had no effect. */
 };
 enum confstate_action { ACTION_NONE, ACTION_CREATE, ACTION_PATCH_METADATA, ACTION_PATCH_STATUS };
 

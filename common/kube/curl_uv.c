@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements curl_uv.h. curl uses two callbacks to say which sockets to watch and when to be woken up; this
+/* Implements curl_uv.h. curl uses two callbacks to request socket polls and a timeout; this
  * file serves them with one uv_poll_t per socket and one timer.
  *
  * Pitfalls:
@@ -33,8 +33,8 @@
 #define KEEPALIVE_COUNT      3
 #define USER_TIMEOUT_MS      10000
 
-#define BATCH_RESET_MS \
-        50 /* After this long without data, a burst is over and the next data is read immediately. */
+/* After this long without data, a burst is over and the next data is read immediately. */
+#define BATCH_RESET_MS 50
 
 struct curl_uv_socket {
         uv_poll_t poll; /* Must finish closing before the struct is freed. */
@@ -165,8 +165,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
                 flags |= CURL_CSELECT_IN;
         if (events & UV_WRITABLE)
                 flags |= CURL_CSELECT_OUT;
-        run_socket_action(
-                s->cu, s->fd, flags); /* May close @s, but @s is only freed in a later loop iteration. */
+        /* May close @s, but @s is only freed later, in libuv's close callback. */
+        run_socket_action(s->cu, s->fd, flags);
 }
 
 static void on_batch_timer(uv_timer_t *t)

@@ -70,8 +70,8 @@ struct event_entry {
         /* Leaky bucket that meters repeats: the time at which the bucket is empty again. Each write adds
          * REPEAT_MS. */
         uint64_t bucket_empty_ms;
-        uint64_t first_ns, last_ns;
-        unsigned count, count_written;
+        uint64_t first_ns, last_ns; /* Unix time of the first and of the most recent occurrence. */
+        unsigned count, count_written; /* Occurrences so far, and as of the start of the last write. */
         uint8_t state; /* An enum event_entry_state. */
         uint8_t type; /* An enum event_type. */
         uint8_t tries;

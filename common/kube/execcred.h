@@ -8,12 +8,8 @@
 #include "common/base/json.h"
 #include "common/kube/conf.h"
 
-enum execcred_interactive_mode {
-        /* Whether the plugin may prompt the user on stdin. */
-        EXECCRED_IF_AVAILABLE,
-        EXECCRED_NEVER,
-        EXECCRED_ALWAYS
-};
+/* Whether the plugin may prompt the user on stdin. */
+enum execcred_interactive_mode { EXECCRED_IF_AVAILABLE, EXECCRED_NEVER, EXECCRED_ALWAYS };
 
 struct execcred {
         const char *version; /* apiVersion of the request and the response. */

@@ -114,8 +114,8 @@ struct informer {
         unsigned n_reported_bad;
         struct informer_stats stats;
         struct informer_metrics metrics;
-        struct permission_state
-                permission; /* Denial history for list and watch; see conf.debounce_denials. */
+        /* Denial history for list and watch; see conf.debounce_denials. */
+        struct permission_state permission;
         bool synced, notified_failing;
         /* Severity of the last failure passed to on_state(): 2 for denied or missing, 1 for -EAGAIN,
          * otherwise 0. */
@@ -483,8 +483,8 @@ static void retry_after_failure(struct informer *inf, int code, const char *mess
         inf->stats.errors++;
         series_add(inf->metrics.errors, 1);
         retry_in(inf, backoff_next_after(&inf->backoff, &inf->rng, retry_after_s));
-        kube_wait_reachable(
-                inf->k, &inf->waiter); /* Has no effect while the server responds to other requests. */
+        /* Has no effect while the server responds to other requests. */
+        kube_wait_reachable(inf->k, &inf->waiter);
         if (message[0] == '\0')
                 message = err_name(code);
         if (inf->conf.debounce_denials)

@@ -83,13 +83,13 @@ struct kube_request {
         bool fallback_retried; /* Already resent once to a fallback address. */
         bool used_fallback; /* The last attempt was sent to kube_transport.fallback_addr. */
         bool headers_received; /* All headers of the final (not 1xx) response have arrived. */
-        bool too_big;
+        bool too_big; /* The body of a 2xx response exceeded max_response. */
         uint64_t token_gen; /* Generation of the token with which the request was sent. */
         uint64_t deadline_ms; /* Time at which the request times out; UINT64_MAX if never. */
         int abort_code; /* Non-zero value returned by on_data, or 0. */
         CURL *easy; /* The curl handle; set only while the request is running. */
         struct kube_transport *transport; /* The transport that `easy` belongs to. */
-        unsigned handle_gen; /* Value of kube_transport.creds_gen when `easy` was created. */
+        unsigned handle_gen; /* Value of kube_transport.creds_gen when the transfer was prepared. */
         struct curl_slist *headers, *connect_to;
         struct buf body; /* Response body. */
         int status;

@@ -22,8 +22,8 @@ struct permission_state { /* Denial history of one verb on one resource. Initial
         uint64_t denied_for_ms;
         /* Time of the last such denial; 0 if there was none or a later result was inconclusive. */
         uint64_t last_denied_ms;
-        uint64_t
-                all_denied_since_ms; /* Time since which all requests have been denied; 0 if that is not the case. */
+        /* Time since which all requests have been denied; 0 if that is not the case. */
+        uint64_t all_denied_since_ms;
         bool was_granted;
 };
 

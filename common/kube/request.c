@@ -240,8 +240,8 @@ static int error_from_curl(CURLcode code, CURL *easy)
         case CURLE_COULDNT_RESOLVE_HOST:
         case CURLE_COULDNT_RESOLVE_PROXY: return -EHOSTUNREACH;
         case CURLE_COULDNT_CONNECT:
-                (void)curl_easy_getinfo(
-                        easy, CURLINFO_OS_ERRNO, &os_errno); /* On failure, os_errno stays 0. */
+                /* On failure, os_errno stays 0. */
+                (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os_errno);
                 return os_errno > 0 && os_errno < 2000 ? -(int)os_errno : -ECONNREFUSED;
         case CURLE_GOT_NOTHING:
         case CURLE_SEND_ERROR:

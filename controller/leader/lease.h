@@ -34,7 +34,14 @@ enum lease_action {
         LEASE_UPDATE, /* PUT the result of lease_format_object(). */
 };
 
-enum lease_result { LEASE_DONE, LEASE_CONFLICT, LEASE_MISSING, LEASE_FAILED, LEASE_DENIED };
+/* The outcome of a request. The order matters: values below LEASE_FAILED prove that the request was authorized. */
+enum lease_result {
+        LEASE_DONE, /* 2xx. */
+        LEASE_CONFLICT, /* 409: the resourceVersion was stale, or the object to be created exists. */
+        LEASE_MISSING, /* 404. */
+        LEASE_FAILED, /* No response, or any other error. A write may still have been applied. */
+        LEASE_DENIED /* 403 or 422. */
+};
 
 struct lease_record { /* The contents of a Lease, like client-go's LeaderElectionRecord. */
         char holder[LEASE_IDENTITY_MAX]; /* holderIdentity; "" if the Lease is free. */

@@ -166,22 +166,22 @@ static void save_rv(struct leader_lock *l, const cJSON *confstate)
         (void)snprintf(l->rv, sizeof(l->rv), "%s", json_str_at(confstate, "metadata.resourceVersion", ""));
 }
 
+/* Falls back to the annotation lock, which must still be acquired, or else to leading without a lock. */
 static void lead_without_lease(struct leader_lock *l, bool use_annotation, uint64_t now_ms)
 {
         /* The Lease was requested a moment ago, so postpone the next attempt. */
         if (!l->uses_annotation && !l->lockless)
                 lease_schedule_read(&l->lease, now_ms + LEASE_RECHECK_MS);
         l->uses_annotation = use_annotation;
-        l->lockless |=
-                !use_annotation; /* Stays set until this or another process holds the annotation lock. */
+        /* Stays set until this or another process holds the annotation lock or the Lease. */
+        l->lockless |= !use_annotation;
 }
 
 static void observe_annotation(struct leader_lock *l, const cJSON *record, uint64_t now_ms)
 {
+        /* A record can vanish while its holder still leads, because the ConfigurationState is garbage-collected with the last Pod that owns it. */
         if (record || !l->annotation.exists)
                 lease_observe(&l->annotation, record, now_ms);
-        /* The record has vanished: the ConfigurationState is garbage-collected with the last Pod that owns
-         * it. */
         else
                 lease_observe_deleted(&l->annotation, now_ms);
         if (is_held_by_other(&l->annotation, now_ms))

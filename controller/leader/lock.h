@@ -14,7 +14,7 @@
  * - A process that acquires the Lease reads the annotation next, and leads once the annotation holds no valid
  *   record of another process. The annotation is then set to the Lease marker, which says that the Lease is
  *   the lock in use. This module writes the marker when it replaces a record; otherwise the controller does
- *   so through confstate_annotate().
+ *   so through confstate_annotate(), which uses no precondition.
  * - A process that is denied the Lease uses the annotation lock. It switches immediately if the annotation
  *   holds a record, because no process leads by the Lease in that case. It switches after a few seconds if
  *   there is neither a record nor the marker. If the marker is present, it switches only when the permission
@@ -26,9 +26,9 @@
 #include "controller/leader/lease.h"
 
 #define LEADER_LOCK_LEASE_NAME "metallb-controller"
-#define LEADER_LOCK_CONFSTATE_NAME \
-        "controller" /* Name of the ConfigurationState that carries the annotation. */
-#define LEADER_LOCK_ANNOTATION "metallb.io/leader"
+/* Name of the ConfigurationState that carries the annotation. */
+#define LEADER_LOCK_CONFSTATE_NAME "controller"
+#define LEADER_LOCK_ANNOTATION     "metallb.io/leader"
 /* Annotation value that says that the Lease is the lock in use. Any other value is a leader record: a Lease
  * spec in JSON. */
 #define LEADER_LOCK_LEASE_MARKER "leases/" LEADER_LOCK_LEASE_NAME
@@ -48,10 +48,10 @@ struct leader_lock_op {
 
 struct leader_lock { /* Callers may read the fields but must not change them. */
         struct lease lease, annotation;
-        struct permission_state lease_read_perm,
-                lease_write_perm; /* Denial history for reading and for writing the Lease. */
-        struct permission_state
-                *last_denied; /* Whichever of those two permissions was denied most recently. */
+        /* Denial history for reading and for writing the Lease. */
+        struct permission_state lease_read_perm, lease_write_perm;
+        /* Whichever of those two was denied most recently. Points into this struct, so do not copy the struct. */
+        struct permission_state *last_denied;
         struct permission_state confstate_perm;
         char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
         /* Resource to read next in order to diagnose a denial; LEADER_LOCK_ON_LEASE if there is none. */
@@ -62,7 +62,8 @@ struct leader_lock { /* Callers may read the fields but must not change them. */
         bool lockless; /* This process leads without a lock. */
         bool writes_marker; /* The write in flight sets the annotation to the Lease marker. */
         bool releasing;
-        bool release_conflicted; /* Releasing the annotation lock conflicted with another write and must be retried. */
+        /* Releasing the annotation lock conflicted with another write and must be retried. */
+        bool release_conflicted;
 };
 
 /* Returns the same codes as lease_init(). */
