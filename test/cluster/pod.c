@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The workload of the test cluster, as one static program that needs no libraries in its image:
+/* The workload of the test cluster. It is statically linked, so its image needs no libraries.
  *
- *   pod            process 1 of a node, or of a pod's sandbox: buries orphans, ends when it is told to
- *   pod PORT...    says the host's name over HTTP and UDP on these ports, IPv4 and IPv6
+ *   pod            Runs as process 1 of a node or of a Pod sandbox: reaps orphaned processes, and exits on
+ *                  SIGTERM or SIGINT.
+ *   pod PORT...    Replies with the host name over HTTP and UDP on each port, for IPv4 and IPv6. A UDP reply
+ *                  also echoes the received datagram.
  */
 #include <errno.h>
 #include <netinet/in.h>

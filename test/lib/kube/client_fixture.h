@@ -31,8 +31,8 @@ struct client_fixture {
         struct kube *k;
         struct request_result results[REQUESTS_MAX];
         unsigned n_closed;
-        struct fake_conn
-                *pending[REQUESTS_MAX]; /* Connections whose requests the handler has not answered yet. */
+        /* Connections whose requests the handler has not answered yet. */
+        struct fake_conn *pending[REQUESTS_MAX];
         unsigned n_pending, max_pending;
         struct buf log; /* One "GET /path\n" line per request. */
         struct buf last_headers, last_body;

@@ -17,9 +17,9 @@ enum fake_cluster_fault {
         FAKE_CLUSTER_NONE = 0,
         FAKE_CLUSTER_RESET = -1, /* Reset the connection without applying the request. */
         FAKE_CLUSTER_LOSE_RESPONSE = -2, /* Apply the request, then reset the connection. */
-        FAKE_CLUSTER_DELAY_RESPONSE =
-                -3, /* Apply the request now, but respond only at fake_cluster_release(). */
-        FAKE_CLUSTER_DELAY_REQUEST = -5, /* Apply the request and respond only at fake_cluster_release(). */
+        /* Apply the request now, but respond only at fake_cluster_release(). */
+        FAKE_CLUSTER_DELAY_RESPONSE = -3,
+        FAKE_CLUSTER_DELAY_REQUEST = -5, /* Neither apply nor respond until fake_cluster_release(). */
         FAKE_CLUSTER_WEBHOOK_403 = -4, /* 403 with the message of an admission webhook. */
         FAKE_CLUSTER_POLICY_403 = -6, /* 403 with the message of a ValidatingAdmissionPolicy. */
         /* 422 with the message of a ValidatingAdmissionPolicy that sets no reason. */
@@ -36,7 +36,7 @@ struct fake_cluster_request {
 };
 
 struct fake_cluster *fake_cluster_new(uv_loop_t *loop);
-/* @f must not be used after this call. The memory is freed once the loop has run. */
+/* Frees @f. Run the loop afterwards, so that the connections finish closing. */
 void fake_cluster_close(struct fake_cluster *f);
 const char *fake_cluster_url(const struct fake_cluster *f);
 

@@ -26,15 +26,15 @@ struct fake_request { /* All pointers are valid only during the handler call. */
 /* Called for each request. The handler may respond immediately, later or never. */
 typedef void (*fake_handler)(void *ctx, struct fake_conn *c, const struct fake_request *req);
 
-struct fake_http *fake_http_new(
-        uv_loop_t *loop, fake_handler handler, void *ctx); /* Aborts the test on failure. */
-void fake_http_close(
-        struct fake_http *f); /* Closes all connections. The memory is freed once the loop has run. */
+/* Aborts the test on failure. */
+struct fake_http *fake_http_new(uv_loop_t *loop, fake_handler handler, void *ctx);
+/* Closes all connections. The memory is freed once the loop has run. */
+void fake_http_close(struct fake_http *f);
 const char *fake_http_url(const struct fake_http *f); /* Returns "http://127.0.0.1:port". */
 unsigned fake_http_requests(const struct fake_http *f); /* Number of requests received so far. */
 unsigned fake_http_connections(const struct fake_http *f); /* Number of connections accepted so far. */
-unsigned fake_http_open_connections(
-        const struct fake_http *f); /* Number of connections that the client currently has open. */
+/* Number of connections that the client currently has open. */
+unsigned fake_http_open_connections(const struct fake_http *f);
 /* While @frozen is true, connections are accepted but nothing is read or answered, as if the server process
  * were stopped. */
 void fake_http_freeze(struct fake_http *f, bool frozen);
