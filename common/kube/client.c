@@ -212,11 +212,13 @@ static void enter_state(struct kube_request *r, enum kube_request_state state)
 {
         struct kube *k = r->k;
 
+        assert((state == KUBE_REQUEST_RUNNING) == (r->easy != NULL)); /* fail_request() relies on this. */
         r->state = state;
         TAILQ_INSERT_TAIL(list_for_state(k, r, state), r, link);
         if (is_concurrency_limited(r)) {
                 k->n_waiting += state == KUBE_REQUEST_WAITING;
                 k->n_in_flight += state == KUBE_REQUEST_RUNNING;
+                assert(k->n_in_flight <= k->limits.max_in_flight);
         }
         schedule_dispatch(k);
 }
@@ -227,6 +229,8 @@ static void leave_state(struct kube_request *r)
 
         TAILQ_REMOVE(list_for_state(k, r, r->state), r, link);
         if (is_concurrency_limited(r)) {
+                assert(r->state != KUBE_REQUEST_WAITING || k->n_waiting > 0);
+                assert(r->state != KUBE_REQUEST_RUNNING || k->n_in_flight > 0);
                 k->n_waiting -= r->state == KUBE_REQUEST_WAITING;
                 k->n_in_flight -= r->state == KUBE_REQUEST_RUNNING;
         }
@@ -234,6 +238,7 @@ static void leave_state(struct kube_request *r)
 
 static void set_state(struct kube_request *r, enum kube_request_state to)
 {
+        assert(r->state != KUBE_REQUEST_ENDED); /* on_done must run exactly once. */
         leave_state(r);
         enter_state(r, to);
 }
@@ -373,6 +378,7 @@ static void probe_start(struct kube *k)
                 .resource = "livez" };
         struct kube_request *r = kube_request_new(k, &call);
 
+        assert(!k->probe);
         k->probe_sent_ms = uv_now(k->loop);
         if (!r)
                 return; /* Try again after the next period of silence. */
@@ -497,6 +503,7 @@ static void on_child_closed(void *ctx)
         void (*closed)(void *) = k->closed;
         void *closed_ctx = k->closed_ctx;
 
+        assert(k->n_open > 0);
         if (--k->n_open > 0)
                 return;
         kube_transport_fini(&k->transport);
@@ -512,6 +519,8 @@ static void on_handle_closed(uv_handle_t *h)
 
 static void close_children(struct kube *k)
 {
+        /* Every request has completed. */
+        assert(TAILQ_EMPTY(&k->running) && k->n_waiting == 0 && k->n_in_flight == 0 && !k->probe);
         k->handles_closing = true;
         k->n_open = 4;
         uv_close((uv_handle_t *)&k->dispatch_timer, on_handle_closed);
@@ -711,6 +720,7 @@ int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call 
 {
         struct kube_request *r;
 
+        assert(!call->stream || call->on_data);
         if (k->closing)
                 return -ECANCELED;
         if (!call->stream && k->n_waiting >= k->limits.max_queued)

@@ -266,6 +266,7 @@ static void release_ref(struct confstate *c)
         void (*closed)(void *ctx) = c->closed;
         void *ctx = c->closed_ctx;
 
+        assert(c->n_open > 0);
         if (--c->n_open > 0 || !c->closing)
                 return;
         free(c->ns);
@@ -292,6 +293,7 @@ static void on_timer(uv_timer_t *t)
 
 static void wait_in_phase(struct confstate *c, enum confstate_phase phase, uint64_t ms)
 {
+        assert(!c->request); /* The timer leads to reconcile(), which may send the next request. */
         c->phase = phase;
         (void)uv_timer_start(&c->timer, on_timer, ms, 0); /* Cannot fail, because the callback is not NULL. */
 }
@@ -327,6 +329,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         struct confstate *c = ctx;
         int code = denied_classify_write(c->kube, &c->permissions[c->last_action], res);
 
+        assert(c->phase == PHASE_WRITING);
         c->request = NULL;
         if (!c->closing && code == 0) {
                 c->failure_logged = false;
@@ -360,6 +363,7 @@ static void send_write(
         };
         struct kube_call with_path = call;
 
+        assert(!c->request);
         kube_path(&path, GROUP, VERSION_NAME, c->ns, RESOURCE, name, sub);
         with_path.path = buf_str(&path);
         if (!buf_ok(body) || !buf_ok(&path) || kube_send(c->kube, &c->request, &with_path) < 0) {
@@ -565,6 +569,7 @@ void confstate_annotate(struct confstate *c, const char *key, const char *text)
         bool is_same = c->annotation && strcmp(c->annotation, text) == 0;
         char *copy = is_same ? NULL : strdup(text);
 
+        assert(!c->annotation_key || strcmp(c->annotation_key, key) == 0); /* Only one key is supported. */
         if (!copy)
                 /* The text is unchanged or memory ran out. In the latter case, a later call sets the
                  * annotation. */

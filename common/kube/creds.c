@@ -56,6 +56,7 @@ struct creds *creds_free(struct creds *c)
 {
         if (!c)
                 return NULL;
+        assert(!c->checking); /* The worker thread would still be using c->check. */
         for (int i = 0; i < CREDS_PARTS; i++) {
                 free(c->parts[i].path);
                 c->parts[i].text = wipe_and_free(c->parts[i].text);
@@ -184,6 +185,7 @@ static void check_start(struct creds *c)
 {
         struct creds_check *check = &c->check;
 
+        assert(!c->checking && !c->closing);
         for (int i = 0; i < CREDS_PARTS; i++) {
                 check->path[i] = c->parts[i].path;
                 check->stamp[i] = c->parts[i].stamp;

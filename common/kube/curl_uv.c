@@ -67,8 +67,10 @@ static void release_ref(struct curl_uv *cu)
         void (*closed)(void *) = cu->closed;
         void *ctx = cu->closed_ctx;
 
+        assert(cu->n_open > 0);
         if (--cu->n_open > 0)
                 return;
+        assert(cu->closing && !cu->socks);
         free(cu);
         closed(ctx);
 }
@@ -323,6 +325,7 @@ struct curl_uv *curl_uv_free(struct curl_uv *cu)
 {
         if (!cu)
                 return NULL;
+        assert(cu->n_open == 0); /* After curl_uv_start(), only curl_uv_close() may release @cu. */
         if (cu->multi)
                 (void)curl_multi_cleanup(cu->multi); /* Fails only for an invalid handle. */
         free(cu);
@@ -368,6 +371,7 @@ bool curl_uv_prepare(struct curl_uv *cu, CURL *easy)
 
 int curl_uv_add(struct curl_uv *cu, CURL *easy)
 {
+        assert(!cu->closing); /* A new multi handle would never be destroyed. */
         if (!cu->multi)
                 cu->multi = multi_new(cu);
         if (!cu->multi || curl_multi_add_handle(cu->multi, easy) != CURLM_OK)

@@ -74,6 +74,7 @@ static void release_ref(struct events *ev)
         void (*closed)(void *) = ev->closed;
         void *ctx = ev->closed_ctx;
 
+        assert(ev->n_open > 0);
         if (--ev->n_open > 0)
                 return;
         (void)events_free(ev);
@@ -153,6 +154,8 @@ static void finish_write(struct events *ev, struct event_entry *e, int code, uns
         if (outcome == EVENT_WRITTEN)
                 series_add(ev->counters.written, 1);
         if (code < 0 && outcome == EVENT_RETRY && !kube_reachable(ev->k)) {
+                /* events_close() cancels every write. Otherwise the client would keep a freed waiter. */
+                assert(!ev->closing);
                 ev->paused_until_ms = now_ms(ev) + OUTAGE_RETRY_MS;
                 kube_wait_reachable(ev->k, &ev->waiter);
         }
@@ -185,6 +188,7 @@ static int send_write(struct events *ev, struct events_write *w)
                 .verb = patch ? "patch" : "create",
                 .resource = "events" };
 
+        assert(!w->request);
         if (patch)
                 event_entry_name(e, &name);
         kube_path(&path, "", "v1", event_entry_ns(e), "events", buf_str(&name), NULL);

@@ -137,8 +137,10 @@ static void leave_list(struct event_correlator *c, struct event_entry *e)
                 TAILQ_REMOVE(&c->delayed, e, link);
         if (e->state == ENTRY_CACHED) {
                 TAILQ_REMOVE(&c->cached, e, link);
+                assert(c->n_cached > 0);
                 c->n_cached--;
         }
+        assert(c->n_pending > 0 || (e->state != ENTRY_NEW && e->state != ENTRY_DELAYED));
         c->n_pending -= e->state == ENTRY_NEW || e->state == ENTRY_DELAYED;
         e->state = ENTRY_IN_FLIGHT;
 }
@@ -218,6 +220,7 @@ static int make_room(struct event_correlator *c, uint64_t now_ms)
 {
         struct event_entry *e;
 
+        assert(c->n_cached + c->n_pending <= c->all.n); /* The remaining entries are in flight. */
         while ((e = TAILQ_FIRST(&c->cached)) &&
                 (now_ms - e->recorded_ms >= FORGET_MS || c->all.n >= EVENT_MAX_ENTRIES))
                 remove_entry(c, e);
@@ -230,6 +233,7 @@ static void schedule_entry(struct event_correlator *c, struct event_entry *e, ui
 {
         struct event_entry *at = TAILQ_LAST(&c->delayed, event_entry_list);
 
+        assert(e->state == ENTRY_IN_FLIGHT); /* The entry must not be in any list. */
         while (at && at->due_ms > due_ms)
                 at = TAILQ_PREV(at, event_entry_list, link);
         e->due_ms = due_ms;
@@ -378,6 +382,7 @@ struct event_entry *event_correlator_next(struct event_correlator *c, uint64_t n
         if (!e || event_correlator_deadline(c, now_ms) > now_ms)
                 return NULL;
         leave_list(c, e);
+        assert(c->tokens_ms >= TOKEN_MS); /* The deadline includes the wait for a token. */
         c->tokens_ms -= TOKEN_MS;
         e->count_written = e->count;
         return e;
@@ -400,6 +405,7 @@ static bool schedule_retry(
 bool event_correlator_done(struct event_correlator *c, struct event_entry *e, uint64_t now_ms,
         enum event_outcome outcome, unsigned retry_after_s)
 {
+        assert(e->state == ENTRY_IN_FLIGHT);
         switch (outcome) {
         case EVENT_WRITTEN:
                 e->exists = true;

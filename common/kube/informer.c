@@ -334,8 +334,10 @@ static void release_ref(struct informer *inf)
         void (*closed)(void *) = inf->closed;
         void *ctx = inf->closed_ctx;
 
+        assert(inf->n_open > 0);
         if (--inf->n_open > 0)
                 return;
+        assert(inf->closing && !inf->request);
         (void)store_free(inf->store);
         (void)stream_free(inf->stream);
         free(inf->continue_token);
@@ -399,6 +401,9 @@ static int send_request(struct informer *inf)
                 .resource = inf->conf.resource };
         int r;
 
+        assert(!inf->request && !inf->closing);
+        /* A watch without the list's resourceVersion would miss deletions. */
+        assert(!watch || (inf->rv[0] != '\0' && !inf->continue_token));
         inf->stream = stream_free(inf->stream);
         r = stream_new(&inf->stream, watch ? STREAM_WATCH : STREAM_LIST, inf->conf.max_object,
                 watch ? on_watch_item : on_list_item, inf);
@@ -441,6 +446,7 @@ static void run_watchdog(struct informer *inf)
 {
         uint64_t now = uv_now(kube_loop(inf->k)), due = watchdog_deadline(inf);
 
+        assert(inf->request); /* Without a request, the timer holds the retry delay. */
         if (now < due) {
                 if (due != UINT64_MAX)
                         /* Fails only if the timer is closing. */

@@ -76,6 +76,7 @@ static void on_child_closed(void *ctx)
         void (*closed)(void *ctx) = l->closed;
         void *closed_ctx = l->closed_ctx;
 
+        assert(l->n_open > 0);
         if (--l->n_open > 0)
                 return;
         free(l);

@@ -49,6 +49,7 @@ static void release_ref(struct ownpod *p)
         void (*closed)(void *ctx) = p->closed;
         void *ctx = p->closed_ctx;
 
+        assert(p->n_open > 0);
         if (--p->n_open > 0 || !p->closing)
                 return;
         ownpod_free(p);
@@ -110,6 +111,7 @@ static void send_get(struct ownpod *p)
                 .verb = "get",
                 .resource = "pods" };
 
+        assert(!p->request);
         if (kube_send(p->kube, &p->request, &call) < 0)
                 (void)uv_timer_start(&p->timer, on_timer, backoff_next(&p->backoff, &p->rng), 0);
         else

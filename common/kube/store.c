@@ -60,6 +60,7 @@ static struct store_slot *probe_slot(const struct store *s, const char *ns, cons
 
         if (s->n_slots == 0)
                 return NULL;
+        assert(s->n < s->n_slots); /* The search ends only if there is a free slot. */
         for (size_t at = hash & mask;; at = (at + 1) & mask) {
                 struct store_slot *e = &s->slots[at];
 
@@ -131,6 +132,7 @@ static struct object *remove_slot(struct store *s, struct store_slot *e)
         size_t mask = s->n_slots - 1, hole = (size_t)(e - s->slots);
         struct object *o = e->o;
 
+        assert(o && s->n > 0);
         for (size_t at = (hole + 1) & mask; s->slots[at].o; at = (at + 1) & mask) {
                 /* An entry may move into the hole only if the hole lies between the entry's home slot and its
                  * current slot. */

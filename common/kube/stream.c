@@ -109,6 +109,7 @@ static int value_append(struct stream *s, const char *bytes, size_t len)
 
         if (s->value.capture == CAPTURE_NONE)
                 return 0;
+        assert(b->len <= max);
         room = max - b->len;
         if (len > room) {
                 if (s->value.capture == CAPTURE_METADATA)
