@@ -62,6 +62,7 @@ static void free_if_closed(struct elector *el)
 
         if (!el->timer_closed || el->request)
                 return;
+        assert(el->closing);
         free(el->ns);
         free(el->identity);
         free(el);
@@ -198,6 +199,7 @@ static int send_op(struct elector *el, struct leader_lock_op op)
         struct kube_call call = { .on_done = on_done, .ctx = el, .resource = resources[op.target] };
         uv_timeval64_t wall = { 0 };
 
+        assert(!el->request && !el->closing);
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         build_path(el, op, &path);
         if (op.action == LEASE_READ) {

@@ -349,6 +349,8 @@ void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, st
 {
         CLEANUP(buf_fini) struct buf record = BUF_INIT;
 
+        assert(op.action == LEASE_CREATE || op.action == LEASE_UPDATE);
+        assert(op.target != LEADER_LOCK_ON_POOLS); /* Pools are only read. */
         if (op.target == LEADER_LOCK_ON_LEASE) {
                 lease_format_object(
                         &l->lease, out, ns, LEADER_LOCK_LEASE_NAME, now_ms, wall_us, l->releasing);
@@ -380,6 +382,7 @@ void leader_lock_handle_result(struct leader_lock *l, struct leader_lock_op op, 
 {
         bool is_pending_check = op.target == l->pending_check;
 
+        assert(op.action != LEASE_WAIT);
         if (is_pending_check)
                 l->pending_check = LEADER_LOCK_ON_LEASE;
         if (op.target == LEADER_LOCK_ON_LEASE)
