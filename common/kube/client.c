@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the request queue, timeouts and liveness detection of kube.h.
  *
- * A request moves through the states waiting -> running -> ended, and is always in the list for its state. A request
- * can return to waiting once after a 401 (by way of the awaiting_token list), and once after the Service
- * refused the connection (see kube_set_fallback_servers()).
+ * A request moves through the states waiting -> running -> ended, and is always in the list for its state. A
+ * request can return to waiting once after a 401 (by way of the awaiting_token list), and once after the
+ * Service refused the connection (see kube_set_fallback_servers()).
  *
  * kube_send() and kube_cancel() only move a request between lists and start the dispatch timer. All other
  * work happens later, in on_dispatch(), which is also the only caller of on_done. Callers may therefore send,
@@ -51,7 +51,8 @@ struct kube {
         struct series *probe_failures, *connections;
         uint64_t connections_reported;
 
-        /* Each request is in the list for its state. Requests that max_in_flight does not limit (streams and the liveness probe) wait in waiting_streams. */
+        /* Each request is in the list for its state. Requests that max_in_flight does not limit (streams and
+         * the liveness probe) wait in waiting_streams. */
         struct kube_request_list waiting, waiting_streams, running, awaiting_token, ended;
         unsigned n_waiting; /* Length of the list `waiting`. */
         unsigned n_in_flight; /* Number of running requests, not counting streams and the liveness probe. */
@@ -90,7 +91,8 @@ static void schedule_dispatch(struct kube *k)
                 (void)uv_timer_start(&k->dispatch_timer, on_dispatch, 0, 0);
 }
 
-/* Records that bytes have arrived from the server. @is_http_response is true if the bytes belong to an HTTP response. */
+/* Records that bytes have arrived from the server. @is_http_response is true if the bytes belong to an HTTP
+ * response. */
 static void kube_note_activity(struct kube *k, bool is_http_response)
 {
         k->last_activity_ms = uv_now(k->loop);

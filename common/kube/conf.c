@@ -55,7 +55,8 @@ int kube_conf_in_cluster(
                 return err_wrap(e, r, "service account token");
         OPENSSL_cleanse(token, strlen(token));
         r = file_read(&c.ns, ns_file, &stamp, NULL);
-        /* Only running out of memory is an error here, because a Pod can be given its namespace in other ways. */
+        /* Only running out of memory is an error here, because a Pod can be given its namespace in other
+         * ways. */
         if (r == -ENOMEM)
                 return r;
         *ret = c;

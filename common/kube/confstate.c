@@ -187,9 +187,9 @@ static bool status_matches(const struct confstate *c, const struct confstate_cac
                 strcmp(cond->message, c->message) == 0;
 }
 
-/* Appends the desired labels, annotation and owners. @cached is the existing object, or NULL if there is none yet.
- * Other owners are kept, because their Pods may still be running and would add themselves again. The garbage
- * collector removes owners that no longer exist. */
+/* Appends the desired labels, annotation and owners. @cached is the existing object, or NULL if there is none
+ * yet. Other owners are kept, because their Pods may still be running and would add themselves again. The
+ * garbage collector removes owners that no longer exist. */
 static void add_metadata(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
 {
         char node[LABEL_VALUE_MAX];

@@ -42,11 +42,12 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid);
 /* Sets the desired value of the annotation @key. Only one key is supported, and @key must be a static string.
  * @text is copied.
  *
- * The annotation is rewritten whenever it differs, without a resourceVersion precondition. Any value from another writer is therefore overwritten. */
+ * The annotation is rewritten whenever it differs, without a resourceVersion precondition. Any value from
+ * another writer is therefore overwritten. */
 void confstate_annotate(struct confstate *c, const char *key, const char *text);
 
-/* Sets the desired status. Until the first call, the status is left unchanged (but see skips_validation). Repeating a call with the same
- * values causes no write.
+/* Sets the desired status. Until the first call, the status is left unchanged (but see skips_validation).
+ * Repeating a call with the same values causes no write.
  *
  * For CONFSTATE_INVALID, @errors lists one error per line. The text is truncated to 30,000 bytes, prefixed
  * with "configuration error: ", and used as both errorSummary and the condition's message. CONFSTATE_UNKNOWN

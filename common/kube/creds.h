@@ -26,7 +26,8 @@ struct creds *creds_free(struct creds *c); /* Wipes and frees the credentials. A
 /* Wipes and frees the credentials. Asynchronous, because a worker thread may be reading the files. */
 void creds_close(struct creds *c, void (*closed)(void *ctx), void *ctx);
 
-/* Returns the content of @part, or NULL if that part is not configured. The string is borrowed and valid until the caller returns to the event loop. */
+/* Returns the content of @part, or NULL if that part is not configured. The string is borrowed and valid
+ * until the caller returns to the event loop. */
 const char *creds_text(const struct creds *c, enum creds_part part);
 bool creds_has_files(const struct creds *c);
 /* Checks the files for changes in the background. Without @urgent, a check starts only if @now_ms (loop time)

@@ -24,10 +24,13 @@ void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx);
 
 /* Writes all pending events as fast as the overall rate limit allows. Call this before shutting down. */
 void events_flush(struct events *ev);
-/* True if there is no point in delaying shutdown: either no event is pending or the API server is unreachable. Must not be called after events_close(). */
+/* True if there is no point in delaying shutdown: either no event is pending or the API server is
+ * unreachable. Must not be called after events_close(). */
 bool events_is_idle(const struct events *ev);
 
-/* Starts no event writes for the next @ms, to leave the API server to more urgent requests. After 30 s of continuous deferral, calls are ignored until writes have been allowed for one second, so that events do not starve. */
+/* Starts no event writes for the next @ms, to leave the API server to more urgent requests. After 30 s of
+ * continuous deferral, calls are ignored until writes have been allowed for one second, so that events do not
+ * starve. */
 void events_defer(struct events *ev, unsigned ms);
 
 /* Records an event on @object and copies all arguments. The caller gets no result: a failed write is retried

@@ -113,7 +113,8 @@ void kube_request_finish(struct kube_request *r, CURLcode code);
 void kube_request_fail(struct kube_request *r, int code, const char *message);
 struct kube_response kube_request_response(const struct kube_request *r);
 
-/* Process one header line, or one chunk of the body, of a running transfer. As in curl's own callbacks, any result other than @len aborts the transfer. */
+/* Process one header line, or one chunk of the body, of a running transfer. As in curl's own callbacks, any
+ * result other than @len aborts the transfer. */
 size_t kube_request_receive_header(struct kube_request *r, const char *bytes, size_t len);
 size_t kube_request_receive_body(struct kube_request *r, const char *bytes, size_t len);
 /* Returns the HTTP status that the transfer has received so far, or 0. */

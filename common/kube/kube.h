@@ -40,18 +40,20 @@ struct kube_limits { /* A field that is 0 takes the default shown in brackets. *
         size_t max_response; /* Maximum size in bytes of a response body that is not streamed [1 MiB]. */
 };
 
-/* Creates a client. Copies @conf and @limits; NULL for @limits selects all defaults. @reg is the registry for the API request metrics and may be
- * NULL. */
+/* Creates a client. Copies @conf and @limits; NULL for @limits selects all defaults. @reg is the registry for
+ * the API request metrics and may be NULL. */
 int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         const struct kube_limits *limits, struct metrics *reg, struct err *e) MUST_CHECK;
 /* Closes the client asynchronously. Every open request completes once with -ECANCELED, then @k is freed and
- * @closed is called once. First close every user of @k (informers, event recorders and so on); there is no need to wait for those closes to finish. */
+ * @closed is called once. First close every user of @k (informers, event recorders and so on); there is no
+ * need to wait for those closes to finish. */
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx);
 /* Frees the cached curl handles that are only needed for bursts of concurrent requests (up to 16 handles of
  * 40 KiB each). Call this every few seconds. */
 void kube_trim_idle_handles(struct kube *k);
 /* Enables or disables read batching, which is off by default. When enabled, watch events and responses that
- * arrive in quick succession may wait up to 40 ms so that they are read together, which uses less CPU. Must not be called after kube_close(). */
+ * arrive in quick succession may wait up to 40 ms so that they are read together, which uses less CPU. Must
+ * not be called after kube_close(). */
 void kube_set_read_batching(struct kube *k, bool enable);
 /* Sets the addresses of the API servers behind the Service default/kubernetes, for use as a fallback. Only
  * the first KUBE_FALLBACK_MAX addresses are kept. An empty list leaves the previous addresses in place.
@@ -66,7 +68,8 @@ void kube_set_fallback_servers(struct kube *k, const struct ip *ips, size_t n, u
 const char *kube_server(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
 struct metrics *kube_metrics(const struct kube *k); /* The registry passed to kube_new(); may be NULL. */
-/* True if the server is responding. Any HTTP response sets this, whatever its status; a request that fails without a response clears it. */
+/* True if the server is responding. Any HTTP response sets this, whatever its status; a request that fails
+ * without a response clears it. */
 bool kube_reachable(const struct kube *k);
 /* True if a list or watch that the server accepted is currently open. This proves that the server has loaded
  * at least one of the client's RBAC roles. */
@@ -137,7 +140,8 @@ struct kube_call { /* Describes a request. kube_send() copies the contents. */
 /* Queues a request. Returns 0, -ENOBUFS, -ENOMEM, or -ECANCELED if the client is closing. @ret may be NULL;
  * the handle in *ret is valid until on_done is called. */
 int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call *call) MUST_CHECK;
-/* Aborts a request whose on_done has not been called yet. on_done is still called, with -ECANCELED. A write that was already sent may still be applied by the server. */
+/* Aborts a request whose on_done has not been called yet. on_done is still called, with -ECANCELED. A write
+ * that was already sent may still be applied by the server. */
 void kube_cancel(struct kube_request *r);
 
 /* Content types for PATCH requests (Kubernetes API concepts, "Patches"). */

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One request: turns a kube_call into curl options, collects the response, and maps curl's result to an error code. client.c decides when a request starts and ends, and calls on_done. The only caller callback that this file invokes is on_data. */
+/* One request: turns a kube_call into curl options, collects the response, and maps curl's result to an error
+ * code. client.c decides when a request starts and ends, and calls on_done. The only caller callback that
+ * this file invokes is on_data. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Interprets responses for callers: maps an HTTP status to an error code, and an error code to a hint for the operator. */
+/* Interprets responses for callers: maps an HTTP status to an error code, and an error code to a hint for the
+ * operator. */
 #include <errno.h>
 
 #include "common/kube/internal.h"

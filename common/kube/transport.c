@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The connection settings that all requests of a client share (server URL, proxy, TLS), and the curl handles that are configured with them. */
+/* The connection settings that all requests of a client share (server URL, proxy, TLS), and the curl handles
+ * that are configured with them. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements elector.h with one request at a time. Each response is passed to the lock state machine
- * (lock.h), which determines the next request. The timer waits until that request is due or until the held lease expires. The timer does not run while a request is in flight, so an expiry during a request is reported to on_change only when that request ends. elector_may_write() is always up to date. */
+ * (lock.h), which determines the next request. The timer waits until that request is due or until the held
+ * lease expires. The timer does not run while a request is in flight, so an expiry during a request is
+ * reported to on_change only when that request ends. elector_may_write() is always up to date. */
 #include "controller/leader/elector.h"
 
 #include <errno.h>

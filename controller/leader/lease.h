@@ -34,7 +34,8 @@ enum lease_action {
         LEASE_UPDATE, /* PUT the result of lease_format_object(). */
 };
 
-/* The outcome of a request. The order matters: values below LEASE_FAILED prove that the request was authorized. */
+/* The outcome of a request. The order matters: values below LEASE_FAILED prove that the request was
+ * authorized. */
 enum lease_result {
         LEASE_DONE, /* 2xx. */
         LEASE_CONFLICT, /* 409: the resourceVersion was stale, or the object to be created exists. */

@@ -179,7 +179,8 @@ static void lead_without_lease(struct leader_lock *l, bool use_annotation, uint6
 
 static void observe_annotation(struct leader_lock *l, const cJSON *record, uint64_t now_ms)
 {
-        /* A record can vanish while its holder still leads, because the ConfigurationState is garbage-collected with the last Pod that owns it. */
+        /* A record can vanish while its holder still leads, because the ConfigurationState is
+         * garbage-collected with the last Pod that owns it. */
         if (record || !l->annotation.exists)
                 lease_observe(&l->annotation, record, now_ms);
         else

@@ -50,7 +50,8 @@ struct leader_lock { /* Callers may read the fields but must not change them. */
         struct lease lease, annotation;
         /* Denial history for reading and for writing the Lease. */
         struct permission_state lease_read_perm, lease_write_perm;
-        /* Whichever of those two was denied most recently. Points into this struct, so do not copy the struct. */
+        /* Whichever of those two was denied most recently. Points into this struct, so do not copy the
+         * struct. */
         struct permission_state *last_denied;
         struct permission_state confstate_perm;
         char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
