@@ -139,13 +139,13 @@ static bool check_webhooks(struct check_report *c)
                 if (!slash || (size_t)(slash - to) != strlen(s->ns) || strncmp(to, s->ns, strlen(s->ns)) != 0)
                         continue;
                 n++;
-                SNAPSHOT_FOREACH(e, s, SNAP_SLICE)
+                SNAPSHOT_FOREACH(e, s, SNAP_ENDPOINTSLICE)
                 usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
                         claim_has_usable_endpoint(endpointslice_of(e));
                 if (!snapshot_summary_of(o)->is_ok)
                         check_add_row(c, CHECK_FAIL, "webhook", "%s has no caBundle: pools cannot be changed",
                                 o->name);
-                else if (!usable && snapshot_knows(s, SNAP_SLICE))
+                else if (!usable && snapshot_knows(s, SNAP_ENDPOINTSLICE))
                         check_add_row(c, CHECK_FAIL, "webhook", "%s: no ready endpoint behind Service %s",
                                 o->name, to);
                 else

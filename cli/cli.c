@@ -25,8 +25,8 @@
 /* Longest error text that still fits into a message together with COMPLETENESS_SAVE_COMMAND. */
 #define ERROR_PREFIX_MAX 80
 #define KIND(k)          (1u << SNAP_##k)
-#define CONFIG_KINDS     (KIND(POOL) | KIND(AD) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
-#define CLUSTER_KINDS    (CONFIG_KINDS | KIND(SERVICE) | KIND(SLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
+#define CONFIG_KINDS     (KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
+#define CLUSTER_KINDS    (CONFIG_KINDS | KIND(SERVICE) | KIND(ENDPOINTSLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
 
 static const unsigned command_kinds[CLI_N_COMMANDS] = {
         [CLI_CMD_STATUS] = CLUSTER_KINDS,

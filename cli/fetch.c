@@ -215,12 +215,12 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
         kube_path(&b, t->group, t->version, ns, t->plural, NULL, NULL);
         if (kind == SNAP_SERVICE && ns)
                 add_query(&b, "fieldSelector=metadata.name%3D", f->conf->service_name);
-        if (kind == SNAP_SLICE || kind == SNAP_L2STATUS || kind == SNAP_EVENT)
+        if (kind == SNAP_ENDPOINTSLICE || kind == SNAP_L2STATUS || kind == SNAP_EVENT)
                 add_query(&b, "resourceVersion=0", "");
         if (kind == SNAP_EVENT)
                 add_query(&b, "fieldSelector=involvedObject.kind%3DService,involvedObject.name%3D",
                         f->conf->service_name);
-        if (kind == SNAP_SLICE && ns)
+        if (kind == SNAP_ENDPOINTSLICE && ns)
                 add_query(&b, "labelSelector=kubernetes.io%2Fservice-name%3D", f->conf->service_name);
         if (kind == SNAP_L2STATUS && f->conf->service_name) {
                 add_query(&b, "labelSelector=metallb.io%2Fservice-name%3D", f->conf->service_name);
@@ -505,7 +505,7 @@ static int round_lists(struct fetch_state *f)
         if (f->conf->service_preferred_ns && f->snap->lists[SNAP_SERVICE].n > 0)
                 f->service_ns = f->conf->service_preferred_ns;
         for (size_t k = 0; k < SNAP_KINDS && r == 0; k++) {
-                bool is_per_service = k == SNAP_EVENT || k == SNAP_SLICE || k == SNAP_SERVICE;
+                bool is_per_service = k == SNAP_EVENT || k == SNAP_ENDPOINTSLICE || k == SNAP_SERVICE;
                 const char *ns = snapshot_types[k].is_metallb && f->snap->ns[0] ? f->snap->ns
                         : is_per_service                                        ? f->service_ns
                         : k == SNAP_CONFIGMAP                                   ? "kube-system"
@@ -530,7 +530,7 @@ static int round_other_services(struct fetch_state *f)
 
 static int round_pods_and_endpoints(struct fetch_state *f)
 {
-        int r = target_shares_ip(f) ? request_list(f, SNAP_SLICE, NULL, false) : 0;
+        int r = target_shares_ip(f) ? request_list(f, SNAP_ENDPOINTSLICE, NULL, false) : 0;
 
         if (f->snap->ns[0] == '\0')
                 namespace_set(f->snap, namespace_detect(f->snap));
@@ -586,7 +586,7 @@ static void on_timeout(uv_timer_t *t)
  * then prints the conditions that the controller wrote on the Service. */
 static bool use_conditions_only(const struct snapshot *s, const struct fetch_conf *conf)
 {
-        static const enum snapshot_kind needed[] = { SNAP_POOL, SNAP_AD, SNAP_NODE };
+        static const enum snapshot_kind needed[] = { SNAP_POOL, SNAP_L2ADV, SNAP_NODE };
         bool any = false;
 
         for (size_t i = 0; i < ARRAY_LEN(needed); i++)
@@ -599,7 +599,7 @@ static bool use_conditions_only(const struct snapshot *s, const struct fetch_con
 static int check_required_lists(
         const struct snapshot *s, unsigned kinds, bool allow_not_installed, struct err *e)
 {
-        static const enum snapshot_kind required[] = { SNAP_POOL, SNAP_AD, SNAP_SERVICE, SNAP_NODE };
+        static const enum snapshot_kind required[] = { SNAP_POOL, SNAP_L2ADV, SNAP_SERVICE, SNAP_NODE };
 
         for (size_t i = 0; i < ARRAY_LEN(required); i++) {
                 const struct snapshot_list *l = &s->lists[required[i]];

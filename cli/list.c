@@ -28,7 +28,7 @@ static const char *format_l2advs(struct model *m, const struct object *pool)
 {
         const char *t = "";
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         if (l2adv_selects_pool(l2adv_of(o), pool))
                 t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name,
                         l2adv_of(o)->error ? "(invalid)" : "");
@@ -242,7 +242,7 @@ const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, uns
                         a, "not allowed to read %s: what they would tell is missing here", plural);
         if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
                 return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
-        if (i == SNAP_SLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_SLICE))
+        if (i == SNAP_ENDPOINTSLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_ENDPOINTSLICE))
                 return "the files hold no EndpointSlice: every Service is taken to have endpoints on every node";
         if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) &&
                 any_service_has_ip(s))

@@ -208,8 +208,9 @@ void plan_apply_warn(
         struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
 {
         const struct snapshot_list *l = proposed->lists;
-        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v,
-                l[SNAP_AD].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE), speakers };
+        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_L2ADV].v,
+                l[SNAP_L2ADV].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE),
+                speakers };
         struct diagnose_l2adv_result v;
 
         SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
@@ -220,9 +221,9 @@ void plan_apply_warn(
                 if (!v.ok)
                         plan_apply_add_note(apply, "IPAddressPool %s: %s", o->name, v.message);
         }
-        SNAPSHOT_FOREACH(o, proposed, SNAP_AD)
+        SNAPSHOT_FOREACH(o, proposed, SNAP_L2ADV)
         {
-                if (!plan_apply_files_contain(apply, SNAP_AD, o->name))
+                if (!plan_apply_files_contain(apply, SNAP_L2ADV, o->name))
                         continue;
                 diagnose_l2adv(&v, &input, l2adv_of(o));
                 if (!v.ok)
@@ -238,15 +239,15 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
 
         apply->next_note = &apply->notes;
         for (size_t k = 0; k < SNAP_KINDS; k++)
-                n_other += k == SNAP_POOL || k == SNAP_AD ? 0 : l[k].n;
+                n_other += k == SNAP_POOL || k == SNAP_L2ADV ? 0 : l[k].n;
         if (apply->files->n_undecodable > 0)
                 return err_set(
                         e, -EINVAL, "%zu objects in the files have no name", apply->files->n_undecodable);
-        if (l[SNAP_POOL].n + l[SNAP_AD].n == 0)
+        if (l[SNAP_POOL].n + l[SNAP_L2ADV].n == 0)
                 return err_set(e, -EINVAL, "no IPAddressPool and no L2Advertisement in the files");
         r = apply_kind(apply, &proposed->lists[SNAP_POOL], SNAP_POOL, e);
         if (r == 0)
-                r = apply_kind(apply, &proposed->lists[SNAP_AD], SNAP_AD, e);
+                r = apply_kind(apply, &proposed->lists[SNAP_L2ADV], SNAP_L2ADV, e);
         if (r == 0 && n_other > 0)
                 plan_apply_add_note(apply, "%zu object%s of other kinds in the files: left out here", n_other,
                         n_other == 1 ? "" : "s");

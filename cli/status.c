@@ -107,7 +107,7 @@ static void diagnose_pools(struct cli_status *s)
                                         info.counts.assigned[0] + info.counts.assigned[1],
                                         info.counts.capacity[0] + info.counts.capacity[1]));
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         {
                 struct diagnose_l2adv_result *result = arena_calloc(m->arena, 1, sizeof(*result));
 
@@ -163,14 +163,14 @@ static int diagnose_all(struct cli_status *s)
         size_t n = HASH_COUNT(s->model->services);
         int r;
 
-        s->problems_cap =
-                n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
+        s->problems_cap = n + 2 * l[SNAP_POOL].n + l[SNAP_L2ADV].n + l[SNAP_CONFSTATE].n +
+                s->model->tables->n_nodes + 2;
         s->results = arena_calloc(s->model->arena, n + 1, sizeof(*s->results));
         s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
         if (!arena_ok(s->model->arena))
                 return -ENOMEM;
-        s->l2adv_input = (struct diagnose_l2adv_input){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v,
-                l[SNAP_AD].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->snap, SNAP_NODE),
+        s->l2adv_input = (struct diagnose_l2adv_input){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_L2ADV].v,
+                l[SNAP_L2ADV].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->snap, SNAP_NODE),
                 &s->speakers };
         r = announced_collect_speakers_from_model(&s->speakers, s->model);
         if (r == 0)
@@ -308,7 +308,8 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
 
 static bool is_empty(const struct cli_status *s)
 {
-        return s->model->snap->lists[SNAP_POOL].n == 0 && s->model->snap->lists[SNAP_AD].n == 0 && s->n == 0;
+        return s->model->snap->lists[SNAP_POOL].n == 0 && s->model->snap->lists[SNAP_L2ADV].n == 0 &&
+                s->n == 0;
 }
 
 static int print_all(struct cli_output *out, struct cli_status *s, struct err *e)

@@ -308,7 +308,7 @@ static int print_diagnosis(struct cli_output *out, struct model *m, const struct
                 return 0;
         buf_addc(out->buf, '\n');
         print_address(out, result, &q);
-        if (snapshot_knows(m->snap, SNAP_SLICE))
+        if (snapshot_knows(m->snap, SNAP_ENDPOINTSLICE))
                 print_endpoints(out, result);
         if (q.error == REQUEST_OK)
                 r = print_pools(out, m, result, &q);

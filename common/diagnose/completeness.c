@@ -24,7 +24,7 @@ bool completeness_list_is_intact(const cJSON *tree)
 
 bool completeness_files_lack(const struct snapshot *s, enum snapshot_kind kind)
 {
-        bool only_misplaced = (kind == SNAP_POOL || kind == SNAP_AD) && namespace_only_misplaced(s, kind);
+        bool only_misplaced = (kind == SNAP_POOL || kind == SNAP_L2ADV) && namespace_only_misplaced(s, kind);
 
         return s->from_files && s->lists[kind].n == 0 && !only_misplaced;
 }

@@ -52,10 +52,10 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         a->snap.lb_class = l->lb_class;
         a->snap.now_s = l->now_s;
         borrow_list(a, SNAP_SERVICE, &l->services);
-        borrow_list(a, SNAP_SLICE, &l->endpointslices);
+        borrow_list(a, SNAP_ENDPOINTSLICE, &l->endpointslices);
         borrow_list(a, SNAP_NODE, &l->nodes);
         borrow_list(a, SNAP_POOL, &l->pools);
-        borrow_list(a, SNAP_AD, &l->l2advs);
+        borrow_list(a, SNAP_L2ADV, &l->l2advs);
         borrow_list(a, SNAP_CONFSTATE, &l->states);
         borrow_list(a, SNAP_POD, &l->pods);
         /* Marking the list as partial prevents a simulated IP allocation. */

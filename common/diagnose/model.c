@@ -352,7 +352,7 @@ static int add_services(struct model *m)
                 if (add_claims(m, s) < 0)
                         return -ENOMEM;
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_SLICE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_ENDPOINTSLICE)
         {
                 struct model_endpoints *e;
 
@@ -391,7 +391,7 @@ static int build(struct model *m)
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
         if (cluster_update_pool(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         if (cluster_update_l2adv(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
         r = cluster_build(m->cluster);
@@ -455,7 +455,7 @@ static int fill_claims(struct model *m, const struct model_address *address, con
                         return -ENOMEM;
                 claim_fill(&claims[n], c->service->object, c->service->any_endpoint, pool, l2advs, local);
                 /* If EndpointSlices are unknown, assume that every node has an endpoint. */
-                if (!snapshot_knows(m->snap, SNAP_SLICE)) {
+                if (!snapshot_knows(m->snap, SNAP_ENDPOINTSLICE)) {
                         claims[n].any_endpoint = true;
                         memset(local, 0xff, ELECT_BITMAP_WORDS(m->tables->n_nodes) * sizeof(*local));
                 }

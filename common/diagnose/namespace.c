@@ -47,7 +47,7 @@ static const char *most_common_namespace(const struct snapshot *s, enum snapshot
 const char *namespace_detect(const struct snapshot *s)
 {
         static const enum snapshot_kind kinds[] = { SNAP_CONFSTATE, SNAP_POD, SNAP_L2STATUS, SNAP_POOL,
-                SNAP_AD };
+                SNAP_L2ADV };
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
                 const char *ns = most_common_namespace(s, kinds[i]);
@@ -85,7 +85,7 @@ int namespace_filter(struct snapshot *s)
 
                         if (should_keep(s, k, o))
                                 l->v[n++] = o;
-                        else if (k == SNAP_POOL || k == SNAP_AD)
+                        else if (k == SNAP_POOL || k == SNAP_L2ADV)
                                 r = MIN(snapshot_add_misplaced(s, k, o), r);
                         else
                                 (void)object_free(o);
@@ -101,14 +101,14 @@ int namespace_filter(struct snapshot *s)
 
 const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind)
 {
-        const struct snapshot_list *l = &s->misplaced[kind == SNAP_AD];
+        const struct snapshot_list *l = &s->misplaced[kind == SNAP_L2ADV];
 
         return s->lists[kind].n == 0 && l->n > 0 ? l->v[0] : NULL;
 }
 
 bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)
 {
-        const struct snapshot_list *l = &s->misplaced[kind == SNAP_AD];
+        const struct snapshot_list *l = &s->misplaced[kind == SNAP_L2ADV];
 
         for (size_t i = 0; i < l->n; i++)
                 if (strcmp(l->v[i]->ns, o->ns) == 0 && strcmp(l->v[i]->name, o->name) == 0)

@@ -19,7 +19,7 @@ void namespace_set(struct snapshot *s, const char *ns);
 /* Removes the metallb.io objects and Pods that are outside s->ns. Removed pools and L2Advertisements are
  * moved to s->misplaced. Returns 0 or -ENOMEM. */
 int namespace_filter(struct snapshot *s) MUST_CHECK;
-/* If objects of @kind (SNAP_POOL or SNAP_AD) exist only in other namespaces, returns one of them. Otherwise
+/* If objects of @kind (SNAP_POOL or SNAP_L2ADV) exist only in other namespaces, returns one of them. Otherwise
  * returns NULL. */
 const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind);
 /* Returns true if namespace_filter() removed an object of @kind with the namespace and name of @o. */

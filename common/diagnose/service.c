@@ -315,7 +315,7 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
  * there is none. */
 static const char *describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         {
                 const struct l2adv *l = l2adv_of(o);
 
@@ -348,7 +348,7 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
         struct diagnose_name_list other = { .model = ctx->model };
         const char *name = (*pool->object)->name;
 
-        if (completeness_files_lack(ctx->model->snap, SNAP_AD))
+        if (completeness_files_lack(ctx->model->snap, SNAP_L2ADV))
                 return "the files hold no L2Advertisement";
         for (size_t i = 0; i < pool->n_l2advs; i++)
                 add_name(&other, (*pool->l2advs[i]->object)->name);
@@ -357,7 +357,8 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
                         "no L2Advertisement for pool \"%s\" takes this Service: serviceSelectors of %s do not match%s",
                         name, names_text(&other), describe_invalid_l2adv(ctx->model, pool));
         return arena_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
-                diagnose_describe_misplaced(ctx->model, SNAP_AD), describe_invalid_l2adv(ctx->model, pool));
+                diagnose_describe_misplaced(ctx->model, SNAP_L2ADV),
+                describe_invalid_l2adv(ctx->model, pool));
 }
 
 static const char *describe_not_announced(

@@ -157,12 +157,12 @@ static int decode_workload(struct object **ret, const cJSON *json)
 
 const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_SERVICE] = { "Service", "services", "", "v1", service_decode, false },
-        [SNAP_SLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1", endpointslice_decode,
-                false },
+        [SNAP_ENDPOINTSLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1",
+                endpointslice_decode, false },
         [SNAP_NODE] = { "Node", "nodes", "", "v1", node_decode, false },
         [SNAP_NAMESPACE] = { "Namespace", "namespaces", "", "v1", metadata_decode, false },
         [SNAP_POOL] = { "IPAddressPool", "ipaddresspools", "metallb.io", "v1beta1", pool_decode, true },
-        [SNAP_AD] = { "L2Advertisement", "l2advertisements", "metallb.io", "v1beta1", l2adv_decode, true },
+        [SNAP_L2ADV] = { "L2Advertisement", "l2advertisements", "metallb.io", "v1beta1", l2adv_decode, true },
         [SNAP_L2STATUS] = { "ServiceL2Status", "servicel2statuses", "metallb.io", "v1beta1", l2status_decode,
                 true },
         [SNAP_CONFSTATE] = { "ConfigurationState", "configurationstates", "metallb.io", "v1beta1",
@@ -220,7 +220,7 @@ int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 
 int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 {
-        return list_add(&s->misplaced[kind == SNAP_AD], o);
+        return list_add(&s->misplaced[kind == SNAP_L2ADV], o);
 }
 
 static int add_one(struct snapshot *s, enum snapshot_kind kind, const cJSON *json)

@@ -6,15 +6,14 @@
  * A snapshot is filled from the API server or from files, and is the only input of all diagnostics. */
 #include "common/api/object.h"
 
-/* The lists of a snapshot. SNAP_SLICE is EndpointSlice, SNAP_AD is L2Advertisement, SNAP_L2STATUS is
- * ServiceL2Status and SNAP_CONFSTATE is ConfigurationState. */
+/* The lists of a snapshot. SNAP_L2STATUS is ServiceL2Status and SNAP_CONFSTATE is ConfigurationState. */
 enum snapshot_kind {
         SNAP_SERVICE,
-        SNAP_SLICE,
+        SNAP_ENDPOINTSLICE,
         SNAP_NODE,
         SNAP_NAMESPACE,
         SNAP_POOL,
-        SNAP_AD,
+        SNAP_L2ADV,
         SNAP_L2STATUS,
         SNAP_CONFSTATE,
         SNAP_POD, /* Pods in the install namespace. */
@@ -84,7 +83,7 @@ void snapshot_fini(struct snapshot *s);
 
 /* Adds @o to the list of @kind. Takes ownership of @o even on failure. Returns 0 or -ENOMEM. */
 int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
-/* Like snapshot_add(), for an object outside the install namespace. @kind must be SNAP_POOL or SNAP_AD. */
+/* Like snapshot_add(), for an object outside the install namespace. @kind must be SNAP_POOL or SNAP_L2ADV. */
 int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
 /* Adds the content of a file: one object, or Lists nested to any depth. Each object goes into the list for
  * its "kind" field, and that list becomes SNAP_KNOWN. Unusable objects are skipped and counted. Returns 0 or

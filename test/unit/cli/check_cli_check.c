@@ -222,7 +222,7 @@ START_TEST(check_runs_before_installation)
                                    "data: {ClusterConfiguration: 'networking: {podSubnet: 10.244.0.0/16}'}\n"
                                    "---\napiVersion: networking.k8s.io/v1\nkind: ServiceCIDR\n" META(
                                            "kubernetes") "spec: {cidrs: [10.96.0.0/12]}\n");
-        s.lists[SNAP_POOL].state = s.lists[SNAP_AD].state = SNAP_NOT_SERVED;
+        s.lists[SNAP_POOL].state = s.lists[SNAP_L2ADV].state = SNAP_NOT_SERVED;
         ck_assert_int_eq(snapshot_seal(&s), 0);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;

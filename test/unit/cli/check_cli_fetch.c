@@ -146,7 +146,7 @@ static pid_t start_server(const char *objects, const char *denied, char url[stat
 /* ---- Fetching ---- */
 
 #define KINDS \
-        (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_AD | 1u << SNAP_L2STATUS | \
+        (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_L2ADV | 1u << SNAP_L2STATUS | \
                 1u << SNAP_NAMESPACE | 1u << SNAP_POD | 1u << SNAP_WORKLOAD)
 
 static void fetch_snapshot(
