@@ -57,7 +57,7 @@ struct fetch_state {
         struct fetch_list lists[SNAP_KINDS + 1];
         const char *service_ns; /* Namespace of the target Service. */
         struct fetch_access_review reviews[CHECK_RBAC_N_RULES][VERBS_MAX];
-        size_t n_open;
+        size_t n_in_flight;
         size_t next_round; /* Index of the next round to start. */
         int result; /* The first error that ended the fetch, or 0. */
         bool closing;
@@ -134,7 +134,7 @@ static void on_list(void *ctx, const struct kube_response *res)
         struct snapshot_list *l = &f->snap->lists[list->kind];
         int r = kube_response_code(res);
 
-        f->n_open--;
+        f->n_in_flight--;
         if (r == 0)
                 r = stream_end(list->stream);
         list->stream = stream_free(list->stream);
@@ -182,7 +182,7 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list)
         if (r < 0)
                 list->stream = stream_free(list->stream);
         else
-                f->n_open++;
+                f->n_in_flight++;
         return r;
 }
 
@@ -249,7 +249,7 @@ static void on_review(void *ctx, const struct kube_response *res)
         struct fetch_access_review *v = ctx;
         struct fetch_state *f = v->fetch;
 
-        f->n_open--;
+        f->n_in_flight--;
         if (f->closing)
                 return;
         if (kube_response_code(res) == 0 && json_parse(&json, res->body, res->len) == 0) {
@@ -330,7 +330,7 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
         call.body = b.p;
         call.body_len = b.len;
         r = kube_send(f->kube, NULL, &call);
-        f->n_open += r == 0;
+        f->n_in_flight += r == 0;
         return r;
 }
 
@@ -340,7 +340,7 @@ static void on_dry_run(void *ctx, const struct kube_response *res)
 {
         struct fetch_state *f = ctx;
 
-        f->n_open--;
+        f->n_in_flight--;
         if (f->closing)
                 return;
         f->conf->probes->dry_run_status = res->status;
@@ -371,7 +371,7 @@ static int dry_run_invalid_pool(struct fetch_state *f)
         call.body = buf_str(&body);
         call.body_len = body.len;
         r = kube_send(f->kube, NULL, &call);
-        f->n_open += r == 0;
+        f->n_in_flight += r == 0;
         return r;
 }
 
@@ -427,7 +427,7 @@ static void on_service(void *ctx, const struct kube_response *res)
         struct object *o;
         int r = kube_response_code(res);
 
-        f->n_open--;
+        f->n_in_flight--;
         if (f->closing)
                 return;
         if (r == 0)
@@ -461,7 +461,7 @@ static int request_service(struct fetch_state *f, const struct object *o)
                 return -ENOMEM;
         call.path = buf_str(&b);
         r = kube_send(f->kube, NULL, &call);
-        f->n_open += r == 0;
+        f->n_in_flight += r == 0;
         return r;
 }
 
@@ -567,9 +567,9 @@ static void advance(struct fetch_state *f)
                 round_other_services, round_pods_and_endpoints, round_status_managers, round_probes };
         int r = 0;
 
-        while (r == 0 && f->n_open == 0 && f->next_round < ARRAY_LEN(rounds) && !f->closing)
+        while (r == 0 && f->n_in_flight == 0 && f->next_round < ARRAY_LEN(rounds) && !f->closing)
                 r = rounds[f->next_round++](f);
-        if (!f->closing && (r < 0 || f->n_open == 0))
+        if (!f->closing && (r < 0 || f->n_in_flight == 0))
                 finish(f, r);
 }
 

@@ -58,15 +58,15 @@ struct cli_plan {
 static void read_allocation(
         struct cli_plan *c, struct cli_plan_allocation *ret, const struct model_service *s)
 {
-        struct ipam_assignment h;
+        struct ipam_assignment assignment;
 
         *ret = (struct cli_plan_allocation){ .n = 0 };
-        if (!ipam_get_assignment(c->old_model.ipam, s->key, &h))
+        if (!ipam_get_assignment(c->old_model.ipam, s->key, &assignment))
                 return;
-        ret->n = h.n;
-        for (size_t i = 0; i < h.n; i++) {
-                ret->ips[i] = h.ips[i];
-                ret->pools[i] = arena_dup(c->arena, h.pools[i]);
+        ret->n = assignment.n;
+        for (size_t i = 0; i < assignment.n; i++) {
+                ret->ips[i] = assignment.ips[i];
+                ret->pools[i] = arena_dup(c->arena, assignment.pools[i]);
         }
 }
 

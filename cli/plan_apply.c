@@ -161,9 +161,9 @@ static int apply_one(
 
 static int by_name(const void *a, const void *b)
 {
-        const struct object *apply = *(const struct object *const *)a, *y = *(const struct object *const *)b;
+        const struct object *x = *(const struct object *const *)a, *y = *(const struct object *const *)b;
 
-        return strcmp(apply->name, y->name);
+        return strcmp(x->name, y->name);
 }
 
 static void prune_list(struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind)
@@ -211,23 +211,23 @@ void plan_apply_warn(
         const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_L2ADV].v,
                 l[SNAP_L2ADV].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE),
                 speakers };
-        struct diagnose_l2adv_result v;
+        struct diagnose_l2adv_result result;
 
         SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
         {
                 if (!plan_apply_files_contain(apply, SNAP_POOL, o->name))
                         continue;
-                diagnose_l2adv_pool(&v, &input, pool_of(o));
-                if (!v.ok)
-                        plan_apply_add_note(apply, "IPAddressPool %s: %s", o->name, v.message);
+                diagnose_l2adv_pool(&result, &input, pool_of(o));
+                if (!result.ok)
+                        plan_apply_add_note(apply, "IPAddressPool %s: %s", o->name, result.message);
         }
         SNAPSHOT_FOREACH(o, proposed, SNAP_L2ADV)
         {
                 if (!plan_apply_files_contain(apply, SNAP_L2ADV, o->name))
                         continue;
-                diagnose_l2adv(&v, &input, l2adv_of(o));
-                if (!v.ok)
-                        plan_apply_add_note(apply, "L2Advertisement %s: %s", o->name, v.message);
+                diagnose_l2adv(&result, &input, l2adv_of(o));
+                if (!result.ok)
+                        plan_apply_add_note(apply, "L2Advertisement %s: %s", o->name, result.message);
         }
 }
 

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define GROUP             "metallb.io/"
-#define PATH_MAX          160
+#define FIELD_PATH_MAX    160
 #define TYPO_LEN_MAX      40 /* Longest name for which a correction is suggested. */
 #define TYPO_DISTANCE_MAX 2 /* Largest edit distance at which a correction is suggested. */
 
@@ -135,12 +135,12 @@ struct schema_suggestion {
         size_t distance;
 };
 
-static void consider_suggestion(struct schema_suggestion *g, const char *word, const char *candidate)
+static void consider_suggestion(struct schema_suggestion *suggestion, const char *word, const char *candidate)
 {
         size_t d = edit_distance(word, candidate);
 
-        if (d <= TYPO_DISTANCE_MAX && (!g->word || d < g->distance))
-                *g = (struct schema_suggestion){ candidate, d };
+        if (d <= TYPO_DISTANCE_MAX && (!suggestion->word || d < suggestion->distance))
+                *suggestion = (struct schema_suggestion){ candidate, d };
 }
 
 /* ---- Validating fields ---- */
@@ -148,7 +148,7 @@ static void consider_suggestion(struct schema_suggestion *g, const char *word, c
 struct schema_validator {
         struct err *e;
         const char *kind, *name;
-        char path[PATH_MAX]; /* Path of the field that is being validated. */
+        char path[FIELD_PATH_MAX]; /* Path of the field that is being validated. */
 };
 
 static int PRINTF_LIKE(2, 3) reject(const struct schema_validator *c, const char *fmt, ...)
@@ -263,17 +263,17 @@ static int check_field(struct schema_validator *c, const cJSON *json, const stru
 
 static int check_known(struct schema_validator *c, const cJSON *member, const struct schema_field *fields)
 {
-        struct schema_suggestion g = { NULL, 0 };
+        struct schema_suggestion suggestion = { NULL, 0 };
 
         for (; fields->name; fields++) {
                 if (strcmp(fields->name, member->string) == 0)
                         return 0;
-                consider_suggestion(&g, member->string, fields->name);
+                consider_suggestion(&suggestion, member->string, fields->name);
         }
         (void)push_path(
                 c, member->string); /* Validation ends here, so the path does not need to be restored. */
-        return reject(c, "unknown field %s%s%s%s", c->path, g.word ? " (" : "", g.word ? g.word : "",
-                g.word ? "?)" : "");
+        return reject(c, "unknown field %s%s%s%s", c->path, suggestion.word ? " (" : "",
+                suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }
 
 static int check_object(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
@@ -311,14 +311,14 @@ static int check_one(const cJSON *json, struct err *e)
 {
         const char *version = json_str_at(json, "apiVersion", ""), *kind = json_str_at(json, "kind", "");
         struct schema_validator c = { .e = e, .kind = kind, .name = json_str_at(json, "metadata.name", "") };
-        struct schema_suggestion g = { NULL, 0 };
+        struct schema_suggestion suggestion = { NULL, 0 };
 
         if (kind[0] == '\0')
                 return err_set(e, -EINVAL, "an object in the files would be refused: it has no kind");
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
                 const struct schema_field top = { .type = OBJECT, .children = kinds[i].fields };
 
-                consider_suggestion(&g, kind, kinds[i].name);
+                consider_suggestion(&suggestion, kind, kinds[i].name);
                 if (strcmp(kinds[i].name, kind) != 0)
                         continue;
                 if (!is_known_version(version, kinds[i].versions))
@@ -328,8 +328,8 @@ static int check_one(const cJSON *json, struct err *e)
         }
         if (strncmp(version, GROUP, strlen(GROUP)) != 0)
                 return 0; /* The object belongs to another API group. */
-        return reject(&c, "there is no such kind%s%s%s", g.word ? " (" : "", g.word ? g.word : "",
-                g.word ? "?)" : "");
+        return reject(&c, "there is no such kind%s%s%s", suggestion.word ? " (" : "",
+                suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }
 
 int schema_check(const cJSON *tree, struct err *e)

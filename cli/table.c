@@ -89,7 +89,7 @@ void cli_print_line(struct cli_output *out, enum cli_color color, const char *fm
 
 void cli_table_add_row(struct cli_table *table)
 {
-        struct cli_table_row *r = arena_calloc(table->p->arena, 1, sizeof(*r));
+        struct cli_table_row *r = arena_calloc(table->out->arena, 1, sizeof(*r));
 
         if (!r)
                 return;
@@ -109,7 +109,7 @@ void cli_table_add_cell(struct cli_table *table, enum cli_color color, const cha
         if (!r || r->n == CLI_TABLE_COLUMNS_MAX)
                 return;
         va_start(ap, fmt);
-        r->cells[r->n].text = format_sanitized(table->p->arena, fmt, ap);
+        r->cells[r->n].text = format_sanitized(table->out->arena, fmt, ap);
         r->cells[r->n++].color = color;
         va_end(ap);
 }
@@ -132,14 +132,14 @@ void cli_table_print(struct cli_table *table, unsigned indent)
                 for (size_t i = 0; i < r->n; i++)
                         widest[i] = MAX(widest[i], display_width(r->cells[i].text));
         for (const struct cli_table_row *r = table->first; r; r = r->next) {
-                buf_addf(table->p->buf, "%*s", (int)indent, "");
+                buf_addf(table->out->buf, "%*s", (int)indent, "");
                 for (size_t i = 0; i < r->n; i++) {
-                        write_colored(table->p, r->cells[i].color, r->cells[i].text);
+                        write_colored(table->out, r->cells[i].color, r->cells[i].text);
                         if (i + 1 < r->n)
-                                buf_addf(table->p->buf, "%*s",
+                                buf_addf(table->out->buf, "%*s",
                                         (int)(widest[i] + 3 - display_width(r->cells[i].text)), "");
                 }
-                buf_addc(table->p->buf, '\n');
+                buf_addc(table->out->buf, '\n');
         }
 }
 

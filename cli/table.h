@@ -34,14 +34,14 @@ void cli_print_line(struct cli_output *out, enum cli_color color, const char *fm
 #define CLI_TABLE_COLUMNS_MAX 10
 
 struct cli_table {
-        struct cli_output *p;
+        struct cli_output *out;
         struct cli_table_row *first, *last;
         size_t n; /* Number of rows. */
 };
 
-#define CLI_TABLE_INIT(page) \
+#define CLI_TABLE_INIT(output) \
         { \
-                .p = (page) \
+                .out = (output) \
         }
 
 void cli_table_add_row(struct cli_table *table); /* Starts a new row. */

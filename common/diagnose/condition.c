@@ -185,7 +185,7 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
         struct model_service *o = model_find_service(&a->model, s->meta.ns, s->meta.name);
         CLEANUP(arena_freep) struct arena *scratch = arena_new(4096);
         struct arena *saved_arena = a->model.arena;
-        struct diagnose_result v;
+        struct diagnose_result diagnosis;
         int r;
 
         if (!scratch)
@@ -195,12 +195,12 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
         /* Use a scratch arena, so that diagnosing ten thousand Services keeps only one diagnosis in memory at
          * a time. */
         a->model.arena = scratch;
-        r = diagnose_service(&v, &a->model, o);
+        r = diagnose_service(&diagnosis, &a->model, o);
         if (r == 0) {
-                *ret = (struct announced_result){ .reason = v.findings[0].reason,
-                        .is_transient = v.level <= DIAGNOSE_WARNING,
-                        .is_unknown = v.level < DIAGNOSE_WARNING };
-                append_message(ret, "%s", diagnose_summary(&a->model, &v));
+                *ret = (struct announced_result){ .reason = diagnosis.findings[0].reason,
+                        .is_transient = diagnosis.level <= DIAGNOSE_WARNING,
+                        .is_unknown = diagnosis.level < DIAGNOSE_WARNING };
+                append_message(ret, "%s", diagnose_summary(&a->model, &diagnosis));
         }
         a->model.arena = saved_arena;
         return r;

@@ -677,11 +677,11 @@ int model_simulate_allocation(struct model *m)
 {
         int r = m->ipam ? 0 : model_load_ipam(m);
 
-        if (m->is_allocated)
+        if (m->is_simulated)
                 return r;
         for (struct model_service *s = m->services; s && r == 0; s = s->hh.next)
                 if (s->object && (!m->only_service || s == m->only_service))
                         r = simulate_service(m, s);
-        m->is_allocated = r == 0;
+        m->is_simulated = r == 0;
         return r;
 }

@@ -90,7 +90,7 @@ struct model {
         struct model_service *services; /* Hash table. Iteration follows the snapshot order. */
         struct model_address *addresses; /* Hash table, keyed by IP. */
         struct ipam *ipam; /* Set by model_load_ipam(). */
-        bool is_allocated;
+        bool is_simulated;
         const struct model_service
                 *only_service; /* If not NULL, allocation is simulated for this Service only. */
 };

@@ -26,21 +26,21 @@ static const char *arena_text(struct arena *a, const struct buf *b)
 static int fill_webhook(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct snapshot_summary *f = (struct snapshot_summary *)o;
+        struct snapshot_summary *summary = (struct snapshot_summary *)o;
         const cJSON *hook;
 
-        f->is_ok = true;
+        summary->is_ok = true;
         cJSON_ArrayForEach (hook, json_at(json, "webhooks")) {
                 const cJSON *to = json_at(hook, "clientConfig.service");
 
                 buf_reset(&b);
                 buf_addf(&b, "%s/%s", json_str_at(to, "namespace", ""), json_str_at(to, "name", ""));
-                f->text = arena_text(o->arena, &b);
-                f->is_ok &= json_str_at(hook, "clientConfig.caBundle", "")[0] != '\0' ||
+                summary->text = arena_text(o->arena, &b);
+                summary->is_ok &= json_str_at(hook, "clientConfig.caBundle", "")[0] != '\0' ||
                         strcmp(json_str_at(hook, "failurePolicy", ""), "Ignore") == 0;
         }
-        if (!f->text)
-                f->text = "";
+        if (!summary->text)
+                summary->text = "";
         return buf_ok(&b) ? 0 : -ENOMEM;
 }
 
@@ -95,20 +95,22 @@ static bool uses_host_port(const cJSON *pod, int64_t port)
 static int fill_workload(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct snapshot_summary *f = (struct snapshot_summary *)o;
+        struct snapshot_summary *summary = (struct snapshot_summary *)o;
         const cJSON *status = json_at(json, "status"), *c;
 
-        f->desired = json_int_clamped(
+        summary->desired = json_int_clamped(
                 status, "desiredNumberScheduled", json_int_clamped(json_at(json, "spec"), "replicas", 0));
-        f->ready = json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
-        f->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
-        f->service_account = object_text(o->arena, json_at(json, "spec.template.spec"), "serviceAccountName");
-        if (f->service_account[0] == '\0')
-                f->service_account = "default";
+        summary->ready =
+                json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
+        summary->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
+        summary->service_account =
+                object_text(o->arena, json_at(json, "spec.template.spec"), "serviceAccountName");
+        if (summary->service_account[0] == '\0')
+                summary->service_account = "default";
         cJSON_ArrayForEach (c, json_at(json, "spec.template.spec.containers"))
                 if (!is_control_plane_only_kube_vip(c))
                         buf_addf(&b, " %s", json_str_at(c, "image", ""));
-        f->text = arena_text(o->arena, &b);
+        summary->text = arena_text(o->arena, &b);
         return buf_ok(&b) ? 0 : -ENOMEM;
 }
 

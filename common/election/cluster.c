@@ -116,13 +116,13 @@ static void entry_drop(struct cluster_entry **table, struct cluster_entry *entry
 
 static void drop_oldest_old_pool(struct cluster *c)
 {
-        struct cluster_old_pool *f = TAILQ_LAST(&c->old_pools, cluster_old_pool_list);
+        struct cluster_old_pool *old_pool = TAILQ_LAST(&c->old_pools, cluster_old_pool_list);
 
-        TAILQ_REMOVE(&c->old_pools, f, next);
+        TAILQ_REMOVE(&c->old_pools, old_pool, next);
         c->n_old_pools--;
-        c->n_old_ranges -= pool_of(f->o)->n_ranges;
-        object_free(f->ref);
-        free(f);
+        c->n_old_ranges -= pool_of(old_pool->o)->n_ranges;
+        object_free(old_pool->ref);
+        free(old_pool);
         c->changed = true;
 }
 
@@ -229,14 +229,14 @@ static int entry_update(
  * during that time. */
 static void keep_old_pool(struct cluster *c, const struct object *old, uint64_t now_ms)
 {
-        struct cluster_old_pool *f = pool_of(old)->n_ranges > 0 ? malloc(sizeof(*f)) : NULL;
+        struct cluster_old_pool *old_pool = pool_of(old)->n_ranges > 0 ? malloc(sizeof(*old_pool)) : NULL;
 
-        if (!f)
+        if (!old_pool)
                 return;
-        *f = (struct cluster_old_pool){
+        *old_pool = (struct cluster_old_pool){
                 .ref = object_ref(old), .o = old, .expires_ms = now_ms + OLD_POOL_GRACE_MS
         };
-        TAILQ_INSERT_HEAD(&c->old_pools, f, next);
+        TAILQ_INSERT_HEAD(&c->old_pools, old_pool, next);
         c->n_old_pools++;
         c->n_old_ranges += pool_of(old)->n_ranges;
         while (c->n_old_pools > 1 && c->n_old_ranges > OLD_POOL_RANGES_MAX)
@@ -572,7 +572,7 @@ static int build_pools(
         size_t n = HASH_COUNT(c->pools), at = 0;
         const struct cluster_entry **list =
                 arena_calloc(t->arena, n + 1, sizeof(const struct cluster_entry *));
-        const struct cluster_old_pool *f;
+        const struct cluster_old_pool *old_pool;
 
         t->pools = arena_calloc(t->arena, n + c->n_old_pools + 1, sizeof(*t->pools));
         if (!arena_ok(t->arena))
@@ -582,8 +582,8 @@ static int build_pools(
         qsort(list, n, sizeof(const struct cluster_entry *), by_age);
         for (size_t i = 0; i < n; i++)
                 t->pools[i].object = &list[i]->latest;
-        TAILQ_FOREACH(f, &c->old_pools, next)
-        t->pools[at++].object = &f->o;
+        TAILQ_FOREACH(old_pool, &c->old_pools, next)
+        t->pools[at++].object = &old_pool->o;
         t->n_pools = n;
         t->n_old_pools = c->n_old_pools;
         for (size_t i = 0; i < at; i++)
