@@ -433,7 +433,7 @@ static void on_service(void *ctx, const struct kube_response *res)
         if (r == 0)
                 r = json_parse(&json, res->body, res->len);
         if (r == 0)
-                r = foreign_lb_decode_manager(&o, json);
+                r = snapshot_decode_status_manager(&o, json);
         if (r == 0)
                 r = snapshot_add(f->snap, SNAP_STATUS_MANAGER, o);
         if (r == -ENOMEM) /* After any other error the field manager just stays unknown. */

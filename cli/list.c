@@ -8,7 +8,7 @@
 #include "cli/commands.h"
 #include "common/diagnose/completeness.h"
 
-static void add_header(struct cli_table *table, const char *const *names, size_t n)
+static void cli_table_add_header(struct cli_table *table, const char *const *names, size_t n)
 {
         cli_table_add_row(table);
         for (size_t i = 0; i < n; i++)
@@ -53,7 +53,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                                 diagnose_describe_misplaced(m, SNAP_POOL));
                 return 0;
         }
-        add_header(&table, names, ARRAY_LEN(names));
+        cli_table_add_header(&table, names, ARRAY_LEN(names));
         for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
                 struct ipam_pool_info info;
                 const struct object *o;
@@ -203,7 +203,7 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
                 cli_print_line(out, CLI_COLOR_NONE, "no node is known");
                 return 0;
         }
-        add_header(&table, names, ARRAY_LEN(names));
+        cli_table_add_header(&table, names, ARRAY_LEN(names));
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
                 const struct nodereport *r = s->report;

@@ -13,7 +13,7 @@
 
 #define EVENTS_MAX 8
 
-static enum cli_color level_color(enum diagnose_level l)
+static enum cli_color cli_level_color(enum diagnose_level l)
 {
         return l == DIAGNOSE_ERROR      ? CLI_COLOR_BAD
                 : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
@@ -26,7 +26,7 @@ static enum cli_color level_color(enum diagnose_level l)
 static void print_summary(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         cli_print(out, CLI_COLOR_BOLD, "%s: ", result->service->key);
-        cli_print_line(out, level_color(result->level), "%s", diagnose_summary(m, result));
+        cli_print_line(out, cli_level_color(result->level), "%s", diagnose_summary(m, result));
         for (size_t i = 1; i < result->n_findings && result->level >= DIAGNOSE_WARNING; i++)
                 cli_print_line(out, CLI_COLOR_NONE, "  %s", result->findings[i].text);
 }
@@ -214,7 +214,8 @@ static int print_pools(struct cli_output *out, struct model *m, const struct dia
 
 /* ---- Announcement ---- */
 
-static int print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
+static int cli_print_candidates(
+        struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
 {
         const struct elect_node_result *node_results = a->election.node_results;
         size_t n = m->tables->n_nodes;
@@ -313,7 +314,7 @@ static int print_diagnosis(struct cli_output *out, struct model *m, const struct
         if (q.error == REQUEST_OK)
                 r = print_pools(out, m, result, &q);
         for (size_t i = 0; i < result->n_addresses && r == 0; i++)
-                r = print_candidates(out, m, &result->addresses[i]);
+                r = cli_print_candidates(out, m, &result->addresses[i]);
         if (r == 0)
                 r = print_events(out, m, result->service->object);
         return r;
@@ -385,7 +386,7 @@ static void print_claim_summary(struct cli_output *out, struct model *m, const s
         const char *text = diagnose_claim_summary(m, result, c, &level);
 
         cli_print(out, CLI_COLOR_BOLD, "%s: ", result->service->key);
-        cli_print_line(out, level_color(level), "%s", text);
+        cli_print_line(out, cli_level_color(level), "%s", text);
         for (size_t i = 0; i < result->n_findings; i++)
                 if (result->findings[i].text != text &&
                         (level >= DIAGNOSE_WARNING || result->findings[i].level >= DIAGNOSE_WARNING))
@@ -435,7 +436,7 @@ static int print_other_owners(
                         return r;
                 *any = true;
                 cli_print(out, CLI_COLOR_BOLD, "%s holds %s: ", s->key, text);
-                cli_print_line(out, level_color(result.level), "%s", diagnose_summary(m, &result));
+                cli_print_line(out, cli_level_color(result.level), "%s", diagnose_summary(m, &result));
         }
         return 0;
 }
@@ -465,7 +466,7 @@ int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, st
                 print_claim_summary(out, m, &result, c);
                 for (size_t i = 0; i < result.n_addresses && r == 0 && !c->next; i++)
                         if (result.addresses[i].claim == c)
-                                r = print_candidates(out, m, &result.addresses[i]);
+                                r = cli_print_candidates(out, m, &result.addresses[i]);
                 if (r < 0)
                         return r;
         }

@@ -8,7 +8,7 @@
 
 /* ---- Evidence from managedFields ---- */
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_status_manager(struct object *o, const cJSON *json)
 {
         const char *name = service_ingress_manager(json);
 
@@ -16,10 +16,10 @@ static int fill(struct object *o, const cJSON *json)
         return 0;
 }
 
-int foreign_lb_decode_manager(struct object **ret, const cJSON *json)
+int snapshot_decode_status_manager(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = {
-                .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill
+                .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill_status_manager
         };
 
         return object_build(ret, &kind, json);

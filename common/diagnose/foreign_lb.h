@@ -7,7 +7,7 @@
 
 /* Decodes a Service into a struct snapshot_summary whose text is service_ingress_manager(), or "" if that is
  * NULL. */
-int foreign_lb_decode_manager(struct object **ret, const cJSON *json) MUST_CHECK;
+int snapshot_decode_status_manager(struct object **ret, const cJSON *json) MUST_CHECK;
 
 /* Returns a clause such as "its status holds 10.0.0.1, which kube-vip wrote", or NULL if this installation
  * may have written the status. The string is allocated in m->arena.

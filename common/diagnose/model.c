@@ -158,7 +158,7 @@ static void mark_running_speakers(struct model *m, bool pods_known)
         }
 }
 
-static int read_speakers(struct model *m)
+static int model_read_speakers(struct model *m)
 {
         bool pods_known = false;
 
@@ -400,7 +400,7 @@ static int build(struct model *m)
         m->tables = cluster_tables(m->cluster);
         m->speakers = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->speakers));
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
-        if (!m->speakers || !m->reachable || read_speakers(m) < 0)
+        if (!m->speakers || !m->reachable || model_read_speakers(m) < 0)
                 return -ENOMEM;
         return add_services(m);
 }

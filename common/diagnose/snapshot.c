@@ -126,14 +126,14 @@ static int fill_cidr(struct object *o, const cJSON *json)
         return buf_ok(&b) ? 0 : -ENOMEM;
 }
 
-static int decode_cidr(struct object **ret, const cJSON *json)
+static int snapshot_decode_cidr(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_cidr };
 
         return object_build(ret, &kind, json);
 }
 
-static int decode_webhook(struct object **ret, const cJSON *json)
+static int snapshot_decode_webhook(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
                 .fill = fill_webhook };
@@ -141,7 +141,7 @@ static int decode_webhook(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int decode_configmap(struct object **ret, const cJSON *json)
+static int snapshot_decode_configmap(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
                 .fill = fill_configmap };
@@ -149,7 +149,7 @@ static int decode_configmap(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int decode_workload(struct object **ret, const cJSON *json)
+static int snapshot_decode_workload(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
                 .fill = fill_workload };
@@ -172,11 +172,12 @@ const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_POD] = { "Pod", "pods", "", "v1", pod_decode, false },
         [SNAP_EVENT] = { "Event", "events", "", "v1", event_decode, false },
         [SNAP_WEBHOOK] = { "ValidatingWebhookConfiguration", "validatingwebhookconfigurations",
-                "admissionregistration.k8s.io", "v1", decode_webhook, false },
-        [SNAP_CONFIGMAP] = { "ConfigMap", "configmaps", "", "v1", decode_configmap, false },
-        [SNAP_WORKLOAD] = { "DaemonSet", "daemonsets", "apps", "v1", decode_workload, false },
-        [SNAP_CIDR] = { "ServiceCIDR", "servicecidrs", "networking.k8s.io", "v1", decode_cidr, false },
-        [SNAP_STATUS_MANAGER] = { "Service", "services", "", "v1", foreign_lb_decode_manager,
+                "admissionregistration.k8s.io", "v1", snapshot_decode_webhook, false },
+        [SNAP_CONFIGMAP] = { "ConfigMap", "configmaps", "", "v1", snapshot_decode_configmap, false },
+        [SNAP_WORKLOAD] = { "DaemonSet", "daemonsets", "apps", "v1", snapshot_decode_workload, false },
+        [SNAP_CIDR] = { "ServiceCIDR", "servicecidrs", "networking.k8s.io", "v1", snapshot_decode_cidr,
+                false },
+        [SNAP_STATUS_MANAGER] = { "Service", "services", "", "v1", snapshot_decode_status_manager,
                 false }, /* Decoded from the same objects as SNAP_SERVICE. */
 };
 
