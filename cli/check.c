@@ -1,32 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `kubectl metallb check`, except for the checks of pool ranges in check_ranges.c. */
-#include "cli/check.h"
-
+/* The `check` command, which looks for anything in the cluster that would prevent layer 2 mode from working
+ * and prints one row per result. The pool ranges are checked in check_ranges.c. Pure: no I/O, clock or logging.
+ *
+ * Anything that the API cannot show is reported as unknown and is never guessed. */
 #include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "cli/internal.h"
 #include "common/base/yaml.h"
-
-void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
-{
-        static const char *const labels[] = { "ok", "unknown", "warning", "FAIL" };
-        static const enum cli_color colors[] = { CLI_COLOR_GOOD, CLI_COLOR_DIM, CLI_COLOR_WARN,
-                CLI_COLOR_BAD };
-        struct err text;
-        va_list ap;
-
-        va_start(ap, fmt);
-        (void)vsnprintf(text.text, sizeof(text.text), fmt, ap); /* Truncation is acceptable. */
-        va_end(ap);
-        cli_table_add_row(&c->table);
-        cli_table_add_cell(&c->table, colors[level], "%s", labels[level]);
-        cli_table_add_cell(&c->table, CLI_COLOR_NONE, "%s", topic);
-        cli_table_add_cell(&c->table, CLI_COLOR_NONE, "%s", text.text);
-        c->worst = MAX(c->worst, level);
-}
 
 static const char *append_name(struct check_report *c, const char *list, const char *name)
 {

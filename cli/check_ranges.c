@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The range checks of `kubectl metallb check`. All IPs and networks that the cluster uses are collected in
- * one list, and each range of each pool is compared with that list and with the node subnets. */
+ * one list, and each range of each pool is compared with that list and with the node subnets. Pure: no I/O, clock or logging. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/check.h"
+#include "cli/internal.h"
 #include "common/base/yaml.h"
 #include "common/diagnose/link_rank.h"
 

@@ -114,6 +114,13 @@ void cli_table_add_cell(struct cli_table *table, enum cli_color color, const cha
         va_end(ap);
 }
 
+void cli_table_add_header(struct cli_table *table, const char *const *names, size_t n)
+{
+        cli_table_add_row(table);
+        for (size_t i = 0; i < n; i++)
+                cli_table_add_cell(table, CLI_COLOR_DIM, "%s", names[i]);
+}
+
 /* Returns the number of characters in a UTF-8 string. */
 static size_t display_width(const char *text)
 {

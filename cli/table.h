@@ -47,6 +47,8 @@ struct cli_table {
 void cli_table_add_row(struct cli_table *table); /* Starts a new row. */
 void cli_table_add_cell(struct cli_table *table, enum cli_color color, const char *fmt, ...)
         PRINTF_LIKE(3, 4);
+/* Adds a row with the @n column titles in @names. */
+void cli_table_add_header(struct cli_table *table, const char *const *names, size_t n);
 /* Prints the table, indented by @indent spaces. Each column is as wide as its widest cell, and columns are
  * three spaces apart. An empty table prints nothing. */
 void cli_table_print(struct cli_table *table, unsigned indent);

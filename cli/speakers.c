@@ -1,93 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `pools` and `speakers` commands, which print one table each, and the notes about missing data that
- * follow the output of a command. Pure: no I/O, clock or logging. */
+/* The `speakers` command, which prints the state, interfaces and memberlist view of each node's speaker. Pure: no I/O, clock or logging. */
 #include <errno.h>
-#include <inttypes.h>
-#include <string.h>
 
 #include "cli/commands.h"
-#include "common/diagnose/completeness.h"
-
-static void cli_table_add_header(struct cli_table *table, const char *const *names, size_t n)
-{
-        cli_table_add_row(table);
-        for (size_t i = 0; i < n; i++)
-                cli_table_add_cell(table, CLI_COLOR_DIM, "%s", names[i]);
-}
-
-/* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
-static const char *format_family_counts(
-        struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
-{
-        if (c->capacity[0] > 0 && c->capacity[1] > 0)
-                return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
-        return arena_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
-}
-
-static const char *format_l2advs(struct model *m, const struct object *pool)
-{
-        const char *t = "";
-
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        if (l2adv_selects_pool(l2adv_of(o), pool))
-                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name,
-                        l2adv_of(o)->error ? "(invalid)" : "");
-        return t[0] ? t : "-";
-}
-
-int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
-{
-        static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "WITHHELD", "AUTO",
-                "SERVICES", "ADVERTISED BY" };
-        struct cli_table table = CLI_TABLE_INIT(out);
-        int r = model_simulate_allocation(m);
-
-        (void)e;
-        if (r < 0)
-                return r;
-        if (ipam_n_pools(m->ipam) == 0) {
-                if (completeness_files_lack(m->snap, SNAP_POOL))
-                        cli_print_line(out, CLI_COLOR_NONE, "the files hold no IPAddressPool");
-                else
-                        cli_print_line(out, CLI_COLOR_WARN, "no IPAddressPool in namespace %s%s", m->snap->ns,
-                                diagnose_describe_misplaced(m, SNAP_POOL));
-                return 0;
-        }
-        cli_table_add_header(&table, names, ARRAY_LEN(names));
-        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
-                struct ipam_pool_info info;
-                const struct object *o;
-
-                if (!ipam_pool_at(m->ipam, i, &info))
-                        continue;
-                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
-                cli_table_add_row(&table);
-                cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
-                cli_table_add_cell(
-                        &table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
-                        format_family_counts(m, &info.counts, info.counts.assigned));
-                cli_table_add_cell(&table,
-                        info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN
-                                                                                 : CLI_COLOR_NONE,
-                        "%s", format_family_counts(m, &info.counts, info.counts.available));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
-                        format_family_counts(m, &info.counts, info.counts.reserved));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
-        }
-        cli_table_print(&table, 0);
-        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
-                struct ipam_pool_info info;
-
-                if (ipam_pool_at(m->ipam, i, &info) && info.error)
-                        cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
-        }
-        return 0;
-}
-
-/* ---- Speakers ---- */
 
 static const char *format_ifaces(struct model *m, const struct nodereport *r)
 {
@@ -223,43 +138,4 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         print_alive_members(out, m);
         print_speaker_problems(out, m);
         return arena_ok(m->arena) ? 0 : -ENOMEM;
-}
-
-static bool any_service_has_ip(const struct snapshot *s)
-{
-        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
-        if (service_of(o)->n_ingress > 0)
-                return true;
-        return false;
-}
-
-const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i)
-{
-        const char *plural = i < SNAP_KINDS ? snapshot_types[i].plural : "";
-
-        if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
-                return arena_printf(
-                        a, "not allowed to read %s: what they would tell is missing here", plural);
-        if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
-                return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
-        if (i == SNAP_ENDPOINTSLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_ENDPOINTSLICE))
-                return "the files hold no EndpointSlice: every Service is taken to have endpoints on every node";
-        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) &&
-                any_service_has_ip(s))
-                return "the files hold no ServiceL2Status: nobody announces, or it was not saved";
-        if (i == SNAP_KINDS && s->n_undecodable > 0)
-                return arena_printf(a, "%zu objects could not be read and are left out", s->n_undecodable);
-        if (i == SNAP_KINDS + 1 && s->class_unknown)
-                return "which loadBalancerClass this installation serves is not known here: say it with --lb-class";
-        return NULL;
-}
-
-void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds)
-{
-        for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++) {
-                const char *note = cli_missing_data_note(out->arena, s, kinds, i);
-
-                if (note)
-                        cli_print_line(out, CLI_COLOR_DIM, "(%s)", note);
-        }
 }

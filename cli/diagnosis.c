@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parts of a diagnosis that both `why` and `who` print. Pure: no I/O, clock or logging. */
+#include <string.h>
+
+#include "cli/internal.h"
+
+enum cli_color cli_level_color(enum diagnose_level l)
+{
+        return l == DIAGNOSE_ERROR      ? CLI_COLOR_BAD
+                : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
+                : l == DIAGNOSE_OK      ? CLI_COLOR_GOOD
+                                        : CLI_COLOR_NONE;
+}
+
+int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
+{
+        const struct elect_node_result *node_results = a->election.node_results;
+        size_t n = m->tables->n_nodes;
+        struct cli_table table = CLI_TABLE_INIT(out);
+
+        if (!node_results || n == 0)
+                return 0;
+        cli_table_add_row(&table);
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "RANK");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "FOR %s", a->text);
+        /* The last iteration lists the nodes that have no rank. */
+        for (uint32_t rank = 1; rank <= n + 1; rank++)
+                for (size_t i = 0; i < n; i++) {
+                        if (node_results[i].rank != (rank <= n ? rank : 0))
+                                continue;
+                        cli_table_add_row(&table);
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, node_results[i].rank ? "%u" : "-",
+                                node_results[i].rank);
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
+                        cli_table_add_cell(&table,
+                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
+                                                                                    : CLI_COLOR_NONE,
+                                "%s%s",
+                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "announces; " : "",
+                                diagnose_describe_candidate(m, a, i));
+                }
+        buf_addc(out->buf, '\n');
+        cli_table_print(&table, 0);
+        return 0;
+}

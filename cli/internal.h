@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* internal - declarations that the files of the CLI share. Pure: no I/O, clock or logging.
+ *
+ * The layers, from the top. A file calls only files that are listed after it.
+ *   1. main.c, cli.c: the entry point, which loads a snapshot and runs one command on it.
+ *   2. options.c, fetch.c, load.c: the command line, the API server and files.
+ *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c: one file per command (commands.h).
+ *   4. plan_apply.c, check_ranges.c, diagnosis.c, missing_data.c, check_report.c: parts of the commands.
+ *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c: output formats and static knowledge. */
+#include "cli/commands.h"
+
+/* ---- check_report.c ---- */
+
+enum check_level { CHECK_OK, CHECK_UNKNOWN, CHECK_WARN, CHECK_FAIL };
+
+struct check_report {
+        struct model *model;
+        struct cli_table table;
+        enum check_level worst;
+        bool not_installed; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
+};
+
+/* Adds one result to the table and raises c->worst to @level. */
+void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
+        PRINTF_LIKE(4, 5);
+
+/* ---- check_ranges.c ---- */
+
+/* Checks that no pool overlaps IPs that the cluster uses, and that each range is in a subnet of a node. */
+void check_ranges(struct check_report *c);
+
+/* ---- diagnosis.c ---- */
+
+enum cli_color cli_level_color(enum diagnose_level l);
+/* Prints all nodes with their status in the election for one IP, candidates first and in rank order. Prints
+ * nothing if the IP is in no pool. Returns 0. */
+int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);

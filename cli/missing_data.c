@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The notes that follow a command's output and name the data that the command could not read. Pure: no I/O, clock or logging. */
+#include "cli/commands.h"
+#include "common/diagnose/completeness.h"
+
+static bool any_service_has_ip(const struct snapshot *s)
+{
+        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
+        if (service_of(o)->n_ingress > 0)
+                return true;
+        return false;
+}
+
+const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i)
+{
+        const char *plural = i < SNAP_KINDS ? snapshot_types[i].plural : "";
+
+        if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
+                return arena_printf(
+                        a, "not allowed to read %s: what they would tell is missing here", plural);
+        if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
+                return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
+        if (i == SNAP_ENDPOINTSLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_ENDPOINTSLICE))
+                return "the files hold no EndpointSlice: every Service is taken to have endpoints on every node";
+        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) &&
+                any_service_has_ip(s))
+                return "the files hold no ServiceL2Status: nobody announces, or it was not saved";
+        if (i == SNAP_KINDS && s->n_undecodable > 0)
+                return arena_printf(a, "%zu objects could not be read and are left out", s->n_undecodable);
+        if (i == SNAP_KINDS + 1 && s->class_unknown)
+                return "which loadBalancerClass this installation serves is not known here: say it with --lb-class";
+        return NULL;
+}
+
+void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds)
+{
+        for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++) {
+                const char *note = cli_missing_data_note(out->arena, s, kinds, i);
+
+                if (note)
+                        cli_print_line(out, CLI_COLOR_DIM, "(%s)", note);
+        }
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The `pools` command, which prints the usage and the L2Advertisements of each pool. Pure: no I/O, clock or logging. */
+#include <inttypes.h>
+
+#include "cli/commands.h"
+#include "common/diagnose/completeness.h"
+
+/* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
+static const char *format_family_counts(
+        struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
+{
+        if (c->capacity[0] > 0 && c->capacity[1] > 0)
+                return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
+        return arena_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
+}
+
+static const char *format_l2advs(struct model *m, const struct object *pool)
+{
+        const char *t = "";
+
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
+        if (l2adv_selects_pool(l2adv_of(o), pool))
+                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name,
+                        l2adv_of(o)->error ? "(invalid)" : "");
+        return t[0] ? t : "-";
+}
+
+int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
+{
+        static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "WITHHELD", "AUTO",
+                "SERVICES", "ADVERTISED BY" };
+        struct cli_table table = CLI_TABLE_INIT(out);
+        int r = model_simulate_allocation(m);
+
+        (void)e;
+        if (r < 0)
+                return r;
+        if (ipam_n_pools(m->ipam) == 0) {
+                if (completeness_files_lack(m->snap, SNAP_POOL))
+                        cli_print_line(out, CLI_COLOR_NONE, "the files hold no IPAddressPool");
+                else
+                        cli_print_line(out, CLI_COLOR_WARN, "no IPAddressPool in namespace %s%s", m->snap->ns,
+                                diagnose_describe_misplaced(m, SNAP_POOL));
+                return 0;
+        }
+        cli_table_add_header(&table, names, ARRAY_LEN(names));
+        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
+                struct ipam_pool_info info;
+                const struct object *o;
+
+                if (!ipam_pool_at(m->ipam, i, &info))
+                        continue;
+                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
+                cli_table_add_cell(
+                        &table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        format_family_counts(m, &info.counts, info.counts.assigned));
+                cli_table_add_cell(&table,
+                        info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN
+                                                                                 : CLI_COLOR_NONE,
+                        "%s", format_family_counts(m, &info.counts, info.counts.available));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        format_family_counts(m, &info.counts, info.counts.reserved));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
+        }
+        cli_table_print(&table, 0);
+        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
+                struct ipam_pool_info info;
+
+                if (ipam_pool_at(m->ipam, i, &info) && info.error)
+                        cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
+        }
+        return 0;
+}
