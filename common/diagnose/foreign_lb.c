@@ -3,27 +3,9 @@
  * here. */
 #include "common/diagnose/foreign_lb.h"
 
-#include <errno.h>
 #include <string.h>
 
 /* ---- Evidence from managedFields ---- */
-
-static int fill_status_manager(struct object *o, const cJSON *json)
-{
-        const char *name = service_ingress_manager(json);
-
-        ((struct snapshot_summary *)o)->text = name ? arena_dup(o->arena, name) : "";
-        return 0;
-}
-
-int snapshot_decode_status_manager(struct object **ret, const cJSON *json)
-{
-        static const struct object_kind kind = {
-                .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill_status_manager
-        };
-
-        return object_build(ret, &kind, json);
-}
 
 static const struct {
         /* A substring of the field manager, and the display name (NULL to show the field manager itself). */

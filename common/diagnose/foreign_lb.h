@@ -5,10 +5,6 @@
  * evidence. Pure: no I/O, clock or logging. */
 #include "common/diagnose/model.h"
 
-/* Decodes a Service into a struct snapshot_summary whose text is service_ingress_manager(), or "" if that is
- * NULL. */
-int snapshot_decode_status_manager(struct object **ret, const cJSON *json) MUST_CHECK;
-
 /* Returns a clause such as "its status holds 10.0.0.1, which kube-vip wrote", or NULL if this installation
  * may have written the status. The string is allocated in m->arena.
  *

@@ -125,3 +125,7 @@ static inline const struct snapshot_summary *snapshot_summary_of(const struct ob
 {
         return (const struct snapshot_summary *)o;
 }
+
+/* Decodes a Service into a struct snapshot_summary whose text is service_ingress_manager(), or "" if that is
+ * NULL. */
+int snapshot_decode_status_manager(struct object **ret, const cJSON *json) MUST_CHECK;

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* internal - declarations that the files of common/diagnose share. Pure: no I/O, clock or logging.
+ *
+ * The layers, from the top. A file calls only files that are listed after it.
+ *   1. condition.c, l2adv.c, speaker_summary.c: the conditions of Services, pools and L2Advertisements.
+ *   2. service.c, foreign_lb.c: the diagnosis of one Service.
+ *   3. model_elect.c, link_rank.c, model_ipam.c: the election and the allocator, run on the model.
+ *   4. model.c, model_speakers.c: the model, which indexes a snapshot.
+ *   5. completeness.c, namespace.c, pods.c: checks and filters on a snapshot.
+ *   6. snapshot.c, snapshot_summary.c: the decoded objects. */
+#include "common/diagnose/model.h"
+
+/* ---- model_speakers.c ---- */
+
+/* Fills m->speakers and m->reachable, which must be allocated, and stores each node's liveness in
+ * m->tables->nodes for the election. Returns 0 or -ENOMEM. */
+int model_read_speakers(struct model *m) MUST_CHECK;
+
+/* ---- snapshot_summary.c ---- */
+
+/* Each of these decodes one object into a struct snapshot_summary. */
+int snapshot_decode_cidr(struct object **ret, const cJSON *json) MUST_CHECK;
+int snapshot_decode_webhook(struct object **ret, const cJSON *json) MUST_CHECK;
+int snapshot_decode_configmap(struct object **ret, const cJSON *json) MUST_CHECK;
+int snapshot_decode_workload(struct object **ret, const cJSON *json) MUST_CHECK;

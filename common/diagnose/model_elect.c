@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The part of model.h that runs the speaker's election for one IP. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/diagnose/link_rank.h"
+#include "common/diagnose/model.h"
+
+static const struct service *next_service(void *ctx)
+{
+        const struct model_claim **at = ctx;
+        const struct service *s = NULL;
+
+        for (; *at && !s; *at = (*at)->next)
+                s = (*at)->service->object;
+        return s;
+}
+
+static int fill_claims(struct model *m, const struct model_address *address, const struct cluster_pool *pool,
+        struct elect_input *in, struct elect_claim *claims, struct ip *key)
+{
+        size_t n = 0;
+
+        for (const struct model_claim *c = address->claims; c; c = c->next, n++) {
+                const struct elect_l2adv **l2advs =
+                        arena_calloc(m->arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
+                uint64_t *local =
+                        arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
+
+                if (!arena_ok(m->arena))
+                        return -ENOMEM;
+                claim_fill(&claims[n], c->service->object, c->service->any_endpoint, pool, l2advs, local);
+                /* If EndpointSlices are unknown, assume that every node has an endpoint. */
+                if (!snapshot_knows(m->snap, SNAP_ENDPOINTSLICE)) {
+                        claims[n].any_endpoint = true;
+                        memset(local, 0xff, ELECT_BITMAP_WORDS(m->tables->n_nodes) * sizeof(*local));
+                }
+                for (const struct model_endpoints *e = c->service->endpointslices;
+                        e && claims[n].local_policy; e = e->next)
+                        claim_mark_local_endpoints(m->cluster, e->eps, local);
+                if (n == 0 || ip_cmp(&c->service->claims->ip, key) < 0)
+                        *key = c->service->claims->ip;
+        }
+        in->n_claims = n;
+        return 0;
+}
+
+int model_elect(struct model *m, const struct model_address *address, struct model_election *ret)
+{
+        struct elect_input in = { .nodes = m->tables->nodes, .n_nodes = m->tables->n_nodes };
+        struct elect_node_result *node_results;
+        struct elect_claim *claims;
+        char text[IP_TEXT_MAX];
+        struct ip key = address->ip;
+        const struct model_claim *at = address->claims;
+        size_t n = 0;
+        int r;
+
+        *ret = (struct model_election){
+                .pool = claim_find_pool(m->cluster, &address->ip, next_service, &at),
+                .result = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
+        };
+        if (!ret->pool)
+                return 0;
+        for (const struct model_claim *c = address->claims; c; c = c->next)
+                n++;
+        claims = arena_calloc(m->arena, n + 1, sizeof(*claims));
+        node_results = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*node_results));
+        if (!arena_ok(m->arena) || fill_claims(m, address, ret->pool, &in, claims, &key) < 0)
+                return -ENOMEM;
+        in.key = ip_format(&key, text);
+        in.claims = claims;
+        r = elect_run(&ret->result, m->elect, &in, node_results);
+        if (r == 0)
+                r = elect_rank(m->elect, &in, node_results);
+        ret->node_results = node_results;
+        ret->claims = claims;
+        ret->n_claims = n;
+        return r == 0 ? link_rank_reorder(m, ret, node_results, &address->ip) : r;
+}
+
+enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c)
+{
+        enum elect_reason r;
+        size_t i = 0;
+
+        if (!e->pool)
+                return ELECT_IP_NOT_ALLOWED;
+        for (const struct model_claim *x = c->address->claims; x && x != c; x = x->next)
+                i++;
+        r = elect_claim_reason(&e->claims[i]);
+        if (r != ELECT_ANNOUNCED)
+                return r;
+        return e->result.chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_ANNOUNCED;
+}

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The part of model.h that estimates which speakers are alive and which of them can reach each other, from their Pods and their reports. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/diagnose/internal.h"
+
+const struct model_speaker *model_find_speaker(const struct model *m, const char *node)
+{
+        size_t lo = 0, hi = m->tables->n_nodes;
+
+        while (lo < hi) {
+                size_t mid = lo + (hi - lo) / 2;
+                int c = strcmp(node, m->speakers[mid].node);
+
+                if (c == 0)
+                        return &m->speakers[mid];
+                if (c < 0)
+                        hi = mid;
+                else
+                        lo = mid + 1;
+        }
+        return NULL;
+}
+
+static struct model_speaker *speaker_at(struct model *m, const char *node)
+{
+        const struct model_speaker *s = model_find_speaker(m, node);
+
+        return s ? &m->speakers[s - m->speakers] : NULL;
+}
+
+static int read_report(struct model *m, struct model_speaker *s)
+{
+        const char *text = kv_get(&s->state->annotations, NODEREPORT_ANNOTATION);
+        struct nodereport *report = text ? arena_calloc(m->arena, 1, sizeof(*report)) : NULL;
+        int r = report ? nodereport_decode(report, m->arena, text) : 0;
+
+        if (r == 0)
+                s->report = report;
+        return r == -ENOMEM || !arena_ok(m->arena) ? -ENOMEM : 0;
+}
+
+/* Returns true if @s reports @node as dead. If two speakers report each other as dead, the network between
+ * them is partitioned and neither is down. */
+static bool reports_peer_dead(const struct model_speaker *s, const char *node)
+{
+        const struct nodereport *r = s->report;
+
+        for (size_t i = 0; r && i < r->n_members; i++)
+                if (strcmp(r->members[i].name, node) == 0)
+                        return r->members[i].state == NODEREPORT_DEAD;
+        return false;
+}
+
+/* Counts the membership view of @from as votes on the other speakers. Its view of itself is skipped, because
+ * that is always alive. If the cluster is too large to list in a report, only the members that are not alive
+ * are listed. */
+static void count_votes(struct model *m, const struct model_speaker *from)
+{
+        const struct nodereport *r = from->report;
+        size_t total = 0;
+
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                total += r->state_counts[i];
+        for (size_t i = 0; i < m->tables->n_nodes && total > r->n_members; i++)
+                m->speakers[i].alive_votes += &m->speakers[i] != from;
+        for (size_t k = 0; k < r->n_members; k++) {
+                struct model_speaker *s = speaker_at(m, r->members[k].name);
+
+                if (!s || s == from)
+                        continue;
+                s->is_legacy |= !r->members[k].is_native && r->members[k].state == NODEREPORT_ALIVE;
+                if (r->members[k].state == NODEREPORT_ALIVE || r->members[k].state == NODEREPORT_SUSPECT) {
+                        s->alive_votes += total <= r->n_members;
+                } else {
+                        s->alive_votes -= total > r->n_members && s->alive_votes > 0;
+                        s->down_votes += !reports_peer_dead(s, from->node);
+                }
+        }
+}
+
+bool model_is_partitioned(uint64_t *const *reachable, size_t n, size_t a, size_t b)
+{
+        if (!reachable[a] && reachable[b])
+                return model_is_partitioned(reachable, n, b, a);
+        if (!reachable[a] || elect_bit(reachable[a], b))
+                return false;
+        if (reachable[b])
+                return !elect_bit(reachable[b], a);
+        for (size_t i = 0; i < n; i++)
+                if (reachable[i] && elect_bit(reachable[i], a) && elect_bit(reachable[i], b))
+                        return false;
+        return true;
+}
+
+static void build_reachable(struct model *m, size_t from)
+{
+        size_t total = 0, bitmap_len = ELECT_BITMAP_WORDS(m->tables->n_nodes);
+        const struct nodereport *r = m->speakers[from].report;
+        uint64_t *reachable = m->reachable[from] = arena_calloc(m->arena, bitmap_len, sizeof(*reachable));
+
+        if (!reachable)
+                return;
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                total += r->state_counts[i];
+        if (total > r->n_members) /* The member list is abbreviated, so unlisted members are alive. */
+                memset(reachable, 0xff, bitmap_len * sizeof(*reachable));
+        for (size_t i = 0; i < r->n_members; i++) {
+                const struct model_speaker *x = model_find_speaker(m, r->members[i].name);
+                size_t at = x ? (size_t)(x - m->speakers) : 0;
+
+                if (x && r->members[i].state <= NODEREPORT_SUSPECT)
+                        elect_set_bit(reachable, at);
+                else if (x)
+                        reachable[at / 64] &= ~((uint64_t)1 << at % 64);
+        }
+}
+
+static void process_reports(struct model *m)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+
+                if (r)
+                        m->ignore_exclude |= r->ignore_exclude_lb;
+                if (r && r->has_memberlist && m->speakers[i].is_running)
+                        count_votes(m, &m->speakers[i]);
+        }
+}
+
+/* Sets is_running for every speaker. @pods_known is true if speaker Pods were found. When a kubelet stops,
+ * its Node becomes unready and the API server marks all its Pods unready, even if they still run. If every
+ * Node is unready, readiness is ignored, because the caller itself runs on one of those Nodes. */
+static void mark_running_speakers(struct model *m, bool pods_known)
+{
+        size_t n_unready = 0;
+
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
+        n_unready += node_of(o)->unready;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                struct model_speaker *s = &m->speakers[i];
+                const struct object *o = snapshot_find(m->snap, SNAP_NODE, "", s->node);
+
+                if (n_unready == m->tables->n_nodes)
+                        s->is_running = s->pod || s->state;
+                else
+                        s->is_running = (pods_known ? s->pod && s->pod->ready : s->state != NULL) &&
+                                !(o && node_of(o)->unready);
+        }
+}
+
+int model_read_speakers(struct model *m)
+{
+        bool pods_known = false;
+
+        m->ignore_exclude = m->snap->ignore_exclude;
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                m->speakers[i].node = m->tables->nodes[i].name;
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
+        {
+                struct model_speaker *s;
+
+                if (!pods_is_speaker(pod_of(o)))
+                        continue;
+                m->n_speaker_pods++;
+                m->ignore_exclude |= pods_ignores_exclude_label(pod_of(o));
+                s = speaker_at(m, pod_of(o)->node);
+                if (s && (!s->pod || pod_of(o)->ready))
+                        s->pod = pod_of(o);
+                pods_known |= s != NULL;
+        }
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
+        {
+                struct model_speaker *s =
+                        strncmp(o->name, "speaker-", 8) == 0 ? speaker_at(m, o->name + 8) : NULL;
+
+                if (!s)
+                        continue;
+                s->state = o;
+                m->speakers_known = true;
+                if (read_report(m, s) < 0)
+                        return -ENOMEM;
+        }
+        m->speakers_known |= pods_known || snapshot_knows(m->snap, SNAP_POD);
+        mark_running_speakers(m, pods_known);
+        process_reports(m);
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                struct model_speaker *s = &m->speakers[i];
+
+                s->alive = s->is_running ? s->down_votes <= s->alive_votes : s->down_votes < s->alive_votes;
+                if (s->alive && s->report && s->report->has_memberlist)
+                        build_reachable(m, i);
+                m->n_alive_speakers += s->alive;
+                m->tables->nodes[i].has_speaker = s->alive || !m->speakers_known;
+                m->tables->nodes[i].excluded &= !m->ignore_exclude;
+                /* Node readiness is already included in the liveness estimate, which also uses the Pod. */
+                m->tables->nodes[i].last_resort = false;
+        }
+        return 0;
+}

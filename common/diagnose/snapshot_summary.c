@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The decoders for struct snapshot_summary, which keep only the few fields of an object that the diagnostics read. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/api/service.h"
+#include "common/base/buf.h"
+#include "common/diagnose/internal.h"
+
+static const char *arena_text(struct arena *a, const struct buf *b)
+{
+        return arena_dup(a, buf_str(b));
+}
+
+static int fill_webhook(struct object *o, const cJSON *json)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct snapshot_summary *summary = (struct snapshot_summary *)o;
+        const cJSON *hook;
+
+        summary->is_ok = true;
+        cJSON_ArrayForEach (hook, json_at(json, "webhooks")) {
+                const cJSON *to = json_at(hook, "clientConfig.service");
+
+                buf_reset(&b);
+                buf_addf(&b, "%s/%s", json_str_at(to, "namespace", ""), json_str_at(to, "name", ""));
+                summary->text = arena_text(o->arena, &b);
+                summary->is_ok &= json_str_at(hook, "clientConfig.caBundle", "")[0] != '\0' ||
+                        strcmp(json_str_at(hook, "failurePolicy", ""), "Ignore") == 0;
+        }
+        if (!summary->text)
+                summary->text = "";
+        return buf_ok(&b) ? 0 : -ENOMEM;
+}
+
+static int fill_configmap(struct object *o, const cJSON *json)
+{
+        const cJSON *data = json_at(json, "data");
+
+        ((struct snapshot_summary *)o)->text = "";
+        if (strstr(o->name, "kube-proxy")) {
+                const cJSON *conf = cJSON_GetObjectItemCaseSensitive(data, "config.conf");
+
+                ((struct snapshot_summary *)o)->text =
+                        arena_dup(o->arena, cJSON_IsString(conf) ? conf->valuestring : "");
+        } else if (strcmp(o->name, "kubeadm-config") == 0) {
+                ((struct snapshot_summary *)o)->text = object_text(o->arena, data, "ClusterConfiguration");
+        }
+        return 0;
+}
+
+/* Returns true for a kube-vip container that handles only the control plane and assigns no IPs to Services.
+ * Settings from a ConfigMap (envFrom) are unknown, so such a container is assumed to handle Services. */
+static bool is_control_plane_only_kube_vip(const cJSON *container)
+{
+        const cJSON *env = json_at(container, "env"), *item;
+
+        if (!strstr(json_str_at(container, "image", ""), "kube-vip") || json_at(container, "envFrom"))
+                return false;
+        cJSON_ArrayForEach (item, env)
+                if (strcmp(json_str_at(item, "name", ""), "svc_enable") == 0 &&
+                        strcmp(json_str_at(item, "value", "true"), "false") != 0)
+                        return false;
+        cJSON_ArrayForEach (item, json_at(container, "args"))
+                if (cJSON_IsString(item) && strcmp(item->valuestring, "--services") == 0)
+                        return false;
+        return true;
+}
+
+static bool uses_host_port(const cJSON *pod, int64_t port)
+{
+        const cJSON *c, *item;
+        bool host = false;
+
+        (void)json_bool(pod, "hostNetwork", &host); /* An absent field means false. */
+        cJSON_ArrayForEach (c, json_at(pod, "containers")) {
+                cJSON_ArrayForEach (item, json_at(c, "ports"))
+                        if (json_int_clamped(item, host ? "containerPort" : "hostPort", 0) == port)
+                                return true;
+        }
+        return false;
+}
+
+static int fill_workload(struct object *o, const cJSON *json)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct snapshot_summary *summary = (struct snapshot_summary *)o;
+        const cJSON *status = json_at(json, "status"), *c;
+
+        summary->desired = json_int_clamped(
+                status, "desiredNumberScheduled", json_int_clamped(json_at(json, "spec"), "replicas", 0));
+        summary->ready =
+                json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
+        summary->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
+        summary->service_account =
+                object_text(o->arena, json_at(json, "spec.template.spec"), "serviceAccountName");
+        if (summary->service_account[0] == '\0')
+                summary->service_account = "default";
+        cJSON_ArrayForEach (c, json_at(json, "spec.template.spec.containers"))
+                if (!is_control_plane_only_kube_vip(c))
+                        buf_addf(&b, " %s", json_str_at(c, "image", ""));
+        summary->text = arena_text(o->arena, &b);
+        return buf_ok(&b) ? 0 : -ENOMEM;
+}
+
+static int fill_cidr(struct object *o, const cJSON *json)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, json_at(json, "spec.cidrs"))
+                if (cJSON_IsString(item))
+                        buf_addf(&b, "%s%s", b.len > 0 ? "," : "", item->valuestring);
+        ((struct snapshot_summary *)o)->text = arena_text(o->arena, &b);
+        return buf_ok(&b) ? 0 : -ENOMEM;
+}
+
+static int fill_status_manager(struct object *o, const cJSON *json)
+{
+        const char *name = service_ingress_manager(json);
+
+        ((struct snapshot_summary *)o)->text = name ? arena_dup(o->arena, name) : "";
+        return 0;
+}
+
+int snapshot_decode_cidr(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_cidr };
+
+        return object_build(ret, &kind, json);
+}
+
+int snapshot_decode_webhook(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_webhook };
+
+        return object_build(ret, &kind, json);
+}
+
+int snapshot_decode_configmap(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_configmap };
+
+        return object_build(ret, &kind, json);
+}
+
+int snapshot_decode_workload(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_workload };
+
+        return object_build(ret, &kind, json);
+}
+
+int snapshot_decode_status_manager(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = {
+                .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill_status_manager
+        };
+
+        return object_build(ret, &kind, json);
+}

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Builds and searches struct announced_speakers of condition.h. The summary copies what it needs from the model, so it stays valid after the model and its objects are freed. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/fnv.h"
+#include "common/diagnose/condition.h"
+#include "common/diagnose/service.h"
+
+#define STATE_PREFIX "speaker-"
+
+const char *announced_state_node_name(const struct object *o)
+{
+        size_t len = strlen(STATE_PREFIX);
+
+        return strncmp(o->name, STATE_PREFIX, len) == 0 && o->name[len] ? o->name + len : NULL;
+}
+
+bool announced_is_speaker(const struct object *pod)
+{
+        return pods_is_speaker(pod_of(pod));
+}
+
+static int by_name(const void *x, const void *y)
+{
+        return strcmp(((const struct announced_node *)x)->name, ((const struct announced_node *)y)->name);
+}
+
+static int by_address(const void *x, const void *y)
+{
+        const struct announced_selftest_failure *a = x, *b = y;
+        int c = ip_cmp(&a->ip, &b->ip);
+
+        if (c == 0)
+                c = (int)b->kind - (int)a->kind;
+        return c != 0 ? c : strcmp(a->message, b->message);
+}
+
+static int copy_ifaces(struct announced_speakers *to, struct announced_node *n, const struct nodereport *r)
+{
+        size_t capacity = 1;
+
+        for (size_t i = 0; i < r->n_links; i++)
+                capacity += r->links[i].n_subnets;
+        n->ifaces.v = arena_calloc(to->arena, r->n_links + 1, sizeof(*n->ifaces.v));
+        n->subnets = arena_calloc(to->arena, capacity, sizeof(*n->subnets));
+        if (!n->ifaces.v || !n->subnets)
+                return -ENOMEM;
+        for (; n->ifaces.n < r->n_links; n->ifaces.n++) {
+                const struct nodereport_link *l = &r->links[n->ifaces.n];
+
+                n->ifaces.v[n->ifaces.n] = arena_dup(to->arena, l->name);
+                to->ifaces_hash = fnv_text(to->ifaces_hash, l->name);
+                for (size_t i = 0; i < l->n_subnets; i++)
+                        n->subnets[n->n_subnets++] = l->subnets[i];
+        }
+        return 0;
+}
+
+static uint64_t *copy_reachable(struct arena *a, const uint64_t *reachable, size_t n_nodes)
+{
+        size_t size = ELECT_BITMAP_WORDS(n_nodes) * sizeof(*reachable);
+        uint64_t *copy = reachable ? arena_calloc(a, 1, size) : NULL;
+
+        return copy ? memcpy(copy, reachable, size) : NULL;
+}
+
+static int collect_nodes(struct announced_speakers *to, const struct model *m)
+{
+        int r = 0;
+
+        if (m->tables->n_nodes == 0 || (m->n_speaker_pods == 0 && !to->any_reported))
+                return 0;
+        to->nodes = arena_calloc(to->arena, m->tables->n_nodes, sizeof(*to->nodes));
+        to->reachable = arena_calloc(to->arena, m->tables->n_nodes, sizeof(*to->reachable));
+        if (!to->nodes || !to->reachable)
+                return -ENOMEM;
+        for (; to->n_nodes < m->tables->n_nodes && r == 0; to->n_nodes++) {
+                const struct model_speaker *s = &m->speakers[to->n_nodes];
+                struct announced_node *n = &to->nodes[to->n_nodes];
+                bool has_speaker = s->pod || s->state || !snapshot_knows(m->snap, SNAP_POD);
+
+                *n = (struct announced_node){ .name = arena_dup(to->arena, s->node), .alive = s->alive };
+                n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
+                to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
+                r = s->report ? copy_ifaces(to, n, s->report) : 0;
+                to->reachable[to->n_nodes] =
+                        copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
+        }
+        return r;
+}
+
+static int collect_selftest_failures(struct announced_speakers *to, struct model *m)
+{
+        size_t capacity = 0;
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                capacity += m->speakers[i].report ? m->speakers[i].report->n_anomalies : 0;
+        to->failures = arena_calloc(to->arena, capacity + 1, sizeof(*to->failures));
+        if (!to->failures)
+                return -ENOMEM;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
+
+                for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++) {
+                        const struct nodereport_address *x = &s->report->anomalies[k];
+
+                        to->failures[to->n_failures++] = (struct announced_selftest_failure){ x->ip,
+                                x->reason,
+                                arena_dup(to->arena, x->reason == NODEREPORT_KERNEL ? s->node : x->node),
+                                arena_dup(to->arena, diagnose_describe_selftest(m, s, x)) };
+                }
+        }
+        if (!arena_ok(m->arena) || !arena_ok(to->arena))
+                return -ENOMEM;
+        if (to->n_failures > 1)
+                qsort(to->failures, to->n_failures, sizeof(*to->failures), by_address);
+        return 0;
+}
+
+int announced_collect_speakers_from_model(struct announced_speakers *ret, struct model *m)
+{
+        struct announced_speakers s = { .any_reported = !snapshot_knows(m->snap, SNAP_CONFSTATE),
+                .no_pods = snapshot_knows(m->snap, SNAP_POD) && m->n_speaker_pods == 0,
+                .arena = arena_new(1024),
+                .ifaces_hash = FNV_BASIS };
+        int r = s.arena ? 0 : -ENOMEM;
+
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
+        s.any_reported |= announced_state_node_name(o) != NULL;
+        if (r == 0)
+                r = collect_nodes(&s, m);
+        if (r == 0)
+                r = collect_selftest_failures(&s, m);
+        if (r < 0)
+                announced_speakers_fini(&s);
+        else
+                *ret = s;
+        return r;
+}
+
+void announced_speakers_fini(struct announced_speakers *s)
+{
+        (void)arena_free(s->arena);
+        *s = (struct announced_speakers){ .arena = NULL };
+}
+
+const struct announced_node *announced_find_node(const struct announced_speakers *s, const char *name)
+{
+        const struct announced_node key = { .name = name };
+
+        return s->nodes ? bsearch(&key, s->nodes, s->n_nodes, sizeof(key), by_name) : NULL;
+}
+
+bool announced_speaker_is_alive(const struct announced_speakers *s, const char *node)
+{
+        const struct announced_node *n = announced_find_node(s, node);
+
+        return !s->nodes || (n && n->alive);
+}
