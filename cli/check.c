@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `check` command, which looks for anything in the cluster that would prevent layer 2 mode from working
- * and prints one row per result. The pool ranges are checked in check_ranges.c. Pure: no I/O, clock or logging.
+ * and prints one row per result. The pool ranges are checked in check_ranges.c. Pure: no I/O, clock or
+ * logging.
  *
  * Anything that the API cannot show is reported as unknown and is never guessed. */
 #include <errno.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The range checks of `kubectl metallb check`. All IPs and networks that the cluster uses are collected in
- * one list, and each range of each pool is compared with that list and with the node subnets. Pure: no I/O, clock or logging. */
+ * one list, and each range of each pool is compared with that list and with the node subnets. Pure: no I/O,
+ * clock or logging. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -101,7 +102,7 @@ static void collect_used_ranges(struct used_range_list *used)
 {
         const struct snapshot *s = used->c->model->snap;
 
-        used->cap = 64;
+        used->cap = 64; /* Room for the cluster-wide Pod and Service networks. */
         SNAPSHOT_FOREACH(o, s, SNAP_NODE)
         used->cap += node_of(o)->n_addresses + node_of(o)->n_pod_cidrs;
         SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The result table of the `check` command, to which every check adds its rows. Pure: no I/O, clock or logging. */
+/* The result table of the `check` command, to which every check adds its rows. Pure: no I/O, clock or
+ * logging. */
 #include <stdarg.h>
 #include <stdio.h>
 

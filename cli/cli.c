@@ -28,6 +28,7 @@
 #define CONFIG_KINDS     (KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
 #define CLUSTER_KINDS    (CONFIG_KINDS | KIND(SERVICE) | KIND(ENDPOINTSLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
 
+/* The kinds of objects that each command reads. */
 static const unsigned command_kinds[CLI_N_COMMANDS] = {
         [CLI_CMD_STATUS] = CLUSTER_KINDS,
         [CLI_CMD_WHY] = CLUSTER_KINDS | KIND(EVENT),
@@ -125,6 +126,8 @@ static int load_from_files(struct cli_state *cli, struct err *e)
         return r;
 }
 
+/* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, inside a Pod, from the
+ * ServiceAccount. Returns NULL if the namespace has to be detected. */
 static const char *configured_namespace(const struct cli_state *cli)
 {
         const char *env = getenv("METALLB_NAMESPACE");

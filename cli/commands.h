@@ -19,6 +19,7 @@ enum cli_exit_code { /* Process exit codes. */
  * pairs. */
 #define CLI_UNREACHABLE_PAIRS_MAX 5
 
+/* The order matters: the formats after CLI_FORMAT_WIDE are machine-readable. */
 enum cli_format { CLI_FORMAT_TEXT, CLI_FORMAT_WIDE, CLI_FORMAT_JSON, CLI_FORMAT_YAML };
 
 int cli_cmd_why(
@@ -32,7 +33,8 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e) MUS
 int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,
         bool prune, enum cli_format f, struct err *e) MUST_CHECK;
 
-struct cli_check_probes { /* Results of the requests that `check` sends to the API server in addition to lists. */
+/* Results of the requests that `check` sends to the API server in addition to lists. */
+struct cli_check_probes {
         /* Results of the SubjectAccessReviews, parallel to check_rbac_rules[]. Bit i stands for verb i of the
          * rule. */
         struct {

@@ -25,9 +25,9 @@
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
 
-#define STATUS_MANAGERS_MAX \
-        8 /* Maximum number of Services on one shared IP whose field manager is fetched. */
-#define OBJECT_MAX (2u << 20) /* Maximum size of one object's JSON, in bytes. */
+/* Maximum number of Services on one shared IP whose field manager is fetched. */
+#define STATUS_MANAGERS_MAX 8
+#define OBJECT_MAX          (2u << 20) /* Maximum size of one object's JSON, in bytes. */
 
 struct fetch_state;
 
@@ -45,7 +45,7 @@ struct fetch_access_review { /* One SubjectAccessReview, for one verb of one RBA
         unsigned verb;
 };
 
-#define VERBS_MAX 5
+#define VERBS_MAX 5 /* Maximum number of verbs in one of check_rbac_rules[]. */
 
 struct fetch_state {
         const struct fetch_conf *conf;
@@ -54,10 +54,10 @@ struct fetch_state {
         uv_loop_t loop;
         uv_timer_t timer;
         struct kube *kube;
-        struct fetch_list lists[SNAP_KINDS + 1];
+        struct fetch_list lists[SNAP_KINDS + 1]; /* One per kind. The last entry is for Deployments. */
         const char *service_ns; /* Namespace of the target Service. */
         struct fetch_access_review reviews[CHECK_RBAC_N_RULES][VERBS_MAX];
-        size_t n_in_flight;
+        size_t n_in_flight; /* Requests that were sent and have not completed. */
         size_t next_round; /* Index of the next round to start. */
         int result; /* The first error that ended the fetch, or 0. */
         bool closing;
@@ -561,6 +561,8 @@ static int round_probes(struct fetch_state *f)
         return r;
 }
 
+/* Starts the next round once all requests of the current round have completed. Ends the fetch after the last
+ * round or after an error. */
 static void advance(struct fetch_state *f)
 {
         static int (*const rounds[])(struct fetch_state * f) = { round_preferred_namespace, round_lists,

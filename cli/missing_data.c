@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The notes that follow a command's output and name the data that the command could not read. Pure: no I/O, clock or logging. */
+/* The notes that follow a command's output and name the data that the command could not read. Pure: no I/O,
+ * clock or logging. */
 #include "cli/commands.h"
 #include "common/diagnose/completeness.h"
 

@@ -16,8 +16,8 @@
 
 static const struct {
         enum cli_command command;
-        const char *name, *arg_name, *help,
-                *examples; /* In examples, "%p" is replaced by the program name. */
+        const char *name, *arg_name, *help;
+        const char *examples; /* "%p" is replaced by the program name. */
 } commands[] = {
         { CLI_CMD_STATUS, "status", NULL, "problems first, then Services, pools and speakers",
                 "%p status\n%p status -o wide\n%p status -o json\n%p status --watch\n" },

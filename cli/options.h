@@ -6,6 +6,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
+/* The order matters: CLI_CMD_COMPLETION and the commands after it run without a cluster. */
 enum cli_command {
         CLI_CMD_NONE,
         CLI_CMD_STATUS,
@@ -42,8 +43,8 @@ struct cli_options { /* The parsed command line. Strings are borrowed from argv.
 
 /* Parses the command line, skipping argv[0]. Returns 0, or -EINVAL with a message. */
 int cli_options_parse(struct cli_options *ret, int argc, char *const *argv, struct err *e) MUST_CHECK;
-enum cli_command cli_options_find_command(
-        const char *name); /* Returns the command called @name, or CLI_CMD_NONE. */
+/* Returns the command called @name, or CLI_CMD_NONE. */
+enum cli_command cli_options_find_command(const char *name);
 /* Returns true if the first @n bytes of @arg are one of kubectl's names for the Service type, such as "svc",
  * "services" or "service.v1.". */
 bool cli_options_is_service_type(const char *arg, size_t n);

@@ -49,7 +49,7 @@ struct cli_plan {
          * without the change. */
         struct cli_plan_allocation *before, *baseline, *after;
         struct cli_plan_change *changes;
-        size_t n, cap, count[N_CHANGE_KINDS];
+        size_t n, cap, count[N_CHANGE_KINDS]; /* Length and capacity of changes, and its entries per kind. */
         struct plan_apply files;
 };
 

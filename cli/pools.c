@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `pools` command, which prints the usage and the L2Advertisements of each pool. Pure: no I/O, clock or logging. */
+/* The `pools` command, which prints the usage and the L2Advertisements of each pool. Pure: no I/O, clock or
+ * logging. */
 #include <inttypes.h>
 
 #include "cli/commands.h"

@@ -270,8 +270,8 @@ static int check_known(struct schema_validator *c, const cJSON *member, const st
                         return 0;
                 consider_suggestion(&suggestion, member->string, fields->name);
         }
-        (void)push_path(
-                c, member->string); /* Validation ends here, so the path does not need to be restored. */
+        /* Validation ends here, so the path does not need to be restored. */
+        (void)push_path(c, member->string);
         return reject(c, "unknown field %s%s%s%s", c->path, suggestion.word ? " (" : "",
                 suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }

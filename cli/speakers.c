@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `speakers` command, which prints the state, interfaces and memberlist view of each node's speaker. Pure: no I/O, clock or logging. */
+/* The `speakers` command, which prints the state, interfaces and memberlist view of each node's speaker.
+ * Pure: no I/O, clock or logging. */
 #include <errno.h>
 
 #include "cli/commands.h"

@@ -22,8 +22,8 @@ struct cli_status {
         struct model *model;
         struct announced_speakers speakers;
         struct diagnose_l2adv_input l2adv_input;
-        struct diagnose_result
-                *results; /* One diagnosis per LoadBalancer Service of this installation's class. */
+        /* One diagnosis per LoadBalancer Service of this installation's class. */
+        struct diagnose_result *results;
         size_t n, n_announced;
         /* Services of another loadBalancerClass, and how many of them have no IP. */
         size_t n_other_class, n_other_class_pending;

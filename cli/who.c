@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `who` command, which explains the state of one IP: which Services have it and which node announces it. Pure: no I/O, clock or logging. */
+/* The `who` command, which explains the state of one IP: which Services have it and which node announces it.
+ * Pure: no I/O, clock or logging. */
 #include <errno.h>
 
 #include "cli/internal.h"

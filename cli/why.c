@@ -96,8 +96,8 @@ static bool is_full_by_status(const struct model *m, const struct request *q, co
 }
 
 /* Describes whether the pool could give this Service an IP, by running a trial allocation with a copy of its
- * request. The prefix 'pool "NAME" ' is cut from the text of ipam_format_rejections() by its length, so rewording that
- * text changes this output. */
+ * request. The prefix 'pool "NAME" ' is cut from the text of ipam_format_rejections() by its length, so
+ * rewording that text changes this output. */
 static int describe_trial_allocation(struct model *m, const struct request *original,
         const struct ipam_pool_info *info, const struct pool *spec, const char **ret)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds the messages of condition.h. To explain why a Service is not announced, the controller's lists are wrapped in a snapshot and passed to diagnose_service(). */
+/* Builds the messages of condition.h. To explain why a Service is not announced, the controller's lists are
+ * wrapped in a snapshot and passed to diagnose_service(). */
 #include "common/diagnose/condition.h"
 
 #include <errno.h>

@@ -3,8 +3,8 @@
 /* l2adv - evaluates the effect of an L2Advertisement: which pools and nodes it selects, and which parts of
  * its spec have no effect. Pure: no I/O, clock or logging.
  *
- * l2adv_selects_pool() decides which pools are selected. A node is selected if it matches any node selector, or if
- * there are no node selectors. */
+ * l2adv_selects_pool() decides which pools are selected. A node is selected if it matches any node
+ * selector, or if there are no node selectors. */
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds the model of model.h from a snapshot: indexes the Services by name and by IP, and finds the nodes that announce them. */
+/* Builds the model of model.h from a snapshot: indexes the Services by name and by IP, and finds the nodes
+ * that announce them. */
 #include "common/diagnose/model.h"
 
 #include <errno.h>
@@ -93,8 +94,8 @@ static int add_claims(struct model *m, struct model_service *s)
         return 0;
 }
 
-/* Parses node names from a condition or event message: the first run of quoted names that are separated by ",
- * " or " and ". Parsing stops there, because later text may quote a pool name. */
+/* Parses node names from a condition or event message: the first run of quoted names, separated by commas or
+ * by "and". Parsing stops there, because later text may quote a pool name. */
 static void parse_announcers(struct model *m, struct model_service *s, const char *text)
 {
         const char *end;

@@ -4,8 +4,8 @@
  * it, which node reports that it announces it, what the speakers report, and what the allocator would do.
  * Pure: no I/O, clock or logging.
  *
- * The model has no rules of its own. It runs the same election code (common/election) as the speaker and the
- * same allocation code (common/ipam) as the controller. */
+ * The model runs the same election code (common/election) as the speaker and the same allocation code
+ * (common/ipam) as the controller. Only the link ranking (link_rank.h) is a copy of the speaker's rules. */
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool.h"
@@ -90,9 +90,9 @@ struct model {
         struct model_service *services; /* Hash table. Iteration follows the snapshot order. */
         struct model_address *addresses; /* Hash table, keyed by IP. */
         struct ipam *ipam; /* Set by model_load_ipam(). */
-        bool is_simulated;
-        const struct model_service
-                *only_service; /* If not NULL, allocation is simulated for this Service only. */
+        bool is_simulated; /* model_simulate_allocation() has completed. */
+        /* If not NULL, allocation is simulated for this Service only. */
+        const struct model_service *only_service;
 };
 
 /* Builds the model. @s is borrowed and must be sealed. Returns 0 or -ENOMEM. */
@@ -118,12 +118,14 @@ int model_elect(struct model *m, const struct model_address *address, struct mod
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
 
 /* Loads the IPs from every Service's status into m->ipam, as the controller does at startup. Calling it again
- * resets m->ipam. The snapshot must contain all Services. Returns 0 or -ENOMEM. */
+ * resets m->ipam. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
+ * -ENOMEM. */
 int model_load_ipam(struct model *m) MUST_CHECK;
 
 /* Runs the controller's allocation rules for each Service and sets its state, message and rejections. Each
  * trial allocation is undone, so m->ipam ends up with the IPs that the Services really have. Only the first
- * call does any work. The snapshot must contain all Services. Returns 0 or -ENOMEM. */
+ * call does any work. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
+ * -ENOMEM. */
 int model_simulate_allocation(struct model *m) MUST_CHECK;
 
 /* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */

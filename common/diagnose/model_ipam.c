@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The part of model.h that runs the controller's allocator on the snapshot, to find out which IPs each Service would get. Pure: no I/O, clock or logging. */
+/* The part of model.h that runs the controller's allocator on the snapshot, to find out which IPs each
+ * Service would get. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <string.h>
 
@@ -82,7 +83,7 @@ int model_replan(struct model *m, struct model_service *s)
                 return 0;
         if (plan.condition && plan.state != PLAN_ASSIGNED)
                 s->message = arena_dup(m->arena, plan.condition->message);
-        /* The Service has an IP for each of its families. */
+        /* There are no rejections to record if the Service has an IP for each of its families. */
         if (plan.state == PLAN_ASSIGNED && (s->object->cluster_ips.n < 2 || plan.n_ingress > 1))
                 return 0;
         return record_rejections(m, s, &in);

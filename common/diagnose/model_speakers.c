@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The part of model.h that estimates which speakers are alive and which of them can reach each other, from their Pods and their reports. Pure: no I/O, clock or logging. */
+/* The part of model.h that estimates which speakers are alive and which of them can reach each other, from
+ * their Pods and their reports. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <string.h>
 

@@ -7,8 +7,8 @@
  * user has created in another namespace are called "misplaced". */
 #include "common/diagnose/snapshot.h"
 
-#define NAMESPACE_DEFAULT_INSTALL \
-        "metallb-system" /* Used if the namespace is neither specified nor detected. */
+/* Used if the namespace is neither specified nor detected. */
+#define NAMESPACE_DEFAULT_INSTALL "metallb-system"
 
 /* Returns the namespace with the most ConfigurationStates. If there are none, the following are tried in
  * order: controller and speaker Pods, ServiceL2Statuses, pools, L2Advertisements. The result is borrowed from
@@ -19,8 +19,8 @@ void namespace_set(struct snapshot *s, const char *ns);
 /* Removes the metallb.io objects and Pods that are outside s->ns. Removed pools and L2Advertisements are
  * moved to s->misplaced. Returns 0 or -ENOMEM. */
 int namespace_filter(struct snapshot *s) MUST_CHECK;
-/* If objects of @kind (SNAP_POOL or SNAP_L2ADV) exist only in other namespaces, returns one of them. Otherwise
- * returns NULL. */
+/* If objects of @kind (SNAP_POOL or SNAP_L2ADV) exist only in other namespaces, returns one of them.
+ * Otherwise returns NULL. */
 const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind);
 /* Returns true if namespace_filter() removed an object of @kind with the namespace and name of @o. */
 bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, const struct object *o);

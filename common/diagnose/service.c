@@ -598,7 +598,8 @@ static int diagnose_address(
         a->reason = model_claim_reason(&a->election, c);
         if (a->election.result.chosen != SIZE_MAX)
                 a->elected = m->tables->nodes[a->election.result.chosen].name;
-        /* Otherwise the reported announcers refer to another IP of the Service. */
+        /* Announcers are reported per Service, not per IP. If no node is elected for this IP, they announce
+         * another IP of the Service. */
         if (a->reason == ELECT_ANNOUNCED)
                 a->announcer = model_announcer(m, ctx->result->service, a->elected);
         ctx->reason = condition_reason(m, a);

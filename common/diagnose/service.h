@@ -32,15 +32,15 @@ struct diagnose_address_result {
 struct diagnose_result {
         const struct model_service *service;
         enum diagnose_level level; /* Level of the most severe finding. */
-        struct diagnose_finding
-                findings[DIAGNOSE_FINDINGS_MAX]; /* Most severe first. There is at least one finding. */
+        /* Most severe first. There is at least one finding. */
+        struct diagnose_finding findings[DIAGNOSE_FINDINGS_MAX];
         size_t n_findings;
         struct diagnose_address_result *addresses;
         size_t n_addresses;
 };
 
-/* Diagnoses @s. Strings are allocated in m->arena. If the snapshot contains all Services, this calls
- * model_simulate_allocation(). Returns 0 or -ENOMEM. */
+/* Diagnoses @s. Strings are allocated in m->arena. Calls model_simulate_allocation(), unless the list of
+ * Services is partial or the pools are unknown. Returns 0 or -ENOMEM. */
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s) MUST_CHECK;
 
 /* Returns a one-line summary: the most severe finding or, if there is no warning or error, the successes

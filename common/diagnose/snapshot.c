@@ -35,8 +35,8 @@ const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_WORKLOAD] = { "DaemonSet", "daemonsets", "apps", "v1", snapshot_decode_workload, false },
         [SNAP_CIDR] = { "ServiceCIDR", "servicecidrs", "networking.k8s.io", "v1", snapshot_decode_cidr,
                 false },
-        [SNAP_STATUS_MANAGER] = { "Service", "services", "", "v1", snapshot_decode_status_manager,
-                false }, /* Decoded from the same objects as SNAP_SERVICE. */
+        /* Decoded from the same objects as SNAP_SERVICE. */
+        [SNAP_STATUS_MANAGER] = { "Service", "services", "", "v1", snapshot_decode_status_manager, false },
 };
 
 /* ---- Object lists ---- */

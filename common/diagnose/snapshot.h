@@ -92,6 +92,7 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json) MUST_CHECK;
 /* Sorts all lists. If an object was added twice, the later version is kept. Returns 0 or -ENOMEM. */
 int snapshot_seal(struct snapshot *s) MUST_CHECK;
 
+/* Returns the object, or NULL. @s must be sealed. @ns is "" for a cluster-scoped kind. */
 const struct object *snapshot_find(
         const struct snapshot *s, enum snapshot_kind kind, const char *ns, const char *name);
 static inline bool snapshot_knows(const struct snapshot *s, enum snapshot_kind kind)

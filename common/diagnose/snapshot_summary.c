@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The decoders for struct snapshot_summary, which keep only the few fields of an object that the diagnostics read. Pure: no I/O, clock or logging. */
+/* The decoders for struct snapshot_summary, which keep only the few fields of an object that the diagnostics
+ * read. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <string.h>
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds and searches struct announced_speakers of condition.h. The summary copies what it needs from the model, so it stays valid after the model and its objects are freed. Pure: no I/O, clock or logging. */
+/* Builds and searches struct announced_speakers of condition.h. The summary copies what it needs from the
+ * model, so it stays valid after the model and its objects are freed. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -108,7 +108,7 @@ struct elect_claim { /* One Service that has the IP in its status. */
 
 struct elect_input {
         /* The text that is hashed with each node name: the first IP in the Service's status, in canonical
-         * form. */
+         * form. If several Services share the IP, the lowest of their first IPs. */
         const char *key;
         const struct elect_node *nodes;
         size_t n_nodes;
@@ -146,10 +146,10 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
 /* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
 int elect_rank(
         struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
-/* elect_candidate_list() writes the node indexes of the first @max candidates to @ret_list, in rank order,
+#define ELECT_CANDIDATES_MAX 8
+/* Writes the node indexes of the first @max candidates to @ret_list, in rank order,
  * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
  * returns 0 or -ENOMEM. */
-#define ELECT_CANDIDATES_MAX 8
 int elect_candidate_list(struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results, size_t max, size_t *ret_list, size_t *ret_n) MUST_CHECK;
 /* Returns ELECT_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
