@@ -663,6 +663,9 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
         if (r < 0)
                 return r;
         r = namespace_filter(ret);
-        pods_detect_lb_class(ret, conf->lb_class);
-        return r < 0 ? r : snapshot_seal(ret);
+        if (r == 0)
+                r = snapshot_seal(ret);
+        if (r == 0)
+                pods_detect_lb_class(ret, conf->lb_class);
+        return r;
 }

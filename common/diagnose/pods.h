@@ -17,5 +17,5 @@ const char *pods_image_tag(const struct pod *p);
 
 /* Sets the loadBalancerClass that the installation handles in @s. Uses @user_class if it is not NULL,
  * otherwise the --lb-class flag of the Pods, otherwise the class of the Services that have an IP from a
- * pool. */
+ * pool. @s must be sealed, because the class is borrowed from an object and sealing frees duplicates. */
 void pods_detect_lb_class(struct snapshot *s, const char *user_class);

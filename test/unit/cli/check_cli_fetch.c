@@ -350,6 +350,25 @@ START_TEST(forbidden_service_list_gives_partial_snapshot)
 }
 END_TEST
 
+#define SERVICE_OF_CLASS(annotations) \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: {" annotations \
+        "}}\nspec: {type: LoadBalancer, loadBalancerClass: x/y}\n"
+
+/* `why` may receive its Service twice, and the Service may lose its IP in between. The earlier version is
+ * freed, so the loadBalancerClass must not be taken from it. */
+START_TEST(class_is_not_taken_from_a_replaced_service)
+{
+        struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
+        struct snapshot s;
+
+        fetch_snapshot(&s, SERVICE_OF_CLASS("metallb.io/ip-allocated-from-pool: lan") SERVICE_OF_CLASS(""),
+                "", &conf);
+        ck_assert_str_eq(s.lb_class, "");
+        ck_assert(s.class_unknown);
+        snapshot_fini(&s);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("explain gather");
@@ -362,6 +381,7 @@ static Suite *suite(void)
         tcase_add_test(tc, forbidden_service_list_gives_partial_snapshot);
         tcase_add_loop_test(tc, check_sends_rbac_and_admission_probes, 0, N_CASES);
         tcase_add_loop_test(tc, status_manager_is_fetched_only_when_needed, 0, (int)ARRAY_LEN(manager_cases));
+        tcase_add_test(tc, class_is_not_taken_from_a_replaced_service);
         suite_add_tcase(s, tc);
         return s;
 }
