@@ -15,8 +15,25 @@
 #include "common/api/service.h"
 #include "common/diagnose/internal.h"
 
+#define NAME_LEN_MAX 253 /* Longest name of a Kubernetes object. */
+
+static bool is_possible_name(const char *name)
+{
+        return strlen(name) <= NAME_LEN_MAX && !strchr(name, '/');
+}
+
+/* Rejects names that the API server never accepts but a file may contain. The model relies on each Service
+ * having a unique "namespace/name" key of limited length. */
+static int decode_service(struct object **ret, const cJSON *json)
+{
+        if (!is_possible_name(json_str_at(json, "metadata.namespace", "")) ||
+                !is_possible_name(json_str_at(json, "metadata.name", "")))
+                return ERR_MALFORMED;
+        return service_decode(ret, json);
+}
+
 const struct snapshot_type snapshot_types[SNAP_KINDS] = {
-        [SNAP_SERVICE] = { "Service", "services", "", "v1", service_decode, false },
+        [SNAP_SERVICE] = { "Service", "services", "", "v1", decode_service, false },
         [SNAP_ENDPOINTSLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1",
                 endpointslice_decode, false },
         [SNAP_NODE] = { "Node", "nodes", "", "v1", node_decode, false },

@@ -272,6 +272,37 @@ START_TEST(json_output_includes_notes)
 }
 END_TEST
 
+#define SERVICE_FORMAT \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {namespace: %s, name: %s}\nspec: {type: LoadBalancer}\n" \
+        "status: {loadBalancer: {ingress: [{ip: 10.0.0.%d}]}}\n"
+
+/* A hand-edited file can contain names that the API server would reject: two Services with the same
+ * "namespace/name" key, or a very long name. Such Services are left out and counted. */
+START_TEST(services_with_impossible_names_are_left_out)
+{
+        CLEANUP(buf_fini) struct buf objects = BUF_INIT, out = BUF_INIT;
+        char long_name[2000] = "";
+        struct snapshot s;
+        struct model m;
+
+        memset(long_name, 'a', sizeof(long_name) - 1);
+        buf_addf(&objects, SERVICE_FORMAT, _i ? long_name : "a/b", "c", 1);
+        buf_addf(&objects, SERVICE_FORMAT, "a", _i ? long_name : "b/c", 2);
+        fixture_build(&s, buf_str(&objects));
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        for (struct model_service *service = m.services; service; service = service->hh.next) {
+                struct diagnose_result result;
+
+                ck_assert_int_eq(diagnose_service(&result, &m, service), 0);
+        }
+        model_fini(&m);
+        ck_assert_int_eq(run_plan(&out, &s, L2ADV("ad", ""), false, NULL), 0);
+        ck_assert_str_eq(
+                buf_str(&out), "no Service would change\n(2 objects could not be read and are left out)\n");
+        snapshot_fini(&s);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("explain plan");
@@ -283,6 +314,7 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, plan_fails_without_required_data, 0, 3);
         tcase_add_loop_test(tc, plan_notes_unreadable_lists, 0, 2);
         tcase_add_test(tc, json_output_includes_notes);
+        tcase_add_loop_test(tc, services_with_impossible_names_are_left_out, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }
