@@ -134,6 +134,7 @@ static void on_list(void *ctx, const struct kube_response *res)
         struct snapshot_list *l = &f->snap->lists[list->kind];
         int r = kube_response_code(res);
 
+        assert(f->n_in_flight > 0);
         f->n_in_flight--;
         if (r == 0)
                 r = stream_end(list->stream);
@@ -211,6 +212,7 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct fetch_list *list = &f->lists[kind];
 
+        assert(!list->stream); /* At most one request per kind is in flight. */
         *list = (struct fetch_list){ .fetch = f, .kind = kind, .narrowed = narrowed };
         kube_path(&b, t->group, t->version, ns, t->plural, NULL, NULL);
         if (kind == SNAP_SERVICE && ns)
@@ -249,6 +251,7 @@ static void on_review(void *ctx, const struct kube_response *res)
         struct fetch_access_review *v = ctx;
         struct fetch_state *f = v->fetch;
 
+        assert(f->n_in_flight > 0);
         f->n_in_flight--;
         if (f->closing)
                 return;
@@ -340,6 +343,7 @@ static void on_dry_run(void *ctx, const struct kube_response *res)
 {
         struct fetch_state *f = ctx;
 
+        assert(f->n_in_flight > 0);
         f->n_in_flight--;
         if (f->closing)
                 return;
@@ -427,6 +431,7 @@ static void on_service(void *ctx, const struct kube_response *res)
         struct object *o;
         int r = kube_response_code(res);
 
+        assert(f->n_in_flight > 0);
         f->n_in_flight--;
         if (f->closing)
                 return;
@@ -554,6 +559,7 @@ static int round_probes(struct fetch_state *f)
 
                 for (unsigned k = 0; r == 0 && account && check_rbac_verb(&check_rbac_rules[i], k, &len);
                         k++) {
+                        assert(k < VERBS_MAX);
                         f->reviews[i][k] = (struct fetch_access_review){ f, i, k };
                         r = request_access_review(f, &f->reviews[i][k], account);
                 }
@@ -640,6 +646,7 @@ static int run(struct fetch_state *f)
         (void)uv_run(&f->loop, UV_RUN_DEFAULT);
         closed = uv_loop_close(&f->loop);
         assert(closed == 0);
+        assert(f->n_in_flight == 0); /* Closing the client completes every request. */
         return f->result;
 }
 
@@ -648,6 +655,7 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
         struct fetch_state f = { .conf = conf, .snap = ret, .e = e, .service_ns = conf->service_ns };
         int r;
 
+        assert(!conf->service_ns == !conf->service_name);
         if (conf->probes)
                 *conf->probes = (struct cli_check_probes){ .dry_run_status = -1 };
         if (conf->install_ns)

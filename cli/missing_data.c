@@ -16,6 +16,7 @@ const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, uns
 {
         const char *plural = i < SNAP_KINDS ? snapshot_types[i].plural : "";
 
+        assert(i < CLI_N_MISSING_DATA_NOTES);
         if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
                 return arena_printf(
                         a, "not allowed to read %s: what they would tell is missing here", plural);

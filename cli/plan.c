@@ -63,6 +63,7 @@ static void read_allocation(
         *ret = (struct cli_plan_allocation){ .n = 0 };
         if (!ipam_get_assignment(c->old_model.ipam, s->key, &assignment))
                 return;
+        assert(assignment.n <= ARRAY_LEN(ret->ips));
         ret->n = assignment.n;
         for (size_t i = 0; i < assignment.n; i++) {
                 ret->ips[i] = assignment.ips[i];

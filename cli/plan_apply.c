@@ -19,6 +19,7 @@ void plan_apply_add_note(struct plan_apply *apply, const char *fmt, ...)
         struct err message;
         va_list ap;
 
+        assert(apply->next_note); /* Set by plan_apply_files(). */
         if (!n)
                 return;
         va_start(ap, fmt);
@@ -125,6 +126,7 @@ static void set_server_metadata(
 
 static const char *error_of(const struct object *o, enum snapshot_kind kind)
 {
+        assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
         return kind == SNAP_POOL ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
 }
 

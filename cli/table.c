@@ -116,6 +116,7 @@ void cli_table_add_cell(struct cli_table *table, enum cli_color color, const cha
 
 void cli_table_add_header(struct cli_table *table, const char *const *names, size_t n)
 {
+        assert(n <= CLI_TABLE_COLUMNS_MAX);
         cli_table_add_row(table);
         for (size_t i = 0; i < n; i++)
                 cli_table_add_cell(table, CLI_COLOR_DIM, "%s", names[i]);

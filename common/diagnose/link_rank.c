@@ -125,6 +125,7 @@ const char *link_rank_successor(const struct model *m, const struct model_electi
 {
         size_t best = SIZE_MAX;
 
+        assert(e->result.chosen < m->tables->n_nodes);
         for (size_t i = 0; i < m->tables->n_nodes && !m->speakers[e->result.chosen].is_legacy; i++)
                 if (e->node_results[i].rank > 0 && !m->speakers[i].is_legacy &&
                         link_rank_classify(m, e, ip, i) < LINK_RANK_DOWN &&

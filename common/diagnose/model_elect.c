@@ -88,6 +88,7 @@ enum elect_reason model_claim_reason(const struct model_election *e, const struc
                 return ELECT_IP_NOT_ALLOWED;
         for (const struct model_claim *x = c->address->claims; x && x != c; x = x->next)
                 i++;
+        assert(i < e->n_claims); /* @e is the election for the IP of @c. */
         r = elect_claim_reason(&e->claims[i]);
         if (r != ELECT_ANNOUNCED)
                 return r;

@@ -83,6 +83,7 @@ static void count_votes(struct model *m, const struct model_speaker *from)
 
 bool model_is_partitioned(uint64_t *const *reachable, size_t n, size_t a, size_t b)
 {
+        assert(a < n && b < n);
         if (!reachable[a] && reachable[b])
                 return model_is_partitioned(reachable, n, b, a);
         if (!reachable[a] || elect_bit(reachable[a], b))

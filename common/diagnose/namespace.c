@@ -103,6 +103,7 @@ const struct object *namespace_only_misplaced(const struct snapshot *s, enum sna
 {
         const struct snapshot_list *l = &s->misplaced[kind == SNAP_L2ADV];
 
+        assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
         return s->lists[kind].n == 0 && l->n > 0 ? l->v[0] : NULL;
 }
 
@@ -110,6 +111,7 @@ bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, c
 {
         const struct snapshot_list *l = &s->misplaced[kind == SNAP_L2ADV];
 
+        assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
         for (size_t i = 0; i < l->n; i++)
                 if (strcmp(l->v[i]->ns, o->ns) == 0 && strcmp(l->v[i]->name, o->name) == 0)
                         return true;

@@ -284,6 +284,7 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
         const struct nodereport *r = s->report;
         size_t others = m->n_alive_speakers - 1, n_reachable = 0;
 
+        assert(s->alive); /* n_alive_speakers counts @s, so the subtraction above cannot wrap. */
         if (!r || !r->has_memberlist)
                 return NULL;
         n_reachable = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
@@ -842,6 +843,7 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
                 add_finding(&ctx, DIAGNOSE_NOTE,
                         arena_printf(m->arena, "it has no second address: %s", describe_rejections(&ctx)));
+        assert(r < 0 || ret->n_findings > 0);
         return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;
 }
 

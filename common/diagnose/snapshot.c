@@ -98,6 +98,7 @@ int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 
 int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 {
+        assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
         return list_add(&s->misplaced[kind == SNAP_L2ADV], o);
 }
 

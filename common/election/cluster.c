@@ -118,6 +118,8 @@ static void drop_oldest_old_pool(struct cluster *c)
 {
         struct cluster_old_pool *old_pool = TAILQ_LAST(&c->old_pools, cluster_old_pool_list);
 
+        assert(c->n_old_pools > 0);
+        assert(c->n_old_ranges >= pool_of(old_pool->o)->n_ranges);
         TAILQ_REMOVE(&c->old_pools, old_pool, next);
         c->n_old_pools--;
         c->n_old_ranges -= pool_of(old_pool->o)->n_ranges;
@@ -141,6 +143,7 @@ struct cluster *cluster_free(struct cluster *c)
                 entry_drop(&c->l2advs, entry);
         while (c->n_old_pools > 0)
                 drop_oldest_old_pool(c);
+        assert(TAILQ_EMPTY(&c->old_pools) && c->n_old_ranges == 0);
         arena_free(c->tables.arena);
         free(c->self);
         free(c);
@@ -260,6 +263,8 @@ static void drop_deleted_l2advs(struct cluster *c, uint64_t due_ms)
         HASH_ITER (hh, c->l2advs, entry, after) {
                 if (entry->expires_ms == 0 || entry->expires_ms > due_ms)
                         continue;
+                /* The caller has released a deleted object, so the entry must have its own reference. */
+                assert(entry->last_valid && entry->latest == entry->last_valid);
                 entry_drop(&c->l2advs, entry);
                 c->changed = true;
         }
@@ -584,6 +589,7 @@ static int build_pools(
                 t->pools[i].object = &list[i]->latest;
         TAILQ_FOREACH(old_pool, &c->old_pools, next)
         t->pools[at++].object = &old_pool->o;
+        assert(at == n + c->n_old_pools);
         t->n_pools = n;
         t->n_old_pools = c->n_old_pools;
         for (size_t i = 0; i < at; i++)
@@ -612,6 +618,7 @@ static int build_ranges(struct cluster_tables *t)
                 for (size_t r = 0; r < p->n_ranges; r++)
                         t->ranges[at++] = (struct cluster_range){ .range = p->ranges[r], .pool = i };
         }
+        assert(at == t->n_ranges);
         qsort(t->ranges, t->n_ranges, sizeof(*t->ranges), by_first_ip);
         for (size_t i = 0; i < t->n_ranges; i++) {
                 const struct ip *last = &t->ranges[i].range.last;

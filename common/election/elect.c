@@ -64,21 +64,25 @@ static const char *const node_status_messages[ELECT_N_NODE_STATUSES] = {
 
 const char *elect_reason_name(enum elect_reason r)
 {
+        assert(r < ELECT_N_REASONS);
         return reasons[r].name;
 }
 
 const char *elect_reason_metallb(enum elect_reason r)
 {
+        assert(r < ELECT_N_REASONS);
         return reasons[r].metallb;
 }
 
 const char *elect_reason_message(enum elect_reason r)
 {
+        assert(r < ELECT_N_REASONS);
         return reasons[r].message;
 }
 
 const char *elect_node_status_message(enum elect_node_status status)
 {
+        assert(status < ELECT_N_NODE_STATUSES);
         return node_status_messages[status];
 }
 
@@ -273,6 +277,7 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
                         memcmp(node_results[i].digest, node_results[res.chosen].digest, 32) < 0)
                         res.chosen = i;
         }
+        assert((res.chosen != SIZE_MAX) == (res.n_candidates > 0));
         if (n_active_claims == 0)
                 res.reason = combined_claim_reason(in);
         if (res.chosen != SIZE_MAX) {
@@ -289,6 +294,7 @@ static int by_score_and_digest(const void *a, const void *b)
         const struct elect_node_result *x = *(struct elect_node_result *const *)a,
                                        *y = *(struct elect_node_result *const *)b;
 
+        assert(x->hashed && y->hashed);
         if (x->score != y->score)
                 return x->score > y->score ? -1 : 1;
         return memcmp(x->digest, y->digest, sizeof(x->digest));
