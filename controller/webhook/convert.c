@@ -37,11 +37,10 @@ static cJSON *ensure_object_member(cJSON *obj, const char *key)
 {
         cJSON *m = member(obj, key);
 
-        if (cJSON_IsNull(m))
-                cJSON_DeleteItemFromObjectCaseSensitive(obj, key);
-        if (!m || cJSON_IsNull(m))
-                return cJSON_AddObjectToObject(obj, key);
-        return cJSON_IsObject(m) ? m : NULL;
+        if (m && !cJSON_IsNull(m))
+                return cJSON_IsObject(m) ? m : NULL;
+        cJSON_DeleteItemFromObjectCaseSensitive(obj, key);
+        return cJSON_AddObjectToObject(obj, key);
 }
 
 /* ---- v1beta2 to v1beta1 ---- */

@@ -4,6 +4,7 @@
 #include "controller/webhook/convert.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,6 +96,41 @@ START_TEST(converts)
         ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
         got = cJSON_PrintUnformatted(tree);
         ck_assert_msg(cJSON_Compare(first_object(tree), want, true), "%s: %s", rows[_i].name, got);
+}
+END_TEST
+
+/* ASan does not see reads inside the cJSON library. Clearing a block before freeing it makes such a read of
+ * freed memory give a wrong result instead. */
+static void clear_and_free(void *p)
+{
+        if (p)
+                explicit_bzero(p, malloc_usable_size(p));
+        free(p);
+}
+
+#define SAVED_VRF "'annotations':{'metallb.io/bgppeer-v1beta2':'{\\'vrf\\':\\'x\\'}'}"
+
+static const struct {
+        const char *objects, *to, *want;
+} null_members[] = {
+        { "[" V2("'annotations':null", "'vrf':'x'") "]", "v1beta1", V1(SAVED_VRF, "") },
+        { "[{'apiVersion':'metallb.io/v1beta2','kind':'BGPPeer','metadata':null,'spec':{'vrf':'x'}}]",
+                "v1beta1", V1(SAVED_VRF, "") },
+        { "[{'apiVersion':'metallb.io/v1beta1','kind':'BGPPeer','metadata':{" SAVED_VRF "},'spec':null}]",
+                "v1beta2", V2("", "'vrf':'x'") },
+};
+
+START_TEST(null_member_is_replaced)
+{
+        cJSON_Hooks hooks = { malloc, clear_and_free };
+        CLEANUP(freep) char *want_text = to_json_quotes(null_members[_i].want);
+        CLEANUP(json_deletep) cJSON *tree = NULL, *want = NULL;
+
+        cJSON_InitHooks(&hooks);
+        tree = convert("v1", null_members[_i].objects, null_members[_i].to);
+        cJSON_InitHooks(NULL);
+        ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
+        ck_assert(cJSON_Compare(first_object(tree), want, true));
 }
 END_TEST
 
@@ -213,6 +249,7 @@ int main(void)
         TCase *tc = tcase_create("convert");
 
         tcase_add_loop_test(tc, converts, 0, (int)ARRAY_LEN(rows));
+        tcase_add_loop_test(tc, null_member_is_replaced, 0, (int)ARRAY_LEN(null_members));
         tcase_add_test(tc, round_trip_is_lossless);
         tcase_add_loop_test(tc, failure_response_has_message, 0, (int)ARRAY_LEN(failures));
         tcase_add_loop_test(tc, rejects_malformed_review, 0, (int)ARRAY_LEN(malformed_reviews));
