@@ -84,14 +84,15 @@ static void mark_exists(struct memberlist_secret *s)
         uv_timer_start(&s->timer, on_timer, CHECK_INTERVAL_MS, 0);
 }
 
-/* Clears the pending request. Returns false if the task is closing, in which case the response must be
- * ignored. */
+/* Clears the pending request. Returns false if the task is closing, in which case @s may have been
+ * freed and the caller must return immediately. */
 static bool end_request(struct memberlist_secret *s)
 {
         s->request = NULL;
-        if (s->closing)
-                finish_close_if_idle(s);
-        return !s->closing;
+        if (!s->closing)
+                return true;
+        finish_close_if_idle(s);
+        return false;
 }
 
 static int send_call(struct memberlist_secret *s, struct buf *path, struct kube_call *call)
