@@ -132,23 +132,35 @@ static uint64_t now(const struct announced_status *a)
 
 /* ---- entries ---- */
 
+struct announced_key {
+        const char *ns, *name;
+};
+
+/* Compares like strcmp() on "namespace/name", without building that string. */
 static int compare_key(const void *key, struct tree_node *n)
 {
-        return strcmp(key, container_of(n, struct announced_entry, node)->key);
+        const struct announced_key *k = key;
+        const char *text = container_of(n, struct announced_entry, node)->key;
+        size_t ns_len = strlen(k->ns);
+        int c = strncmp(k->ns, text, ns_len);
+
+        if (c == 0)
+                c = '/' - (unsigned char)text[ns_len];
+        return c != 0 ? c : strcmp(k->name, text + ns_len + 1);
 }
 
 static int compare_entries(struct tree_node *x, struct tree_node *y)
 {
-        return compare_key(container_of(x, struct announced_entry, node)->key, y);
+        return strcmp(container_of(x, struct announced_entry, node)->key,
+                container_of(y, struct announced_entry, node)->key);
 }
 
+/* This lookup must not allocate: if it failed in drop_ref(), a ref to a freed object would remain. */
 static struct announced_entry *entry_find(struct announced_status *a, const char *ns, const char *name)
 {
-        CLEANUP(buf_fini) struct buf key = BUF_INIT;
-        struct tree_node *n;
+        const struct announced_key key = { ns, name };
+        struct tree_node *n = tree_find(&a->entries, &key, compare_key);
 
-        buf_addf(&key, "%s/%s", ns, name);
-        n = buf_ok(&key) ? tree_find(&a->entries, buf_str(&key), compare_key) : NULL;
         return n ? container_of(n, struct announced_entry, node) : NULL;
 }
 
@@ -169,10 +181,8 @@ static struct announced_entry *entry_get_or_create(
         r->name = memcpy(r->key + n_ns, name, n_name);
         copy = r->key + n_ns + n_name;
         r->ns = memcpy(copy, ns, n_ns);
-        if (tree_insert(&a->entries, &r->node, compare_entries)) {
-                free(r); /* The key exists: entry_find() missed it because it ran out of memory. */
-                return NULL;
-        }
+        /* Cannot fail: the key is not in the tree. */
+        (void)tree_insert(&a->entries, &r->node, compare_entries);
         return r;
 }
 

@@ -9,6 +9,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
@@ -113,6 +114,32 @@ START_TEST(condition_follows_l2statuses)
 
         controller_fixture_put_service(&s, "s0", "ClusterIP", "{}");
         wait_for(&s, "");
+        controller_fixture_fini(&s);
+}
+END_TEST
+
+/* The informer frees a deleted ServiceL2Status, so no reference to it may remain, whichever allocation fails
+ * while the deletion is processed. */
+START_TEST(deleted_l2status_is_dropped_if_out_of_memory)
+{
+        struct controller_fixture s;
+        bool failed = true;
+
+        setup(&s);
+        put_l2status(&s, "l2-a", "n1");
+        controller_fixture_start(&s);
+        wait_for(&s, "announced by node \"n1\"");
+        for (unsigned n = 0; failed; n++) {
+                put_l2status(&s, "l2-b", "n1");
+                fake_run_for(&s.loop, 10000);
+                fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-b");
+                alloc_fault_arm(n);
+                fake_run_for(&s.loop, 20);
+                failed = alloc_fault_disarm();
+                fake_run_for(&s.loop, 10000);
+        }
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
+        wait_for(&s, NO_L2ADV);
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -713,6 +740,7 @@ static Suite *suite(void)
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, condition_follows_l2statuses);
+        tcase_add_test(tc, deleted_l2status_is_dropped_if_out_of_memory);
         tcase_add_test(tc, l2status_of_dead_node_is_ignored);
         tcase_add_test(tc, speakers_count_as_alive_without_node_watch);
         tcase_add_test(tc, selftest_failure_sets_condition_false);
