@@ -167,23 +167,23 @@ static struct announced_entry *entry_find(struct announced_status *a, const char
 static struct announced_entry *entry_get_or_create(
         struct announced_status *a, const char *ns, const char *name)
 {
-        struct announced_entry *r = entry_find(a, ns, name);
+        struct announced_entry *entry = entry_find(a, ns, name);
         size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
         char *copy;
 
-        if (r)
-                return r;
-        r = calloc(1, sizeof(*r) + 2 * n_ns + n_name);
-        if (!r)
+        if (entry)
+                return entry;
+        entry = calloc(1, sizeof(*entry) + 2 * n_ns + n_name);
+        if (!entry)
                 return NULL;
-        memcpy(r->key, ns, n_ns);
-        r->key[n_ns - 1] = '/';
-        r->name = memcpy(r->key + n_ns, name, n_name);
-        copy = r->key + n_ns + n_name;
-        r->ns = memcpy(copy, ns, n_ns);
+        memcpy(entry->key, ns, n_ns);
+        entry->key[n_ns - 1] = '/';
+        entry->name = memcpy(entry->key + n_ns, name, n_name);
+        copy = entry->key + n_ns + n_name;
+        entry->ns = memcpy(copy, ns, n_ns);
         /* Cannot fail: the key is not in the tree. */
-        (void)tree_insert(&a->entries, &r->node, compare_entries);
-        return r;
+        (void)tree_insert(&a->entries, &entry->node, compare_entries);
+        return entry;
 }
 
 static const struct announced_speakers *speaker_summary(const struct announced_status *a)
@@ -192,82 +192,82 @@ static const struct announced_speakers *speaker_summary(const struct announced_s
 }
 
 /* Returns the time at which the Service has been unannounced for long enough to report it. */
-static uint64_t grace_deadline(const struct announced_status *a, const struct announced_entry *r)
+static uint64_t grace_deadline(const struct announced_status *a, const struct announced_entry *entry)
 {
         uint64_t elected_due_ms;
 
         const struct announced_speakers *summary = speaker_summary(a);
-        bool is_startup =
-                !r->diagnosis && summary && !summary->any_reported && a->inf && informer_count(a->inf) == 0;
-        uint64_t since_ms = MAX(r->unannounced_since_ms, a->synced_ms);
+        bool is_startup = !entry->diagnosis && summary && !summary->any_reported && a->inf &&
+                informer_count(a->inf) == 0;
+        uint64_t since_ms = MAX(entry->unannounced_since_ms, a->synced_ms);
 
         if (is_startup && !summary->no_pods)
                 return since_ms + SPEAKER_START_GRACE_MS;
         elected_due_ms = MAX(since_ms + ELECTED_GRACE_MS,
                 MIN(a->last_l2status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
-        return MAX(r->is_transient ? elected_due_ms : since_ms + UNANNOUNCED_GRACE_MS,
+        return MAX(entry->is_transient ? elected_due_ms : since_ms + UNANNOUNCED_GRACE_MS,
                 is_startup ? a->synced_ms + POD_CREATION_GRACE_MS : 0);
 }
 
-static void mark_stale(struct announced_status *a, struct announced_entry *r)
+static void mark_stale(struct announced_status *a, struct announced_entry *entry)
 {
-        r->is_stale = true;
-        a->stale_due_ms = MIN(a->stale_due_ms, grace_deadline(a, r));
+        entry->is_stale = true;
+        a->stale_due_ms = MIN(a->stale_due_ms, grace_deadline(a, entry));
 }
 
 static void update_stale_deadline(struct announced_status *a)
 {
-        struct announced_entry *r;
+        struct announced_entry *entry;
 
         a->stale_due_ms = UINT64_MAX;
-        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
-        if (r->is_stale)
-                mark_stale(a, r);
+        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
+        if (entry->is_stale)
+                mark_stale(a, entry);
 }
 
-static void set_unannounced(struct announced_status *a, struct announced_entry *r, bool is_unannounced)
+static void set_unannounced(struct announced_status *a, struct announced_entry *entry, bool is_unannounced)
 {
-        if (r->is_unannounced == is_unannounced)
+        if (entry->is_unannounced == is_unannounced)
                 return;
-        r->is_unannounced = is_unannounced;
-        r->is_transient = false;
+        entry->is_unannounced = is_unannounced;
+        entry->is_transient = false;
         if (is_unannounced) {
-                r->unannounced_since_ms = now(a);
-                mark_stale(a, r);
-                TAILQ_INSERT_TAIL(&a->unannounced, r, unannounced_link);
+                entry->unannounced_since_ms = now(a);
+                mark_stale(a, entry);
+                TAILQ_INSERT_TAIL(&a->unannounced, entry, unannounced_link);
                 return;
         }
-        TAILQ_REMOVE(&a->unannounced, r, unannounced_link);
-        free(r->diagnosis);
-        r->diagnosis = NULL;
+        TAILQ_REMOVE(&a->unannounced, entry, unannounced_link);
+        free(entry->diagnosis);
+        entry->diagnosis = NULL;
         if (TAILQ_EMPTY(&a->unannounced))
                 a->stale_due_ms = a->resync_due_ms = UINT64_MAX;
 }
 
-static void set_handover(struct announced_status *a, struct announced_entry *r, bool in_handover)
+static void set_handover(struct announced_status *a, struct announced_entry *entry, bool in_handover)
 {
-        if (r->in_handover == in_handover)
+        if (entry->in_handover == in_handover)
                 return;
-        r->in_handover = in_handover;
-        r->handover_due_ms = now(a) + HANDOVER_GRACE_MS;
+        entry->in_handover = in_handover;
+        entry->handover_due_ms = now(a) + HANDOVER_GRACE_MS;
         if (in_handover)
-                TAILQ_INSERT_TAIL(&a->handovers, r, handover_link);
+                TAILQ_INSERT_TAIL(&a->handovers, entry, handover_link);
         else
-                TAILQ_REMOVE(&a->handovers, r, handover_link);
+                TAILQ_REMOVE(&a->handovers, entry, handover_link);
 }
 
 /* Frees an entry. The caller must have removed the entry from the tree. */
-static void entry_free(struct announced_status *a, struct announced_entry *r)
+static void entry_free(struct announced_status *a, struct announced_entry *entry)
 {
         struct announced_ref *ref;
 
-        set_unannounced(a, r, false);
-        set_handover(a, r, false);
-        while ((ref = r->refs)) {
-                r->refs = ref->next;
+        set_unannounced(a, entry, false);
+        set_handover(a, entry, false);
+        while ((ref = entry->refs)) {
+                entry->refs = ref->next;
                 free(ref);
         }
-        free(r);
+        free(entry);
 }
 
 /* True if the speaker on @node is known not to be alive. The check is needed because the ServiceL2Status
@@ -279,9 +279,9 @@ static bool speaker_is_dead(const struct announced_status *a, const char *node)
         return summary && !announced_speaker_is_alive(summary, node);
 }
 
-static bool has_alive_announcer(const struct announced_entry *r)
+static bool has_alive_announcer(const struct announced_entry *entry)
 {
-        const struct announced_ref *ref = r->refs;
+        const struct announced_ref *ref = entry->refs;
 
         while (ref && ref->is_dead)
                 ref = ref->next;
@@ -290,15 +290,15 @@ static bool has_alive_announcer(const struct announced_entry *r)
 
 /* Recomputes whether the Service is unannounced. Frees the entry if the Service has neither an address nor a
  * ServiceL2Status. */
-static void entry_refresh(struct announced_status *a, struct announced_entry *r)
+static void entry_refresh(struct announced_status *a, struct announced_entry *entry)
 {
-        for (struct announced_ref *ref = r->refs; ref; ref = ref->next)
+        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next)
                 ref->is_dead = speaker_is_dead(a, l2status_of(ref->o)->node);
-        set_unannounced(a, r, r->has_address && !has_alive_announcer(r));
-        if (r->has_address || r->refs)
+        set_unannounced(a, entry, entry->has_address && !has_alive_announcer(entry));
+        if (entry->has_address || entry->refs)
                 return;
-        tree_remove(&a->entries, &r->node);
-        entry_free(a, r);
+        tree_remove(&a->entries, &entry->node);
+        entry_free(a, entry);
 }
 
 /* ---- scheduling and notifications ---- */
@@ -330,10 +330,10 @@ static void arm_timer(struct announced_status *a)
                 (void)uv_timer_stop(&a->timer);
 }
 
-static void notify_changed(struct announced_status *a, const struct announced_entry *r)
+static void notify_changed(struct announced_status *a, const struct announced_entry *entry)
 {
         if (!a->closing && !a->stopped)
-                a->conf.on_service_changed(a->conf.ctx, r->ns, r->name);
+                a->conf.on_service_changed(a->conf.ctx, entry->ns, entry->name);
 }
 
 static int compare_strings(const void *x, const void *y)
@@ -353,11 +353,12 @@ static void schedule_resync(struct announced_status *a, unsigned in_ms)
 
 /* Stores the sorted, distinct names of the alive nodes that announce the Service in @nodes. Returns their
  * number. */
-static size_t collect_announcing_nodes(const struct announced_entry *r, const char *nodes[static NODES_MAX])
+static size_t collect_announcing_nodes(
+        const struct announced_entry *entry, const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
 
-        for (const struct announced_ref *ref = r->refs; ref && n < NODES_MAX; ref = ref->next)
+        for (const struct announced_ref *ref = entry->refs; ref && n < NODES_MAX; ref = ref->next)
                 if (!ref->is_dead)
                         nodes[n++] = l2status_of(ref->o)->node;
         qsort(nodes, n, sizeof(*nodes), compare_strings);
@@ -367,17 +368,18 @@ static size_t collect_announcing_nodes(const struct announced_entry *r, const ch
         return kept;
 }
 
-static bool detect_lan_mismatch(
-        struct announced_status *a, const struct announced_speakers *summary, const struct announced_entry *r)
+static bool detect_lan_mismatch(struct announced_status *a, const struct announced_speakers *summary,
+        const struct announced_entry *entry)
 {
-        const struct object *o = r->has_address && r->refs && (summary->n_failures > 0 || r->refs->next)
-                ? informer_get(a->conf.services, r->ns, r->name)
+        const struct object *o =
+                entry->has_address && entry->refs && (summary->n_failures > 0 || entry->refs->next)
+                ? informer_get(a->conf.services, entry->ns, entry->name)
                 : NULL;
         const char *nodes[NODES_MAX];
 
         return o &&
                 announced_check_network(&a->last_condition, service_of(o), summary, nodes,
-                        collect_announcing_nodes(r, nodes));
+                        collect_announcing_nodes(entry, nodes));
 }
 
 /* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
@@ -390,15 +392,17 @@ static void on_speakers_changed(void *ctx)
         if (!summary)
                 return;
         TREE_FOREACH (n, &a->entries) {
-                struct announced_entry *r = container_of(n, struct announced_entry, node);
-                const struct announced_ref *ref = r->refs;
+                struct announced_entry *entry = container_of(n, struct announced_entry, node);
+                const struct announced_ref *ref = entry->refs;
 
                 while (ref && ref->is_dead == speaker_is_dead(a, l2status_of(ref->o)->node))
                         ref = ref->next;
                 if (ref)
-                        entry_refresh(a, r); /* Does not free the entry, because the entry still has refs. */
-                if (ref || !a->liveness_known || r->has_lan_mismatch || detect_lan_mismatch(a, summary, r))
-                        notify_changed(a, r);
+                        entry_refresh(
+                                a, entry); /* Does not free the entry, because the entry still has refs. */
+                if (ref || !a->liveness_known || entry->has_lan_mismatch ||
+                        detect_lan_mismatch(a, summary, entry))
+                        notify_changed(a, entry);
         }
         a->liveness_known = true;
         update_stale_deadline(a);
@@ -421,18 +425,18 @@ static void notify_multi_ip_services(struct announced_status *a)
 static int collect_unannounced(
         const struct announced_status *a, struct announced_list *l, struct arena *arena)
 {
-        const struct announced_entry *r;
+        const struct announced_entry *entry;
         size_t n = 1;
 
-        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
+        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
         n++;
         l->known = true;
         l->v = arena_calloc(arena, n, sizeof(const struct object *));
         if (!l->v)
                 return -ENOMEM;
-        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
+        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
         {
-                const struct object *o = informer_get(a->conf.services, r->ns, r->name);
+                const struct object *o = informer_get(a->conf.services, entry->ns, entry->name);
 
                 if (o)
                         l->v[l->n++] = o;
@@ -443,39 +447,39 @@ static int collect_unannounced(
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
  * true. */
 static bool diagnose_entry(
-        struct announced_status *a, struct announced_context *model, struct announced_entry *r)
+        struct announced_status *a, struct announced_context *model, struct announced_entry *entry)
 {
-        const struct object *o = informer_get(a->conf.services, r->ns, r->name);
+        const struct object *o = informer_get(a->conf.services, entry->ns, entry->name);
         struct announced_result diagnosis;
 
-        if (o && hash_service(service_of(o)) != r->service_hash) {
+        if (o && hash_service(service_of(o)) != entry->service_hash) {
                 /* The cached Service differs from the version last passed to announced_status_desired(). Skip
                  * it, because its status may be about to be corrected. */
-                r->is_stale = false;
-                r->service_hash =
+                entry->is_stale = false;
+                entry->service_hash =
                         0; /* Makes the next announced_status_desired() call mark the entry as stale. */
                 return false;
         }
         /* Too early, or out of memory. The next round tries again. */
-        if (!o || r->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, r) ||
+        if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
                 announced_diagnose(model, service_of(o), &diagnosis) < 0)
                 return false;
-        r->is_transient = diagnosis.is_transient;
-        if (now(a) < grace_deadline(a, r))
+        entry->is_transient = diagnosis.is_transient;
+        if (now(a) < grace_deadline(a, entry))
                 return false;
-        r->is_stale = false;
-        if (r->diagnosis && strcmp(r->diagnosis->reason, diagnosis.reason) == 0 &&
-                strcmp(r->diagnosis->message, diagnosis.message) == 0)
+        entry->is_stale = false;
+        if (entry->diagnosis && strcmp(entry->diagnosis->reason, diagnosis.reason) == 0 &&
+                strcmp(entry->diagnosis->message, diagnosis.message) == 0)
                 return false;
-        if (!r->diagnosis)
-                r->diagnosis = malloc(sizeof(*r->diagnosis));
-        if (!r->diagnosis)
+        if (!entry->diagnosis)
+                entry->diagnosis = malloc(sizeof(*entry->diagnosis));
+        if (!entry->diagnosis)
                 return false;
-        *r->diagnosis = diagnosis;
+        *entry->diagnosis = diagnosis;
         if (!diagnosis.is_unknown)
-                log_info("nobody announces a service", F_STR("service", r->key),
+                log_info("nobody announces a service", F_STR("service", entry->key),
                         F_STR("reason", diagnosis.reason), F_STR("error", diagnosis.message));
-        notify_changed(a, r);
+        notify_changed(a, entry);
         return true;
 }
 
@@ -494,16 +498,16 @@ static uint64_t thread_cpu_ms(void)
 static int diagnose_batch(struct announced_status *a, struct announced_context *model)
 {
         uint64_t end_ms = thread_cpu_ms() + BATCH_CPU_MS;
-        struct announced_entry *r;
+        struct announced_entry *entry;
 
-        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
+        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
         {
-                if (r->diagnosed_list_ms == a->list_started_ms)
+                if (entry->diagnosed_list_ms == a->list_started_ms)
                         continue;
                 if (thread_cpu_ms() > end_ms)
                         return 1;
-                r->diagnosed_list_ms = a->list_started_ms;
-                a->diagnosis_changed |= diagnose_entry(a, model, r);
+                entry->diagnosed_list_ms = a->list_started_ms;
+                a->diagnosis_changed |= diagnose_entry(a, model, entry);
         }
         return 0;
 }
@@ -586,20 +590,20 @@ static void on_endpointslices_listed(void *ctx, bool ok)
 static int list_endpointslices(struct announced_status *a)
 {
         const struct announced_entry *first = TAILQ_FIRST(&a->unannounced),
-                                     *r = TAILQ_NEXT(first, unannounced_link);
+                                     *other = TAILQ_NEXT(first, unannounced_link);
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
         struct list_once_spec target = { "discovery.k8s.io", "v1", first->ns, "endpointslices",
                 endpointslice_decode, NULL };
 
-        if (!r) {
+        if (!other) {
                 buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");
                 buf_add_url(&query, first->name);
                 if (!buf_ok(&query))
                         return -ENOMEM;
                 target.query = buf_str(&query);
         }
-        for (; r && target.ns; r = TAILQ_NEXT(r, unannounced_link))
-                if (strcmp(r->ns, first->ns) != 0)
+        for (; other && target.ns; other = TAILQ_NEXT(other, unannounced_link))
+                if (strcmp(other->ns, first->ns) != 0)
                         target.ns = NULL;
         a->list_started_ms = now(a);
         return list_once_new(
@@ -609,7 +613,7 @@ static int list_endpointslices(struct announced_status *a)
 static void on_timer(uv_timer_t *t)
 {
         struct announced_status *a = container_of(t, struct announced_status, timer);
-        struct announced_entry *r;
+        struct announced_entry *entry;
 
         if (a->closing || a->stopped)
                 return;
@@ -617,9 +621,9 @@ static void on_timer(uv_timer_t *t)
                 notify_multi_ip_services(a);
         if (!a->inf && now(a) >= a->reopen_ms && open_informer(a) < 0)
                 a->reopen_ms = now(a) + DENIED_RETRY_MS;
-        while ((r = TAILQ_FIRST(&a->handovers)) && r->handover_due_ms <= now(a)) {
-                set_handover(a, r, false);
-                notify_changed(a, r);
+        while ((entry = TAILQ_FIRST(&a->handovers)) && entry->handover_due_ms <= now(a)) {
+                set_handover(a, entry, false);
+                notify_changed(a, entry);
         }
         if (a->is_diagnosing)
                 continue_diagnosis(a);
@@ -636,8 +640,8 @@ static void on_timer(uv_timer_t *t)
 static void drop_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
-        struct announced_entry *r = entry_find(a, s->service_ns, s->service_name);
-        struct announced_ref **at = r ? &r->refs : NULL, *ref;
+        struct announced_entry *entry = entry_find(a, s->service_ns, s->service_name);
+        struct announced_ref **at = entry ? &entry->refs : NULL, *ref;
 
         while (at && *at && (*at)->o != o)
                 at = &(*at)->next;
@@ -646,32 +650,32 @@ static void drop_ref(struct announced_status *a, const struct object *o)
         ref = *at;
         *at = ref->next;
         free(ref);
-        if (r->refs)
-                set_handover(a, r, true);
-        entry_refresh(a, r);
+        if (entry->refs)
+                set_handover(a, entry, true);
+        entry_refresh(a, entry);
 }
 
 static void add_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
-        struct announced_entry *r;
+        struct announced_entry *entry;
         struct announced_ref *ref;
 
         if (s->node[0] == '\0' || s->service_name[0] == '\0')
                 return; /* The speaker writes the status in a second request. */
-        r = entry_get_or_create(a, s->service_ns, s->service_name);
-        ref = r ? calloc(1, sizeof(*ref)) : NULL;
+        entry = entry_get_or_create(a, s->service_ns, s->service_name);
+        ref = entry ? calloc(1, sizeof(*ref)) : NULL;
         if (!ref)
                 return; /* Out of memory: the condition will not name this node. */
         ref->o = o;
-        ref->next = r->refs;
-        r->refs = ref;
+        ref->next = entry->refs;
+        entry->refs = ref;
         a->last_l2status_ms = now(a);
         if (ref->next)
-                set_handover(a, r, true);
-        entry_refresh(a, r);
+                set_handover(a, entry, true);
+        entry_refresh(a, entry);
         if (!ref->next)
-                notify_changed(a, r);
+                notify_changed(a, entry);
 }
 
 /* Points the existing ref at the new version of a ServiceL2Status. Returns false, and does nothing, if the
@@ -679,12 +683,12 @@ static void add_ref(struct announced_status *a, const struct object *o)
 static bool replace_ref(struct announced_status *a, const struct object *old, const struct object *o)
 {
         const struct l2status *x = l2status_of(old), *y = l2status_of(o);
-        struct announced_entry *r = entry_find(a, x->service_ns, x->service_name);
+        struct announced_entry *entry = entry_find(a, x->service_ns, x->service_name);
 
-        if (!r || strcmp(x->node, y->node) != 0 || strcmp(x->service_ns, y->service_ns) != 0 ||
+        if (!entry || strcmp(x->node, y->node) != 0 || strcmp(x->service_ns, y->service_ns) != 0 ||
                 strcmp(x->service_name, y->service_name) != 0)
                 return false;
-        for (struct announced_ref *ref = r->refs; ref; ref = ref->next) {
+        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
                 if (ref->o != old)
                         continue;
                 ref->o = o;
@@ -826,15 +830,16 @@ static bool is_partly_announced(struct announced_status *a, const struct service
 }
 
 static struct patch_announced condition_from_refs(
-        struct announced_status *a, struct announced_entry *r, const struct service *s)
+        struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         const char *nodes[NODES_MAX];
-        size_t n = collect_announcing_nodes(r, nodes);
+        size_t n = collect_announcing_nodes(entry, nodes);
         bool is_true;
 
         announced_format_nodes(&a->last_condition, nodes, n);
-        r->has_lan_mismatch = announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);
-        is_true = !r->has_lan_mismatch && !(r->has_multiple_ips && is_partly_announced(a, s));
+        entry->has_lan_mismatch =
+                announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);
+        is_true = !entry->has_lan_mismatch && !(entry->has_multiple_ips && is_partly_announced(a, s));
         return (struct patch_announced){ PATCH_SET, is_true, a->last_condition.reason,
                 a->last_condition.message };
 }
@@ -858,28 +863,28 @@ static void start_speaker_health(struct announced_status *a)
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s)
 {
-        struct announced_entry *r = s ? entry_get_or_create(a, ns, name) : entry_find(a, ns, name);
+        struct announced_entry *entry = s ? entry_get_or_create(a, ns, name) : entry_find(a, ns, name);
         struct patch_announced desired = { .action = s ? PATCH_KEEP : PATCH_REMOVE };
         uint64_t hash = s ? hash_service(s) : 0;
 
-        if (!r)
+        if (!entry)
                 return desired;
-        r->has_address = s != NULL;
-        r->has_multiple_ips = s && s->n_ingress > 1;
-        if (r->is_unannounced && r->service_hash != hash)
-                mark_stale(a, r);
-        r->service_hash = hash;
-        entry_refresh(a, r); /* May free the entry if @s is NULL. */
+        entry->has_address = s != NULL;
+        entry->has_multiple_ips = s && s->n_ingress > 1;
+        if (entry->is_unannounced && entry->service_hash != hash)
+                mark_stale(a, entry);
+        entry->service_hash = hash;
+        entry_refresh(a, entry); /* May free the entry if @s is NULL. */
         if (!s)
                 return desired;
         start_speaker_health(a);
-        if ((a->is_unavailable && !a->synced) || (r->diagnosis && r->diagnosis->is_unknown))
+        if ((a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown))
                 desired.action = PATCH_REMOVE;
-        else if (a->liveness_known && has_alive_announcer(r) && !r->in_handover)
-                desired = condition_from_refs(a, r, s);
-        else if (a->liveness_known && !has_alive_announcer(r) && r->diagnosis)
-                desired = (struct patch_announced){ PATCH_SET, false, r->diagnosis->reason,
-                        r->diagnosis->message };
+        else if (a->liveness_known && has_alive_announcer(entry) && !entry->in_handover)
+                desired = condition_from_refs(a, entry, s);
+        else if (a->liveness_known && !has_alive_announcer(entry) && entry->diagnosis)
+                desired = (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason,
+                        entry->diagnosis->message };
         arm_timer(a);
         return desired;
 }

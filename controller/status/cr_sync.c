@@ -80,126 +80,128 @@ static int compare_items(struct tree_node *a, struct tree_node *b)
         return compare_name(item_of(a)->name, b);
 }
 
-static uint64_t now(const struct cr_sync *k)
+static uint64_t now(const struct cr_sync *sync)
 {
-        return uv_now(kube_loop(k->conf.kube));
+        return uv_now(kube_loop(sync->conf.kube));
 }
 
-static void item_free(struct cr_sync_item *r)
+static void item_free(struct cr_sync_item *item)
 {
-        free(r->rv);
-        free(r->body);
-        free(r);
+        free(item->rv);
+        free(item->body);
+        free(item);
 }
 
 static void on_timer(uv_timer_t *t);
 
 /* Makes the timer fire no later than @due_ms. This must not scan all items, because every item may be
  * enqueued at once and the cost would be quadratic. */
-static void arm_timer_at(struct cr_sync *k, uint64_t due_ms)
+static void arm_timer_at(struct cr_sync *sync, uint64_t due_ms)
 {
-        bool is_active = uv_is_active((uv_handle_t *)&k->timer);
+        bool is_active = uv_is_active((uv_handle_t *)&sync->timer);
 
-        if (k->stopped || due_ms == UINT64_MAX || k->n_jobs >= JOBS_MAX ||
-                (is_active && k->armed_ms <= due_ms))
+        if (sync->stopped || due_ms == UINT64_MAX || sync->n_jobs >= JOBS_MAX ||
+                (is_active && sync->armed_ms <= due_ms))
                 return;
-        k->armed_ms = due_ms;
-        timer_at(&k->timer, on_timer, due_ms);
+        sync->armed_ms = due_ms;
+        timer_at(&sync->timer, on_timer, due_ms);
 }
 
-static void arm_timer(struct cr_sync *k)
+static void arm_timer(struct cr_sync *sync)
 {
         uint64_t due_ms = UINT64_MAX;
 
-        TREE_FOREACH (n, &k->items) {
-                struct cr_sync_item *r = item_of(n);
+        TREE_FOREACH (n, &sync->items) {
+                struct cr_sync_item *item = item_of(n);
 
-                due_ms = MIN(due_ms, r->job ? UINT64_MAX : r->due_ms);
+                due_ms = MIN(due_ms, item->job ? UINT64_MAX : item->due_ms);
         }
-        arm_timer_at(k, due_ms);
+        arm_timer_at(sync, due_ms);
 }
 
-static uint64_t write_interval_ms(const struct cr_sync_item *r)
+static uint64_t write_interval_ms(const struct cr_sync_item *item)
 {
-        return r->consecutive_writes >= BUSY_WRITES ? BUSY_INTERVAL_MS : WRITE_INTERVAL_MS;
+        return item->consecutive_writes >= BUSY_WRITES ? BUSY_INTERVAL_MS : WRITE_INTERVAL_MS;
 }
 
-static void schedule_item(struct cr_sync_item *r)
+static void schedule_item(struct cr_sync_item *item)
 {
-        uint64_t at_ms = now(r->sync) + DEBOUNCE_MS;
+        uint64_t at_ms = now(item->sync) + DEBOUNCE_MS;
 
-        if (r->last_write_ms > 0)
-                at_ms = MAX(at_ms, r->last_write_ms + write_interval_ms(r));
-        if (r->due_ms == UINT64_MAX ||
-                (r->desired_changed && r->due_ms == r->drift_reverted_ms + r->sync->conf.retry_ms))
+        if (item->last_write_ms > 0)
+                at_ms = MAX(at_ms, item->last_write_ms + write_interval_ms(item));
+        if (item->due_ms == UINT64_MAX ||
+                (item->desired_changed &&
+                        item->due_ms == item->drift_reverted_ms + item->sync->conf.retry_ms))
                 /* A new desired status does not wait for the drift interval. */
-                r->due_ms = MIN(r->due_ms, at_ms);
+                item->due_ms = MIN(item->due_ms, at_ms);
 }
 
 /* ---- write results ---- */
 
-static void disable_extended_fields(struct cr_sync *k, const char *message)
+static void disable_extended_fields(struct cr_sync *sync, const char *message)
 {
-        k->basic_until_ms = now(k) + UNSUPPORTED_RETRY_MS;
-        if (k->logged_basic)
+        sync->basic_until_ms = now(sync) + UNSUPPORTED_RETRY_MS;
+        if (sync->logged_basic)
                 return;
-        k->logged_basic = true;
+        sync->logged_basic = true;
         log_warn("the installed definition of this resource lacks conditions or counters; they are left out",
-                F_STR("resource", k->conf.resource), F_STR("error", message),
+                F_STR("resource", sync->conf.resource), F_STR("error", message),
                 F_STR("mend", kube_error_hint(ERR_REJECTED)));
 }
 
-static void handle_denied(struct cr_sync *k, const char *message)
+static void handle_denied(struct cr_sync *sync, const char *message)
 {
         bool is_missing;
 
         /* No write was attempted for a while after the last denial, so this denial is unrelated to that
          * one. */
-        if (now(k) > k->denied_until_ms + RETRY_MS)
-                permission_note_inconclusive(&k->permission);
-        is_missing = permission_note_denied(&k->permission, now(k));
-        k->denied_until_ms = now(k) + (is_missing ? UNSUPPORTED_RETRY_MS : UNCONFIRMED_RETRY_MS);
-        if (!is_missing || k->logged_denied)
+        if (now(sync) > sync->denied_until_ms + RETRY_MS)
+                permission_note_inconclusive(&sync->permission);
+        is_missing = permission_note_denied(&sync->permission, now(sync));
+        sync->denied_until_ms = now(sync) + (is_missing ? UNSUPPORTED_RETRY_MS : UNCONFIRMED_RETRY_MS);
+        if (!is_missing || sync->logged_denied)
                 return;
-        k->logged_denied = true;
+        sync->logged_denied = true;
         log_warn("this role may not write the status of this resource; it is left as it is",
-                F_STR("resource", k->conf.resource), F_STR("error", message),
+                F_STR("resource", sync->conf.resource), F_STR("error", message),
                 F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
 /* Inspects the object that a successful write returned. Detects whether the API server pruned fields of the
  * patch, and whether a watch event will follow. */
-static void check_response(struct cr_sync_item *r, const struct writer_response *a)
+static void check_response(struct cr_sync_item *item, const struct writer_response *response)
 {
         CLEANUP(json_deletep) cJSON *object = NULL, *patched = NULL, *patch = NULL;
 
-        if (json_parse(&object, a->text, a->len) < 0 || json_parse(&patch, r->body, strlen(r->body)) < 0)
+        if (json_parse(&object, response->text, response->len) < 0 ||
+                json_parse(&patch, item->body, strlen(item->body)) < 0)
                 return; /* Out of memory or truncated response. The next reconcile shows the result. */
-        if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), r->rv) == 0) {
-                free(r->rv);
-                r->rv = NULL; /* The write changed nothing, so no watch event will follow. */
+        if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), item->rv) == 0) {
+                free(item->rv);
+                item->rv = NULL; /* The write changed nothing, so no watch event will follow. */
         }
         patched = cJSON_Duplicate(object, true);
         cJSON_DeleteItemFromObjectCaseSensitive(patch, "metadata");
         if (!patched || patch_apply(patched, patch, false) < 0 || cJSON_Compare(object, patched, true))
                 return;
-        if (r->extended)
-                disable_extended_fields(r->sync, "dropped by the API server");
+        if (item->extended)
+                disable_extended_fields(item->sync, "dropped by the API server");
 }
 
 /* Logs, and records an event for, a rejection that appears to concern only this object. */
-static void report_rejection(struct cr_sync_item *r, const struct writer_response *a)
+static void report_rejection(struct cr_sync_item *item, const struct writer_response *response)
 {
-        const struct cr_sync_conf *c = &r->sync->conf;
-        const struct event_object involved = { "metallb.io/v1beta1", c->kind, c->ns, r->name, r->uid };
+        const struct cr_sync_conf *c = &item->sync->conf;
+        const struct event_object involved = { "metallb.io/v1beta1", c->kind, c->ns, item->name, item->uid };
 
-        if (!log_limit_ok(&r->rejection_limit, now(r->sync), EVENT_INTERVAL_MS, NULL))
+        if (!log_limit_ok(&item->rejection_limit, now(item->sync), EVENT_INTERVAL_MS, NULL))
                 return;
         log_warn("the API server refuses the status of an object, trying every minute",
-                F_STR("resource", c->resource), F_STR("name", r->name), F_INT("code", a->status),
-                F_STR("error", a->text));
+                F_STR("resource", c->resource), F_STR("name", item->name), F_INT("code", response->status),
+                F_STR("error", response->text));
         events_record(c->events, &involved, EVENT_WARNING, "StatusRefused",
-                "the status is out of date, since the API server refuses a new one: %s", a->text);
+                "the status is out of date, since the API server refuses a new one: %s", response->text);
 }
 
 /* True if the error @message blames this object rather than the status schema. The HTTP code cannot show
@@ -217,224 +219,228 @@ static bool is_object_specific(const char *message)
         return strstr(message, " denied ") || (field && strncmp(field, "status", strlen("status")) != 0);
 }
 
-static void handle_rejected(struct cr_sync_item *r, const struct writer_response *a)
+static void handle_rejected(struct cr_sync_item *item, const struct writer_response *response)
 {
-        if (r->extended && (a->status == 422 || a->status == 400) && !is_object_specific(a->text)) {
-                disable_extended_fields(r->sync, a->text);
-                schedule_item(r);
-        } else if (a->status == 403 && permission_is_rbac_denial(a->text)) {
-                handle_denied(r->sync, a->text);
-                r->due_ms = r->sync->denied_until_ms;
+        if (item->extended && (response->status == 422 || response->status == 400) &&
+                !is_object_specific(response->text)) {
+                disable_extended_fields(item->sync, response->text);
+                schedule_item(item);
+        } else if (response->status == 403 && permission_is_rbac_denial(response->text)) {
+                handle_denied(item->sync, response->text);
+                item->due_ms = item->sync->denied_until_ms;
         } else {
-                report_rejection(r, a);
-                r->due_ms = now(r->sync) + r->sync->conf.retry_ms;
+                report_rejection(item, response);
+                item->due_ms = now(item->sync) + item->sync->conf.retry_ms;
         }
 }
 
-static void on_written(void *ctx, const struct writer_response *a)
+static void on_written(void *ctx, const struct writer_response *response)
 {
-        struct cr_sync_item *r = ctx;
-        struct cr_sync *k = r->sync;
+        struct cr_sync_item *item = ctx;
+        struct cr_sync *sync = item->sync;
 
-        r->job = NULL;
-        k->n_jobs--;
-        if (a->result == WRITER_DONE) {
-                k->denied_until_ms = 0;
-                permission_note_granted(&k->permission);
-                r->rejection_limit = (struct log_limit){ 0 };
-                check_response(r, a);
+        item->job = NULL;
+        sync->n_jobs--;
+        if (response->result == WRITER_DONE) {
+                sync->denied_until_ms = 0;
+                permission_note_granted(&sync->permission);
+                item->rejection_limit = (struct log_limit){ 0 };
+                check_response(item, response);
         } else { /* The write failed, so no watch event will follow. */
-                free(r->rv);
-                r->rv = NULL;
-                r->desired_changed = true;
+                free(item->rv);
+                item->rv = NULL;
+                item->desired_changed = true;
         }
-        if (a->result == WRITER_REJECTED)
-                handle_rejected(r, a);
-        else if (a->result == WRITER_CONFLICT)
-                schedule_item(r);
-        free(r->body);
-        r->body = NULL;
-        arm_timer(k);
+        if (response->result == WRITER_REJECTED)
+                handle_rejected(item, response);
+        else if (response->result == WRITER_CONFLICT)
+                schedule_item(item);
+        free(item->body);
+        item->body = NULL;
+        arm_timer(sync);
 }
 
 /* ---- reconciling ---- */
 
-static int send_status(struct cr_sync_item *r, const struct object *o, struct buf *body)
+static int send_status(struct cr_sync_item *item, const struct object *o, struct buf *body)
 {
         CLEANUP(freep) char *rv = strdup(o->resource_version);
-        struct cr_sync *k = r->sync;
+        struct cr_sync *sync = item->sync;
         struct writer_call call = { .group = "metallb.io",
                 .version = "v1beta1",
-                .resource = k->conf.resource,
-                .ns = k->conf.ns,
-                .name = r->name,
+                .resource = sync->conf.resource,
+                .ns = sync->conf.ns,
+                .name = item->name,
                 .rv = rv,
                 .on_done = on_written,
-                .ctx = r };
+                .ctx = item };
         int code;
 
         if (!rv || !buf_ok(body))
                 return -ENOMEM;
         call.body = body->p;
         call.body_len = body->len;
-        code = writer_send(k->conf.writer, &r->job, &call);
+        code = writer_send(sync->conf.writer, &item->job, &call);
         if (code < 0)
                 return code;
-        k->n_jobs++;
-        r->body = buf_take(body);
-        free(r->rv);
-        r->rv = TAKE(rv);
+        sync->n_jobs++;
+        item->body = buf_take(body);
+        free(item->rv);
+        item->rv = TAKE(rv);
         return 0;
 }
 
-static void note_write(struct cr_sync_item *r)
+static void note_write(struct cr_sync_item *item)
 {
-        uint64_t now_ms = now(r->sync);
-        bool is_consecutive = r->last_write_ms > 0 && now_ms - r->last_write_ms < 2 * write_interval_ms(r);
+        uint64_t now_ms = now(item->sync);
+        bool is_consecutive =
+                item->last_write_ms > 0 && now_ms - item->last_write_ms < 2 * write_interval_ms(item);
 
-        r->consecutive_writes = is_consecutive ? MIN(r->consecutive_writes + 1, (unsigned)BUSY_WRITES) : 1;
-        r->last_write_ms = now_ms;
-        if (!r->desired_changed)
-                r->drift_reverted_ms = now_ms;
-        r->desired_changed = false;
+        item->consecutive_writes =
+                is_consecutive ? MIN(item->consecutive_writes + 1, (unsigned)BUSY_WRITES) : 1;
+        item->last_write_ms = now_ms;
+        if (!item->desired_changed)
+                item->drift_reverted_ms = now_ms;
+        item->desired_changed = false;
 }
 
-static void reconcile_item(struct cr_sync_item *r, const struct object *o)
+static void reconcile_item(struct cr_sync_item *item, const struct object *o)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        struct cr_sync *k = r->sync;
-        uint64_t now_ms = now(k);
+        struct cr_sync *sync = item->sync;
+        uint64_t now_ms = now(sync);
 
-        r->due_ms = UINT64_MAX;
-        if (r->rv && strcmp(r->rv, o->resource_version) == 0)
+        item->due_ms = UINT64_MAX;
+        if (item->rv && strcmp(item->rv, o->resource_version) == 0)
                 return; /* Wait for the watch event of the last write, which enqueues the object again. */
-        r->extended = now_ms >= k->basic_until_ms;
-        if (!k->conf.build_patch(k->conf.ctx, o, r->extended, &body))
+        item->extended = now_ms >= sync->basic_until_ms;
+        if (!sync->conf.build_patch(sync->conf.ctx, o, item->extended, &body))
                 return;
-        if (now_ms < k->denied_until_ms) {
-                r->due_ms = k->denied_until_ms;
-        } else if (!r->desired_changed && r->drift_reverted_ms > 0 &&
-                now_ms < r->drift_reverted_ms + k->conf.retry_ms) {
-                r->due_ms = r->drift_reverted_ms +
-                        k->conf.retry_ms; /* Another client keeps changing the status. */
-        } else if (send_status(r, o, &body) < 0) {
-                r->due_ms = now_ms + DEBOUNCE_MS;
+        if (now_ms < sync->denied_until_ms) {
+                item->due_ms = sync->denied_until_ms;
+        } else if (!item->desired_changed && item->drift_reverted_ms > 0 &&
+                now_ms < item->drift_reverted_ms + sync->conf.retry_ms) {
+                item->due_ms = item->drift_reverted_ms +
+                        sync->conf.retry_ms; /* Another client keeps changing the status. */
+        } else if (send_status(item, o, &body) < 0) {
+                item->due_ms = now_ms + DEBOUNCE_MS;
         } else {
                 /* This write bypasses the writer_has_capacity() limit that Services obey, because pool
                  * counters change exactly when Service writes keep the writer full. */
-                note_write(r);
+                note_write(item);
         }
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct cr_sync *k = container_of(t, struct cr_sync, timer);
+        struct cr_sync *sync = container_of(t, struct cr_sync, timer);
         struct tree_node *n, *next;
 
-        if (k->stopped)
+        if (sync->stopped)
                 return;
-        for (n = tree_first(&k->items); n && k->n_jobs < JOBS_MAX; n = next) {
-                struct cr_sync_item *r = item_of(n);
+        for (n = tree_first(&sync->items); n && sync->n_jobs < JOBS_MAX; n = next) {
+                struct cr_sync_item *item = item_of(n);
                 const struct object *o;
 
                 next = tree_next(n);
-                if (r->job || r->due_ms > now(k))
+                if (item->job || item->due_ms > now(sync))
                         continue;
-                o = k->conf.find(k->conf.ctx, r->name);
+                o = sync->conf.find(sync->conf.ctx, item->name);
                 if (o) {
-                        reconcile_item(r, o);
+                        reconcile_item(item, o);
                 } else {
-                        tree_remove(&k->items, n);
-                        item_free(r);
+                        tree_remove(&sync->items, n);
+                        item_free(item);
                 }
         }
-        if (k->conf.on_batch_done)
-                k->conf.on_batch_done(k->conf.ctx);
-        arm_timer(k);
+        if (sync->conf.on_batch_done)
+                sync->conf.on_batch_done(sync->conf.ctx);
+        arm_timer(sync);
 }
 
-static struct cr_sync_item *item_get_or_create(struct cr_sync *k, const char *name)
+static struct cr_sync_item *item_get_or_create(struct cr_sync *sync, const char *name)
 {
-        struct tree_node *n = tree_find(&k->items, name, compare_name);
+        struct tree_node *n = tree_find(&sync->items, name, compare_name);
         size_t len = strlen(name) + 1;
-        struct cr_sync_item *r;
+        struct cr_sync_item *item;
 
         if (n)
                 return item_of(n);
-        r = calloc(1, sizeof(*r) + len);
-        if (!r)
+        item = calloc(1, sizeof(*item) + len);
+        if (!item)
                 return NULL;
-        memcpy(r->name, name, len);
-        r->sync = k;
-        r->due_ms = UINT64_MAX;
-        (void)tree_insert(&k->items, &r->node, compare_items); /* Cannot fail: the name is not in the tree. */
-        return r;
+        memcpy(item->name, name, len);
+        item->sync = sync;
+        item->due_ms = UINT64_MAX;
+        (void)tree_insert(
+                &sync->items, &item->node, compare_items); /* Cannot fail: the name is not in the tree. */
+        return item;
 }
 
-void cr_sync_enqueue(struct cr_sync *k, const char *name, bool desired_changed)
+void cr_sync_enqueue(struct cr_sync *sync, const char *name, bool desired_changed)
 {
-        struct cr_sync_item *r = k->closing ? NULL : item_get_or_create(k, name);
-        const struct object *o = r ? k->conf.find(k->conf.ctx, name) : NULL;
+        struct cr_sync_item *item = sync->closing ? NULL : item_get_or_create(sync, name);
+        const struct object *o = item ? sync->conf.find(sync->conf.ctx, name) : NULL;
 
-        if (!r)
+        if (!item)
                 return; /* Out of memory. The next change of the object tries again. */
-        if (o && strncmp(r->uid, o->uid, sizeof(r->uid) - 1) != 0) {
+        if (o && strncmp(item->uid, o->uid, sizeof(item->uid) - 1) != 0) {
                 /* The name now belongs to a different object, so the rate limits of the old object do not
                  * apply. */
-                (void)snprintf(r->uid, sizeof(r->uid), "%s", o->uid);
-                r->last_write_ms = r->drift_reverted_ms = 0;
-                r->rejection_limit = (struct log_limit){ 0 };
-                r->consecutive_writes = 0;
-                r->due_ms = UINT64_MAX;
+                (void)snprintf(item->uid, sizeof(item->uid), "%s", o->uid);
+                item->last_write_ms = item->drift_reverted_ms = 0;
+                item->rejection_limit = (struct log_limit){ 0 };
+                item->consecutive_writes = 0;
+                item->due_ms = UINT64_MAX;
         }
-        r->desired_changed |= desired_changed;
-        schedule_item(r);
-        if (!r->job)
-                arm_timer_at(k, r->due_ms);
+        item->desired_changed |= desired_changed;
+        schedule_item(item);
+        if (!item->job)
+                arm_timer_at(sync, item->due_ms);
 }
 
 int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
 {
-        struct cr_sync *k = calloc(1, sizeof(*k));
+        struct cr_sync *sync = calloc(1, sizeof(*sync));
         int r;
 
-        if (!k)
+        if (!sync)
                 return -ENOMEM;
-        r = uv_timer_init(kube_loop(conf->kube), &k->timer);
+        r = uv_timer_init(kube_loop(conf->kube), &sync->timer);
         if (r < 0) {
-                free(k);
+                free(sync);
                 return r;
         }
-        k->conf = *conf;
-        k->conf.retry_ms = conf->retry_ms ? conf->retry_ms : RETRY_MS;
-        *ret = k;
+        sync->conf = *conf;
+        sync->conf.retry_ms = conf->retry_ms ? conf->retry_ms : RETRY_MS;
+        *ret = sync;
         return 0;
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct cr_sync *k = container_of(h, struct cr_sync, timer);
-        void (*closed)(void *ctx) = k->closed;
-        void *ctx = k->closed_ctx;
+        struct cr_sync *sync = container_of(h, struct cr_sync, timer);
+        void (*closed)(void *ctx) = sync->closed;
+        void *ctx = sync->closed_ctx;
         struct tree_node *n;
 
-        while ((n = tree_pop_any(&k->items)))
+        while ((n = tree_pop_any(&sync->items)))
                 item_free(item_of(n));
-        free(k);
+        free(sync);
         closed(ctx);
 }
 
-void cr_sync_stop(struct cr_sync *k)
+void cr_sync_stop(struct cr_sync *sync)
 {
-        k->stopped = true;
+        sync->stopped = true;
 }
 
-void cr_sync_close(struct cr_sync *k, void (*closed)(void *ctx), void *ctx)
+void cr_sync_close(struct cr_sync *sync, void (*closed)(void *ctx), void *ctx)
 {
-        if (k->closing)
+        if (sync->closing)
                 return;
-        k->stopped = k->closing = true;
-        k->closed = closed;
-        k->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&k->timer, on_timer_closed);
+        sync->stopped = sync->closing = true;
+        sync->closed = closed;
+        sync->closed_ctx = ctx;
+        uv_close((uv_handle_t *)&sync->timer, on_timer_closed);
 }

@@ -41,10 +41,10 @@ struct cr_sync_conf { /* All pointers are borrowed and must stay valid until the
 };
 
 int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf) MUST_CHECK;
-void cr_sync_stop(struct cr_sync *k); /* Stops sending writes. Call this before closing the writer. */
+void cr_sync_stop(struct cr_sync *sync); /* Stops sending writes. Call this before closing the writer. */
 /* Closes asynchronously. Close the writer first, because all writer jobs must have completed. */
-void cr_sync_close(struct cr_sync *k, void (*closed)(void *ctx), void *ctx);
+void cr_sync_close(struct cr_sync *sync, void (*closed)(void *ctx), void *ctx);
 
 /* Enqueues an object that was created, updated or deleted. Set @desired_changed if its desired status may
  * have changed as well. */
-void cr_sync_enqueue(struct cr_sync *k, const char *name, bool desired_changed);
+void cr_sync_enqueue(struct cr_sync *sync, const char *name, bool desired_changed);

@@ -83,18 +83,18 @@ void l2adv_status_end_batch(struct l2adv_status *s)
 static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
-        struct diagnose_l2adv_input *w = &s->snapshot;
+        struct diagnose_l2adv_input *snapshot = &s->snapshot;
 
-        if (w->pools)
-                return w;
-        w->nodes_known = nodes != NULL;
-        w->speakers = s->conf.speakers(s->conf.ctx);
-        s->speakers_pending = !w->speakers && s->conf.speakers_pending(s->conf.ctx);
-        w->pools = collect_sorted(s->conf.pools, &w->n_pools);
-        w->l2advs = collect_sorted(s->conf.l2advs(s->conf.ctx), &w->n_l2advs);
-        w->nodes = collect_sorted(nodes, &w->n_nodes);
-        if (w->pools && w->l2advs && w->nodes)
-                return w;
+        if (snapshot->pools)
+                return snapshot;
+        snapshot->nodes_known = nodes != NULL;
+        snapshot->speakers = s->conf.speakers(s->conf.ctx);
+        s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
+        snapshot->pools = collect_sorted(s->conf.pools, &snapshot->n_pools);
+        snapshot->l2advs = collect_sorted(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
+        snapshot->nodes = collect_sorted(nodes, &snapshot->n_nodes);
+        if (snapshot->pools && snapshot->l2advs && snapshot->nodes)
+                return snapshot;
         l2adv_status_end_batch(s);
         return NULL;
 }
@@ -123,38 +123,38 @@ static int problem_cmp(struct tree_node *a, struct tree_node *b)
         return problem_key_cmp(container_of(a, struct logged_problem, node)->key, b);
 }
 
-/* Remembers @v as the latest result for the object. Returns true if @v is a problem that differs from the
+/* Remembers @result as the latest result for the object. Returns true if @result is a problem that differs from the
  * last one logged. */
-static bool is_new_problem(
-        struct l2adv_status *s, const char *kind, const char *name, const struct diagnose_l2adv_result *v)
+static bool is_new_problem(struct l2adv_status *s, const char *kind, const char *name,
+        const struct diagnose_l2adv_result *result)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
-        uint64_t hash = fnv_text(FNV_BASIS, v->message);
+        uint64_t hash = fnv_text(FNV_BASIS, result->message);
         struct tree_node *n;
-        struct logged_problem *f;
+        struct logged_problem *problem;
         bool is_new;
 
         buf_addf(&key, "%s/%s", kind, name);
         if (!buf_ok(&key))
                 return false;
         n = tree_find(&s->problems, buf_str(&key), problem_key_cmp);
-        f = n ? container_of(n, struct logged_problem, node) : NULL;
-        if (v->ok) {
-                if (f)
-                        tree_remove(&s->problems, &f->node);
-                free(f);
+        problem = n ? container_of(n, struct logged_problem, node) : NULL;
+        if (result->ok) {
+                if (problem)
+                        tree_remove(&s->problems, &problem->node);
+                free(problem);
                 return false;
         }
-        if (!f) {
-                f = calloc(1, sizeof(*f) + key.len + 1);
-                if (!f)
+        if (!problem) {
+                problem = calloc(1, sizeof(*problem) + key.len + 1);
+                if (!problem)
                         return false; /* Out of memory. The next reconcile tries again. */
-                memcpy(f->key, key.p, key.len + 1);
+                memcpy(problem->key, key.p, key.len + 1);
                 /* Cannot fail: the key is not in the tree. */
-                (void)tree_insert(&s->problems, &f->node, problem_cmp);
+                (void)tree_insert(&s->problems, &problem->node, problem_cmp);
         }
-        is_new = f->hash != hash;
-        f->hash = hash;
+        is_new = problem->hash != hash;
+        problem->hash = hash;
         return is_new;
 }
 
@@ -165,40 +165,41 @@ static void forget_deleted(struct l2adv_status *s)
         struct tree_node *n, *next;
 
         for (n = tree_first(&s->problems); n; n = next) {
-                struct logged_problem *f = container_of(n, struct logged_problem, node);
-                bool is_pool = strncmp(f->key, "pool/", 5) == 0;
+                struct logged_problem *problem = container_of(n, struct logged_problem, node);
+                bool is_pool = strncmp(problem->key, "pool/", 5) == 0;
                 const struct informer *inf = is_pool ? s->conf.pools : l2advs;
 
                 next = tree_next(n);
-                if (!inf || informer_get(inf, s->conf.ns, strchr(f->key, '/') + 1))
+                if (!inf || informer_get(inf, s->conf.ns, strchr(problem->key, '/') + 1))
                         continue;
                 tree_remove(&s->problems, n);
-                free(f);
+                free(problem);
         }
 }
 
 static void report_problem(
-        struct l2adv_status *s, const struct l2adv *l, const struct diagnose_l2adv_result *v)
+        struct l2adv_status *s, const struct l2adv *l, const struct diagnose_l2adv_result *result)
 {
         const struct event_object involved = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns,
                 l->meta.name, l->meta.uid };
         const struct condition *current = condition_get(&l->conditions, PATCH_CONDITION_EFFECTIVE);
 
-        if (!is_new_problem(s, "ad", l->meta.name, v))
+        if (!is_new_problem(s, "ad", l->meta.name, result))
                 return;
         log_warn("not all of an L2Advertisement has an effect", F_STR("advertisement", l->meta.name),
-                F_STR("reason", v->reason), F_STR("error", v->message));
+                F_STR("reason", result->reason), F_STR("error", result->message));
         if (l2adv_config_error(l) &&
-                (!current || strncmp(current->message, v->message, strlen(v->message)) != 0))
-                events_record(s->conf.events, &involved, EVENT_WARNING, v->reason, "%s", v->message);
+                (!current || strncmp(current->message, result->message, strlen(result->message)) != 0))
+                events_record(
+                        s->conf.events, &involved, EVENT_WARNING, result->reason, "%s", result->message);
 }
 
 /* True if an L2Advertisement that selects @pool names interfaces. */
-static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *w, const struct pool *pool)
+static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *snapshot, const struct pool *pool)
 {
-        for (size_t i = 0; i < w->n_l2advs; i++)
-                if (l2adv_of(w->l2advs[i])->interfaces.n > 0 &&
-                        l2adv_selects_pool(l2adv_of(w->l2advs[i]), &pool->meta))
+        for (size_t i = 0; i < snapshot->n_l2advs; i++)
+                if (l2adv_of(snapshot->l2advs[i])->interfaces.n > 0 &&
+                        l2adv_selects_pool(l2adv_of(snapshot->l2advs[i]), &pool->meta))
                         return true;
         return false;
 }
@@ -206,11 +207,11 @@ static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *w, const s
 bool l2adv_status_evaluate_pool(
         struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
 {
-        const struct diagnose_l2adv_input *w = s->conf.l2advs(s->conf.ctx) ? get_snapshot(s) : NULL;
+        const struct diagnose_l2adv_input *snapshot = s->conf.l2advs(s->conf.ctx) ? get_snapshot(s) : NULL;
 
-        if (!w || (s->speakers_pending && pool_depends_on_ifaces(w, pool)))
+        if (!snapshot || (s->speakers_pending && pool_depends_on_ifaces(snapshot, pool)))
                 return false;
-        diagnose_l2adv_pool(ret, w, pool);
+        diagnose_l2adv_pool(ret, snapshot, pool);
         if (is_new_problem(s, "pool", pool->meta.name, ret))
                 log_warn("nobody answers for the addresses of a pool", F_STR("pool", pool->meta.name),
                         F_STR("error", ret->message));
@@ -231,25 +232,26 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
 {
         struct l2adv_status *s = ctx;
         const struct l2adv *l = l2adv_of(o);
-        const struct diagnose_l2adv_input *w = get_snapshot(s);
+        const struct diagnose_l2adv_input *snapshot = get_snapshot(s);
         const char *spec_error = l2adv_config_error(l);
         struct patch_condition desired[2];
-        struct diagnose_l2adv_result v;
+        struct diagnose_l2adv_result result;
         uv_timeval64_t wall = { 0 };
 
-        if (!w || (s->speakers_pending && l->interfaces.n > 0))
+        if (!snapshot || (s->speakers_pending && l->interfaces.n > 0))
                 /* l2adv_status_enqueue_with_ifaces() enqueues the object again once the interfaces are
                  * known. */
                 return false;
-        diagnose_l2adv(&v, w, l);
-        report_problem(s, l, &v);
+        diagnose_l2adv(&result, snapshot, l);
+        report_problem(s, l, &result);
         if (!l->error && l->service_selectors.n > 0 &&
                 !l2adv_status_any_service_matches(s, &l->service_selectors))
                 diagnose_l2adv_add_unmatched(
-                        &v, &(struct diagnose_l2adv_unmatched){ .service_selectors = true });
+                        &result, &(struct diagnose_l2adv_unmatched){ .service_selectors = true });
         desired[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !spec_error,
                 spec_error ? "InvalidSpec" : "Valid", spec_error ? spec_error : "" };
-        desired[1] = (struct patch_condition){ PATCH_CONDITION_EFFECTIVE, v.ok, v.reason, v.message };
+        desired[1] = (struct patch_condition){ PATCH_CONDITION_EFFECTIVE, result.ok, result.reason,
+                result.message };
         if (!extended ||
                 !patch_conditions_differ(&l->conditions, l->meta.generation, desired, ARRAY_LEN(desired)))
                 return false;

@@ -18,7 +18,7 @@ enum pool_gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, RESERVED,
 struct pool_status_entry {
         struct tree_node node;
         struct pool_status *p;
-        uint64_t stamp; /* The allocator's change stamp for this pool when it was last read. */
+        uint64_t version; /* The allocator's change stamp for this pool when it was last read. */
         bool seen; /* Used by pool_status_update(): the pool still exists in the allocator. */
         bool invalid;
         bool has_selectors; /* The pool is restricted to certain namespaces or Services. */
@@ -89,9 +89,9 @@ static const struct object *find_cached(void *ctx, const char *name)
 
 /* ---- desired status and metrics ---- */
 
-static const char *reason_of(const struct ipam_pool_info *i)
+static const char *reason_of(const struct ipam_pool_info *info)
 {
-        return i->overlaps_with ? "Overlap" : "InvalidSpec";
+        return info->overlaps_with ? "Overlap" : "InvalidSpec";
 }
 
 static int find_namespace(void *ctx, const struct object *o)
@@ -101,25 +101,25 @@ static int find_namespace(void *ctx, const struct object *o)
         return selector_list_matches(*l, &o->labels);
 }
 
-/* Adds to @v the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
+/* Adds to @result the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
  * 0 or -ENOMEM. */
 static int add_unmatched_selectors(
-        struct diagnose_l2adv_result *v, const struct pool_status *p, const struct pool *pool)
+        struct diagnose_l2adv_result *result, const struct pool_status *p, const struct pool *pool)
 {
         CLEANUP(freep) const char **missing = calloc(pool->namespaces.n + 1, sizeof(*missing));
         const struct selector_list *by_label = &pool->ns_selectors;
-        struct diagnose_l2adv_unmatched idle = { .namespaces = { .v = missing } };
+        struct diagnose_l2adv_unmatched unmatched = { .namespaces = { .v = missing } };
 
         if (!missing)
                 return -ENOMEM;
         for (size_t i = 0; i < pool->namespaces.n; i++)
                 if (!informer_get(p->conf.namespaces, "", pool->namespaces.v[i]))
-                        missing[idle.namespaces.n++] = pool->namespaces.v[i];
-        idle.ns_selectors =
+                        missing[unmatched.namespaces.n++] = pool->namespaces.v[i];
+        unmatched.ns_selectors =
                 by_label->n > 0 && informer_each(p->conf.namespaces, find_namespace, &by_label) == 0;
-        idle.service_selectors = pool->service_selectors.n > 0 &&
+        unmatched.service_selectors = pool->service_selectors.n > 0 &&
                 !l2adv_status_any_service_matches(p->conf.l2adv_status, &pool->service_selectors);
-        diagnose_l2adv_add_unmatched(v, &idle);
+        diagnose_l2adv_add_unmatched(result, &unmatched);
         return 0;
 }
 
@@ -132,15 +132,16 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
                 .extended = extended, .conditions = conditions, .n_conditions = 1
         };
         struct diagnose_l2adv_result advertised, valid = { .ok = true, .reason = "Valid" };
-        struct pool_status_entry *r = entry_find(p, o->name);
+        struct pool_status_entry *entry = entry_find(p, o->name);
         struct ipam_pool_info info;
         uv_timeval64_t wall = { 0 };
 
         if (!ipam_pool_get(p->conf.ipam, o->name, &info))
                 return false;
         desired.counts = info.counts;
-        if (r)
-                r->has_selectors = pool->namespaces.n + pool->ns_selectors.n + pool->service_selectors.n > 0;
+        if (entry)
+                entry->has_selectors =
+                        pool->namespaces.n + pool->ns_selectors.n + pool->service_selectors.n > 0;
         if (!info.error && add_unmatched_selectors(&valid, p, pool) < 0)
                 return false;
         conditions[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !info.error,
@@ -169,7 +170,7 @@ static int64_t usable_total(const struct ipam_counts *c, int family)
                                        : c->capacity[family];
 }
 
-static void set_gauges(struct pool_status_entry *r, const struct ipam_pool_info *info)
+static void set_gauges(struct pool_status_entry *entry, const struct ipam_pool_info *info)
 {
         const struct ipam_counts *c = &info->counts;
         const int64_t total4 = usable_total(c, 0), total6 = usable_total(c, 1);
@@ -183,36 +184,36 @@ static void set_gauges(struct pool_status_entry *r, const struct ipam_pool_info 
                 [RESERVED] = c->reserved[0] + c->reserved[1] };
 
         for (size_t i = 0; i < N_GAUGES; i++)
-                series_set(r->gauges[i], (double)v[i]);
+                series_set(entry->gauges[i], (double)v[i]);
 }
 
 /* Logs a pool's error once and records an event. The event is skipped if the pool's condition already shows
  * the error, as it does after a controller restart. */
-static void report_error(struct pool_status_entry *r, const struct ipam_pool_info *i)
+static void report_error(struct pool_status_entry *entry, const struct ipam_pool_info *info)
 {
-        const struct event_object pool_ref = { "metallb.io/v1beta1", "IPAddressPool", r->p->conf.ns, r->name,
-                "" };
-        const struct object *o = find_cached(r->p, r->name);
+        const struct event_object pool_ref = { "metallb.io/v1beta1", "IPAddressPool", entry->p->conf.ns,
+                entry->name, "" };
+        const struct object *o = find_cached(entry->p, entry->name);
         const struct condition *c = o ? condition_get(&pool_of(o)->conditions, PATCH_CONDITION_VALID) : NULL;
         struct event_object involved = pool_ref;
 
-        if (!i->error) {
-                if (r->logged_error)
-                        log_info("the pool is usable now", F_STR("pool", r->name));
-                free(r->logged_error);
-                r->logged_error = NULL;
+        if (!info->error) {
+                if (entry->logged_error)
+                        log_info("the pool is usable now", F_STR("pool", entry->name));
+                free(entry->logged_error);
+                entry->logged_error = NULL;
                 return;
         }
-        if (r->logged_error && strcmp(r->logged_error, i->error) == 0)
+        if (entry->logged_error && strcmp(entry->logged_error, info->error) == 0)
                 return;
-        free(r->logged_error);
-        r->logged_error = strdup(i->error); /* If out of memory, the error is logged again later. */
+        free(entry->logged_error);
+        entry->logged_error = strdup(info->error); /* If out of memory, the error is logged again later. */
         log_error("failed to parse the configuration of a pool; nothing new is given out from it",
-                F_STR("pool", r->name), F_STR("error", i->error));
-        if (!o || (c && strcmp(c->message, i->error) == 0))
+                F_STR("pool", entry->name), F_STR("error", info->error));
+        if (!o || (c && strcmp(c->message, info->error) == 0))
                 return;
         involved.uid = o->uid;
-        events_record(r->p->conf.events, &involved, EVENT_WARNING, reason_of(i), "%s", i->error);
+        events_record(entry->p->conf.events, &involved, EVENT_WARNING, reason_of(info), "%s", info->error);
 }
 
 /* ---- updates and lifecycle ---- */
@@ -220,26 +221,26 @@ static void report_error(struct pool_status_entry *r, const struct ipam_pool_inf
 static struct pool_status_entry *entry_new(struct pool_status *p, const char *name)
 {
         size_t n = strlen(name) + 1;
-        struct pool_status_entry *r = calloc(1, sizeof(*r) + n);
+        struct pool_status_entry *entry = calloc(1, sizeof(*entry) + n);
 
-        if (!r)
+        if (!entry)
                 return NULL;
-        memcpy(r->name, name, n);
-        r->p = p;
-        r->stamp = UINT64_MAX;
+        memcpy(entry->name, name, n);
+        entry->p = p;
+        entry->version = UINT64_MAX;
         for (size_t i = 0; i < N_GAUGES; i++)
-                r->gauges[i] = metrics_with(p->families[i], name);
+                entry->gauges[i] = metrics_with(p->families[i], name);
         (void)tree_insert(
-                &p->entries, &r->node, compare_entries); /* Cannot fail: the name is not in the tree. */
-        return r;
+                &p->entries, &entry->node, compare_entries); /* Cannot fail: the name is not in the tree. */
+        return entry;
 }
 
-static void entry_free(struct pool_status_entry *r)
+static void entry_free(struct pool_status_entry *entry)
 {
         for (size_t i = 0; i < N_GAUGES; i++)
-                metrics_drop(r->p->families[i], r->name);
-        free(r->logged_error);
-        free(r);
+                metrics_drop(entry->p->families[i], entry->name);
+        free(entry->logged_error);
+        free(entry);
 }
 
 void pool_status_update(struct pool_status *p)
@@ -252,22 +253,23 @@ void pool_status_update(struct pool_status *p)
         TREE_FOREACH (t, &p->entries)
                 entry_of(t)->seen = false;
         for (size_t i = 0; i < n && ipam_pool_at(p->conf.ipam, i, &info); i++) {
-                struct pool_status_entry *r = entry_find(p, info.name);
+                struct pool_status_entry *entry = entry_find(p, info.name);
 
-                if (!r)
-                        r = entry_new(p, info.name);
-                if (!r)
+                if (!entry)
+                        entry = entry_new(p, info.name);
+                if (!entry)
                         continue; /* Out of memory. The next update tries again. */
-                r->seen = true;
+                entry->seen = true;
                 any_invalid = any_invalid || info.error;
-                if (r->stamp == info.version)
+                if (entry->version == info.version)
                         continue;
-                errors_changed = errors_changed || r->stamp == UINT64_MAX || r->logged_error || info.error;
-                r->stamp = info.version;
-                r->invalid = info.error != NULL;
-                set_gauges(r, &info);
-                report_error(r, &info);
-                cr_sync_enqueue(p->sync, r->name, true);
+                errors_changed =
+                        errors_changed || entry->version == UINT64_MAX || entry->logged_error || info.error;
+                entry->version = info.version;
+                entry->invalid = info.error != NULL;
+                set_gauges(entry, &info);
+                report_error(entry, &info);
+                cr_sync_enqueue(p->sync, entry->name, true);
         }
         for (at = tree_first(&p->entries); at; at = next) {
                 next = tree_next(at);

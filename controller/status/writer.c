@@ -144,33 +144,33 @@ static bool may_send(const struct writer *w)
 
 static struct writer_resource *resource_state(struct writer *w, const char *resource)
 {
-        struct writer_resource *p = w->resources;
+        struct writer_resource *state = w->resources;
 
-        while (p->resource && strcmp(p->resource, resource) != 0)
-                p++;
-        assert(p < w->resources + RESOURCE_MAX - 1);
-        p->resource = resource;
-        return p;
+        while (state->resource && strcmp(state->resource, resource) != 0)
+                state++;
+        assert(state < w->resources + RESOURCE_MAX - 1);
+        state->resource = resource;
+        return state;
 }
 
 /* Updates the patch permission after a successful write. If a PUT succeeds after the PATCH was denied, the
  * denial concerned the verb and not this object. */
 static void update_patch_permission(const struct writer_job *j)
 {
-        struct writer_resource *p = resource_state(j->w, j->resource);
+        struct writer_resource *state = resource_state(j->w, j->resource);
         uint64_t now_ms = now(j->w);
 
         if (!j->use_put)
-                permission_note_granted(&p->patch_permission);
+                permission_note_granted(&state->patch_permission);
         if (!j->patch_denied)
                 return;
-        p->put_until_ms = now_ms +
-                (permission_note_denied(&p->patch_permission, now_ms) ? PATCH_DENIED_RETRY_MS
-                                                                      : PATCH_UNCONFIRMED_RETRY_MS);
-        if (!p->logged_fallback)
+        state->put_until_ms = now_ms +
+                (permission_note_denied(&state->patch_permission, now_ms) ? PATCH_DENIED_RETRY_MS
+                                                                          : PATCH_UNCONFIRMED_RETRY_MS);
+        if (!state->logged_fallback)
                 log_warn("this role may not patch a status; reading and updating whole objects instead",
                         F_STR("resource", j->resource));
-        p->logged_fallback = true;
+        state->logged_fallback = true;
 }
 
 static void retry_later(struct writer_job *j, const struct kube_response *res)
@@ -197,10 +197,10 @@ static void retry_later(struct writer_job *j, const struct kube_response *res)
  * the RBAC roles yet, or the denial concerns only this object. */
 static void cancel_put_fallback(struct writer *w, const char *resource)
 {
-        struct writer_resource *p = resource_state(w, resource);
+        struct writer_resource *state = resource_state(w, resource);
 
-        permission_note_inconclusive(&p->patch_permission);
-        p->put_until_ms = 0;
+        permission_note_inconclusive(&state->patch_permission);
+        state->put_until_ms = 0;
 }
 
 /* Handles the response to a PATCH or to any request of the PUT fallback. */
@@ -319,13 +319,13 @@ static void on_read(void *ctx, const struct kube_response *res)
 
 static int job_send(struct writer_job *j)
 {
-        const struct writer_resource *p = resource_state(j->w, j->resource);
+        const struct writer_resource *state = resource_state(j->w, j->resource);
 
-        if (now(j->w) < p->put_until_ms)
+        if (now(j->w) < state->put_until_ms)
                 j->use_put = true;
         if (j->use_put) {
                 CLEANUP(json_deletep)
-                cJSON *object = watch_cache_get(&p->cache, strrchr(j->path, '/') + 1, j->rv);
+                cJSON *object = watch_cache_get(&state->cache, strrchr(j->path, '/') + 1, j->rv);
 
                 return object && send_put(j, object) == 0 ? 0
                                                           : send_request(j, "GET", NULL, NULL, 0, on_read);
@@ -424,10 +424,10 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
 
 void writer_cache_event(struct writer *w, const char *resource, const char *rv, const char *event, size_t len)
 {
-        struct writer_resource *p = resource_state(w, resource);
+        struct writer_resource *state = resource_state(w, resource);
 
-        if (now(w) < p->put_until_ms)
-                watch_cache_put(&p->cache, rv, event, len);
+        if (now(w) < state->put_until_ms)
+                watch_cache_put(&state->cache, rv, event, len);
 }
 
 bool writer_has_capacity(const struct writer *w)

@@ -53,39 +53,39 @@ struct bgp_report_pass {
 
 static int report_object(void *ctx, const struct object *o)
 {
-        struct bgp_report_pass *t = ctx;
-        const struct bgp_uid_set *reported = &t->task->reported[t->kind];
+        struct bgp_report_pass *pass = ctx;
+        const struct bgp_uid_set *reported = &pass->task->reported[pass->kind];
         const struct event_object involved = { .api_version =
-                                                       t->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
-                .kind = kinds[t->kind].kind,
+                                                       pass->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
+                .kind = kinds[pass->kind].kind,
                 .ns = o->ns,
                 .name = o->name,
                 .uid = o->uid };
-        char *uid = t->current.v[t->current.n++];
+        char *uid = pass->current.v[pass->current.n++];
 
         /* calloc() has provided the terminating NUL. */
         memcpy(uid, o->uid, MIN(strlen(o->uid), (size_t)UID_TEXT - 1));
         if (reported->n > 0 && bsearch(uid, reported->v, reported->n, UID_TEXT, compare_uids))
                 return 0;
-        events_record(t->task->events, &involved, EVENT_WARNING, "NotSupported",
+        events_record(pass->task->events, &involved, EVENT_WARNING, "NotSupported",
                 "this installation announces by layer 2 only: the object is kept, but nothing acts on it");
         return 0;
 }
 
 static void report_kind(struct bgp_unsupported *task, size_t kind, const struct informer *inf)
 {
-        struct bgp_report_pass t = { .task = task, .kind = kind };
+        struct bgp_report_pass pass = { .task = task, .kind = kind };
         size_t n = informer_count(inf);
 
         if (n > 0) {
-                t.current.v = calloc(n, UID_TEXT);
-                if (!t.current.v)
+                pass.current.v = calloc(n, UID_TEXT);
+                if (!pass.current.v)
                         return; /* Out of memory. The next list tries again. */
-                (void)informer_each(inf, report_object, &t); /* report_object() never fails. */
-                qsort(t.current.v, t.current.n, UID_TEXT, compare_uids);
+                (void)informer_each(inf, report_object, &pass); /* report_object() never fails. */
+                qsort(pass.current.v, pass.current.n, UID_TEXT, compare_uids);
         }
         free(task->reported[kind].v);
-        task->reported[kind] = t.current;
+        task->reported[kind] = pass.current;
 }
 
 static void on_timer(uv_timer_t *t);

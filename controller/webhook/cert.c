@@ -124,29 +124,29 @@ static bool is_signed_by(X509 *leaf, X509 *ca)
 
 /* ---- validation ---- */
 
-static void require_renewal(struct cert_result *v, enum cert_renewal renewal, const char *reason)
+static void require_renewal(struct cert_result *result, enum cert_renewal renewal, const char *reason)
 {
-        if (renewal <= v->renewal)
+        if (renewal <= result->renewal)
                 return;
-        v->renewal = renewal;
-        v->reason = reason;
+        result->renewal = renewal;
+        result->reason = reason;
 }
 
 static void validate_ca(
-        struct cert_result *v, const struct cert_set *s, X509 *ca, int64_t now_s, int64_t renew_before_s)
+        struct cert_result *result, const struct cert_set *s, X509 *ca, int64_t now_s, int64_t renew_before_s)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = read_key(s->ca_key);
 
         if (!s->ca_crt || !*s->ca_crt)
-                require_renewal(v, CERT_RENEW_ALL, "there is no CA yet");
+                require_renewal(result, CERT_RENEW_ALL, "there is no CA yet");
         else if (!ca)
-                require_renewal(v, CERT_RENEW_ALL, "the CA cannot be read");
+                require_renewal(result, CERT_RENEW_ALL, "the CA cannot be read");
         else if (!key_matches(ca, key))
-                require_renewal(v, CERT_RENEW_ALL, "the CA has no key that fits");
+                require_renewal(result, CERT_RENEW_ALL, "the CA has no key that fits");
         else if (X509_check_ca(ca) != 1)
-                require_renewal(v, CERT_RENEW_ALL, "the CA is no CA");
+                require_renewal(result, CERT_RENEW_ALL, "the CA is no CA");
         else if (not_after_s(ca) <= now_s + renew_before_s || not_before_s(ca) > now_s)
-                require_renewal(v, CERT_RENEW_ALL,
+                require_renewal(result, CERT_RENEW_ALL,
                         not_after_s(ca) <= now_s ? "the CA has expired" : "the CA ends soon");
 }
 
@@ -180,53 +180,53 @@ static bool is_dns_name(const char *dns)
                 strspn(dns, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.") == n;
 }
 
-static bool is_valid_for_all_hosts(X509 *leaf, const struct cert_params *t)
+static bool is_valid_for_all_hosts(X509 *leaf, const struct cert_params *params)
 {
-        return is_valid_for_host(leaf, t->dns) &&
-                (!is_dns_name(t->alt_dns) || is_valid_for_host(leaf, t->alt_dns));
+        return is_valid_for_host(leaf, params->dns) &&
+                (!is_dns_name(params->alt_dns) || is_valid_for_host(leaf, params->alt_dns));
 }
 
-static void validate_leaf(struct cert_result *v, const struct cert_set *s, X509 *ca, X509 *leaf,
-        const struct cert_params *t, int64_t renew_before_s)
+static void validate_leaf(struct cert_result *result, const struct cert_set *s, X509 *ca, X509 *leaf,
+        const struct cert_params *params, int64_t renew_before_s)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = read_key(s->tls_key);
         bool is_current;
 
         if (!s->tls_crt || !*s->tls_crt)
-                require_renewal(v, CERT_RENEW_LEAF, "there is no certificate yet");
+                require_renewal(result, CERT_RENEW_LEAF, "there is no certificate yet");
         else if (!leaf)
-                require_renewal(v, CERT_RENEW_LEAF, "the certificate cannot be read");
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate cannot be read");
         else if (!key_matches(leaf, key))
-                require_renewal(v, CERT_RENEW_LEAF, "the certificate has no key that fits");
-        else if (!is_valid_for_all_hosts(leaf, t))
-                require_renewal(v, CERT_RENEW_LEAF, "the certificate is for another name or use");
-        if (v->renewal == CERT_RENEW_LEAF || !leaf || !key_matches(leaf, key) ||
-                !is_valid_for_all_hosts(leaf, t))
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate has no key that fits");
+        else if (!is_valid_for_all_hosts(leaf, params))
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate is for another name or use");
+        if (result->renewal == CERT_RENEW_LEAF || !leaf || !key_matches(leaf, key) ||
+                !is_valid_for_all_hosts(leaf, params))
                 return;
-        is_current = not_after_s(leaf) > t->now_s && not_before_s(leaf) <= t->now_s;
-        v->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, t->now_s);
+        is_current = not_after_s(leaf) > params->now_s && not_before_s(leaf) <= params->now_s;
+        result->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, params->now_s);
         if (ca && !is_signed_by(leaf, ca))
-                require_renewal(v, CERT_RENEW_LEAF, "the certificate is of another CA");
-        else if (not_after_s(leaf) <= t->now_s + renew_before_s || not_before_s(leaf) > t->now_s)
-                require_renewal(v, CERT_RENEW_LEAF,
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate is of another CA");
+        else if (not_after_s(leaf) <= params->now_s + renew_before_s || not_before_s(leaf) > params->now_s)
+                require_renewal(result, CERT_RENEW_LEAF,
                         is_current ? "the certificate ends soon" : "the certificate has expired");
 }
 
-void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *t)
+void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *params)
 {
         CLEANUP(x509_freep) X509 *ca = read_cert(s->ca_crt);
         CLEANUP(x509_freep) X509 *leaf = read_cert(s->tls_crt);
-        int64_t renew_before_s = t->lifetime_s / 4;
-        struct cert_result v = {
+        int64_t renew_before_s = params->lifetime_s / 4;
+        struct cert_result result = {
                 .renewal = CERT_RENEW_NONE, .not_after_s = leaf ? not_after_s(leaf) : 0, .reason = ""
         };
 
-        validate_ca(&v, s, ca, t->now_s, renew_before_s);
-        validate_leaf(&v, s, ca, leaf, t, renew_before_s);
-        if (v.renewal == CERT_RENEW_NONE)
-                v.renew_at_s = MIN(not_after_s(ca), not_after_s(leaf)) - renew_before_s;
+        validate_ca(&result, s, ca, params->now_s, renew_before_s);
+        validate_leaf(&result, s, ca, leaf, params, renew_before_s);
+        if (result.renewal == CERT_RENEW_NONE)
+                result.renew_at_s = MIN(not_after_s(ca), not_after_s(leaf)) - renew_before_s;
         ERR_clear_error();
-        *ret = v;
+        *ret = result;
 }
 
 bool cert_is_trusted(const char *ca_crt, const char *tls_crt, int64_t now_s)
@@ -293,14 +293,14 @@ static bool fill_ca(X509 *x, EVP_PKEY *key)
 
 /* Fills in and signs the leaf. The common name is truncated to its limit of 64 bytes (RFC 5280, appendix A).
  * That is harmless, because clients verify the subject alternative name. */
-static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_params *t)
+static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_params *params)
 {
-        bool has_alt_dns = is_dns_name(t->alt_dns) && strcmp(t->alt_dns, t->dns) != 0;
-        char san[DNS_MAX + sizeof(t->alt_dns) + 16], cn[65];
+        bool has_alt_dns = is_dns_name(params->alt_dns) && strcmp(params->alt_dns, params->dns) != 0;
+        char san[DNS_MAX + sizeof(params->alt_dns) + 16], cn[65];
 
-        (void)snprintf(san, sizeof(san), "DNS:%s%s%s", t->dns, has_alt_dns ? ",DNS:" : "",
-                has_alt_dns ? t->alt_dns : "");
-        (void)snprintf(cn, sizeof(cn), "%s", t->dns);
+        (void)snprintf(san, sizeof(san), "DNS:%s%s%s", params->dns, has_alt_dns ? ",DNS:" : "",
+                has_alt_dns ? params->alt_dns : "");
+        (void)snprintf(cn, sizeof(cn), "%s", params->dns);
         return add_name(X509_get_subject_name(x), "CN", cn) &&
                 X509_set_issuer_name(x, X509_get_subject_name(ca)) == 1 &&
                 add_extension(x, ca, NID_subject_alt_name, san) &&
@@ -358,17 +358,17 @@ static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s
 }
 
 static int generate_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const struct cert_set *old,
-        const struct cert_params *t, uint64_t serial)
+        const struct cert_params *params, uint64_t serial)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = EVP_RSA_gen(KEY_BITS);
         CLEANUP(x509_freep) X509 *ca = X509_new();
 
         if (!key || !ca ||
-                !fill_common(ca, key, serial ^ 0x5555555555555555, t->now_s - BACKDATE_S,
-                        t->now_s + CA_LIFETIME_FACTOR * t->lifetime_s) ||
+                !fill_common(ca, key, serial ^ 0x5555555555555555, params->now_s - BACKDATE_S,
+                        params->now_s + CA_LIFETIME_FACTOR * params->lifetime_s) ||
                 !fill_ca(ca, key))
                 return -ENOMEM;
-        s->ca_crt = build_ca_bundle(ca, old, t->now_s);
+        s->ca_crt = build_ca_bundle(ca, old, params->now_s);
         s->ca_key = key_to_pem(key);
         if (!s->ca_crt || !s->ca_key)
                 return -ENOMEM;
@@ -392,14 +392,14 @@ static int reuse_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const
 }
 
 static int generate_leaf(
-        struct cert_set *s, X509 *ca, EVP_PKEY *ca_key, const struct cert_params *t, uint64_t serial)
+        struct cert_set *s, X509 *ca, EVP_PKEY *ca_key, const struct cert_params *params, uint64_t serial)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = EVP_RSA_gen(KEY_BITS);
         CLEANUP(x509_freep) X509 *leaf = X509_new();
-        int64_t to_s = MIN(t->now_s + t->lifetime_s, not_after_s(ca));
+        int64_t to_s = MIN(params->now_s + params->lifetime_s, not_after_s(ca));
 
-        if (!key || !leaf || !fill_common(leaf, key, serial, t->now_s - BACKDATE_S, to_s) ||
-                !fill_leaf(leaf, ca, ca_key, t))
+        if (!key || !leaf || !fill_common(leaf, key, serial, params->now_s - BACKDATE_S, to_s) ||
+                !fill_leaf(leaf, ca, ca_key, params))
                 return -ENOMEM;
         s->tls_crt = cert_to_pem(leaf);
         s->tls_key = key_to_pem(key);
@@ -407,19 +407,19 @@ static int generate_leaf(
 }
 
 int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,
-        const struct cert_params *t, uint64_t serial)
+        const struct cert_params *params, uint64_t serial)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
         CLEANUP(x509_freep) X509 *ca = NULL;
         CLEANUP(pkey_freep) EVP_PKEY *ca_key = NULL;
         int r;
 
-        if (!is_dns_name(t->dns))
+        if (!is_dns_name(params->dns))
                 return -EINVAL;
-        r = renewal == CERT_RENEW_ALL ? generate_ca(&s, &ca, &ca_key, old, t, serial)
+        r = renewal == CERT_RENEW_ALL ? generate_ca(&s, &ca, &ca_key, old, params, serial)
                                       : reuse_ca(&s, &ca, &ca_key, old);
         if (r == 0)
-                r = generate_leaf(&s, ca, ca_key, t, serial);
+                r = generate_leaf(&s, ca, ca_key, params, serial);
         ERR_clear_error();
         if (r < 0)
                 return r;

@@ -45,7 +45,7 @@ struct cert_result {
 /* Decides whether the certificates in @s must be renewed. Renewal is due a quarter of lifetime_s before
  * expiry. It is due immediately if a certificate or key is missing, if they do not match each other, or if
  * the leaf is for a different name. */
-void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *t);
+void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *params);
 
 /* True if a CA in the bundle @ca_crt is valid at @now_s and has signed @tls_crt. */
 bool cert_is_trusted(const char *ca_crt, const char *tls_crt, int64_t now_s);
@@ -54,4 +54,4 @@ bool cert_is_trusted(const char *ca_crt, const char *tls_crt, int64_t now_s);
  * This takes 100 to 200 ms, so call it on a worker thread. @serial must be random. Returns 0, -ENOMEM, or
  * -EINVAL if the DNS name is invalid or the CA of @old cannot sign. */
 int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,
-        const struct cert_params *t, uint64_t serial) MUST_CHECK;
+        const struct cert_params *params, uint64_t serial) MUST_CHECK;

@@ -36,7 +36,7 @@
 enum cert_target { SECRET, WEBHOOK_CONFIG, CRD, N_TARGETS };
 
 struct cert_resource {
-        struct cert_rotator *s;
+        struct cert_rotator *rotator;
         enum cert_target target;
         struct informer *inf;
         bool known; /* The informer has synced, or the object is known to be unreadable. */
@@ -49,7 +49,7 @@ struct cert_resource {
 
 struct cert_job { /* One certificate generation, which runs on a worker thread. */
         uv_work_t work;
-        struct cert_rotator *s;
+        struct cert_rotator *rotator;
         enum cert_renewal renewal;
         struct cert_set old, generated;
         struct cert_params params;
@@ -92,52 +92,55 @@ static const struct {
         [CRD] = { "apiextensions.k8s.io", "v1", "customresourcedefinitions", cert_objects_crd_decode },
 };
 
-static void reconcile(struct cert_rotator *s);
+static void reconcile(struct cert_rotator *rotator);
 static void release_ref(void *ctx);
 
-static uint64_t now(const struct cert_rotator *s)
+static uint64_t now(const struct cert_rotator *rotator)
 {
-        return uv_now(kube_loop(s->conf.kube));
+        return uv_now(kube_loop(rotator->conf.kube));
 }
 
-static const char *name_of(const struct cert_rotator *s, enum cert_target p)
+static const char *name_of(const struct cert_rotator *rotator, enum cert_target target)
 {
-        return p == SECRET ? s->secret : p == WEBHOOK_CONFIG ? CERT_ROTATOR_WEBHOOK_CONFIG : CERT_ROTATOR_CRD;
+        return target == SECRET            ? rotator->secret
+                : target == WEBHOOK_CONFIG ? CERT_ROTATOR_WEBHOOK_CONFIG
+                                           : CERT_ROTATOR_CRD;
 }
 
-static const struct object *cached_object(const struct cert_rotator *s, enum cert_target p)
+static const struct object *cached_object(const struct cert_rotator *rotator, enum cert_target target)
 {
-        const struct informer *inf = s->resources[p].inf;
+        const struct informer *inf = rotator->resources[target].inf;
 
-        return inf ? informer_get(inf, p == SECRET ? s->ns : "", name_of(s, p)) : NULL;
+        return inf ? informer_get(inf, target == SECRET ? rotator->ns : "", name_of(rotator, target)) : NULL;
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct cert_rotator *s = container_of(t, struct cert_rotator, timer);
+        struct cert_rotator *rotator = container_of(t, struct cert_rotator, timer);
 
-        if (!s->closing)
-                reconcile(s);
+        if (!rotator->closing)
+                reconcile(rotator);
 }
 
 /* Makes the timer fire within @in_ms. An earlier deadline is kept. */
-static void arm_timer(struct cert_rotator *s, uint64_t in_ms)
+static void arm_timer(struct cert_rotator *rotator, uint64_t in_ms)
 {
-        if (!s->closing &&
-                (!uv_is_active((uv_handle_t *)&s->timer) || uv_timer_get_due_in(&s->timer) > in_ms))
-                uv_timer_start(&s->timer, on_timer, in_ms, 0);
+        if (!rotator->closing &&
+                (!uv_is_active((uv_handle_t *)&rotator->timer) ||
+                        uv_timer_get_due_in(&rotator->timer) > in_ms))
+                uv_timer_start(&rotator->timer, on_timer, in_ms, 0);
 }
 
-static void retry_after_failure(struct cert_rotator *s, const char *op, const char *message)
+static void retry_after_failure(struct cert_rotator *rotator, const char *op, const char *message)
 {
-        uint64_t suppressed = 0, pause_ms = backoff_next(&s->backoff, &s->rng);
+        uint64_t suppressed = 0, pause_ms = backoff_next(&rotator->backoff, &rotator->rng);
 
-        series_add(s->errors, 1);
-        if (log_limit_ok(&s->log_limit, now(s), LOG_INTERVAL_MS, &suppressed))
+        series_add(rotator->errors, 1);
+        if (log_limit_ok(&rotator->log_limit, now(rotator), LOG_INTERVAL_MS, &suppressed))
                 log_error("webhook certificates: retrying", F_STR("op", op), F_STR("error", message),
                         F_UINT("more", suppressed));
-        s->not_before_ms = now(s) + pause_ms;
-        arm_timer(s, pause_ms);
+        rotator->not_before_ms = now(rotator) + pause_ms;
+        arm_timer(rotator, pause_ms);
 }
 
 /* ---- writes ---- */
@@ -146,56 +149,56 @@ static void retry_after_failure(struct cert_rotator *s, const char *op, const ch
  * may inject the bundle. */
 static void handle_write_denied(struct cert_resource *resource, const char *message)
 {
-        struct cert_rotator *s = resource->s;
+        struct cert_rotator *rotator = resource->rotator;
         struct informer_stats stats;
         bool is_missing;
 
         informer_get_stats(resource->inf, &stats);
         if (!stats.ok)
                 permission_note_inconclusive(&resource->write_permission);
-        is_missing = permission_note_denied(&resource->write_permission, now(s));
-        resource->denied_until_ms = now(s) + (is_missing ? DENIED_RETRY_MS : UNCONFIRMED_RETRY_MS);
+        is_missing = permission_note_denied(&resource->write_permission, now(rotator));
+        resource->denied_until_ms = now(rotator) + (is_missing ? DENIED_RETRY_MS : UNCONFIRMED_RETRY_MS);
         if (is_missing)
                 log_error(
                         "the CA bundle may not be written; put ca.crt of the secret there by hand, or allow to patch it",
-                        F_STR("name", name_of(s, resource->target)), F_STR("secret", s->secret),
+                        F_STR("name", name_of(rotator, resource->target)), F_STR("secret", rotator->secret),
                         F_STR("error", message));
 }
 
 static void on_written(void *ctx, const struct kube_response *res)
 {
-        struct cert_rotator *s = ctx;
-        struct cert_resource *resource = &s->resources[s->writing];
+        struct cert_rotator *rotator = ctx;
+        struct cert_resource *resource = &rotator->resources[rotator->writing];
         int code = kube_response_code(res);
 
-        s->request = NULL;
-        if (s->closing) {
-                release_ref(s);
+        rotator->request = NULL;
+        if (rotator->closing) {
+                release_ref(rotator);
                 return;
         }
-        s->n_open--;
+        rotator->n_open--;
         if (code >= 0) {
-                backoff_reset(&s->backoff);
+                backoff_reset(&rotator->backoff);
                 permission_note_granted(&resource->write_permission);
                 if (resource->target == SECRET)
-                        log_info("webhook certificates written", F_STR("secret", s->secret));
+                        log_info("webhook certificates written", F_STR("secret", rotator->secret));
                 else
-                        log_info("CA bundle written", F_STR("name", name_of(s, resource->target)));
+                        log_info("CA bundle written", F_STR("name", name_of(rotator, resource->target)));
         } else if (code == ERR_CONFLICT || (code == ERR_MISSING && resource->target != SECRET)) {
                 /* The watch will deliver the other writer's change. Reconcile again after that. */
-                arm_timer(s, REWRITE_INTERVAL_MS);
+                arm_timer(rotator, REWRITE_INTERVAL_MS);
                 return;
         } else if (code == ERR_DENIED && resource->target != SECRET) {
                 handle_write_denied(resource, res->error);
         } else {
-                retry_after_failure(s, "write", res->error[0] != '\0' ? res->error : err_name(code));
+                retry_after_failure(rotator, "write", res->error[0] != '\0' ? res->error : err_name(code));
                 return;
         }
-        reconcile(s);
+        reconcile(rotator);
 }
 
-static int send_body(struct cert_rotator *s, enum cert_target p, const char *method, const char *type,
-        const struct buf *body)
+static int send_body(struct cert_rotator *rotator, enum cert_target target, const char *method,
+        const char *type, const struct buf *body)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = { .method = method,
@@ -203,20 +206,21 @@ static int send_body(struct cert_rotator *s, enum cert_target p, const char *met
                 .body = buf_str(body),
                 .body_len = body->len,
                 .on_done = on_written,
-                .ctx = s,
+                .ctx = rotator,
                 .verb = type ? "patch" : "create",
-                .resource = targets[p].resource };
+                .resource = targets[target].resource };
         int r;
 
-        kube_path(&path, targets[p].group, targets[p].version, p == SECRET ? s->ns : NULL,
-                targets[p].resource, type ? name_of(s, p) : NULL, NULL);
+        kube_path(&path, targets[target].group, targets[target].version,
+                target == SECRET ? rotator->ns : NULL, targets[target].resource,
+                type ? name_of(rotator, target) : NULL, NULL);
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         if (!buf_ok(&path) || !buf_ok(body))
                 return -ENOMEM;
         call.path = buf_str(&path);
-        s->writing = p;
-        r = kube_send(s->conf.kube, &s->request, &call);
-        s->n_open += r == 0;
+        rotator->writing = target;
+        r = kube_send(rotator->conf.kube, &rotator->request, &call);
+        rotator->n_open += r == 0;
         return r;
 }
 
@@ -227,32 +231,33 @@ static void wipe_buf(struct buf *b)
         buf_fini(b);
 }
 
-static void write_secret(struct cert_rotator *s, const struct cert_set *set)
+static void write_secret(struct cert_rotator *rotator, const struct cert_set *set)
 {
         CLEANUP(wipe_buf) struct buf body = BUF_INIT;
-        const struct object *o = cached_object(s, SECRET);
+        const struct object *o = cached_object(rotator, SECRET);
         int r;
 
-        cert_objects_secret_body(&body, s->ns, s->secret, o ? o->resource_version : NULL, set);
-        r = send_body(s, SECRET, o ? "PATCH" : "POST", o ? KUBE_MERGE_PATCH : NULL, &body);
+        cert_objects_secret_body(&body, rotator->ns, rotator->secret, o ? o->resource_version : NULL, set);
+        r = send_body(rotator, SECRET, o ? "PATCH" : "POST", o ? KUBE_MERGE_PATCH : NULL, &body);
         if (r < 0)
-                retry_after_failure(s, "write secret", err_name(r));
+                retry_after_failure(rotator, "write secret", err_name(r));
 }
 
-static void write_bundle(struct cert_rotator *s, enum cert_target p, const char *ca_crt)
+static void write_bundle(struct cert_rotator *rotator, enum cert_target target, const char *ca_crt)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct object *o = cached_object(s, p);
+        const struct object *o = cached_object(rotator, target);
         int r;
 
-        if (p == WEBHOOK_CONFIG)
+        if (target == WEBHOOK_CONFIG)
                 cert_objects_webhook_config_patch(&body, o, ca_crt);
         else
                 cert_objects_crd_patch(&body, o, ca_crt);
-        s->resources[p].written_ms = now(s);
-        r = send_body(s, p, "PATCH", p == WEBHOOK_CONFIG ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, &body);
+        rotator->resources[target].written_ms = now(rotator);
+        r = send_body(rotator, target, "PATCH",
+                target == WEBHOOK_CONFIG ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, &body);
         if (r < 0)
-                retry_after_failure(s, "write CA bundle", err_name(r));
+                retry_after_failure(rotator, "write CA bundle", err_name(r));
 }
 
 /* ---- certificate generation ---- */
@@ -279,64 +284,64 @@ static const char *rv_of(const struct object *o)
 static void on_generated(uv_work_t *w, int status)
 {
         struct cert_job *j = container_of(w, struct cert_job, work);
-        struct cert_rotator *s = j->s;
+        struct cert_rotator *rotator = j->rotator;
 
-        s->job = NULL;
-        if (s->closing) {
+        rotator->job = NULL;
+        if (rotator->closing) {
                 job_free(j);
-                release_ref(s);
+                release_ref(rotator);
                 return;
         }
-        s->n_open--;
+        rotator->n_open--;
         if (status < 0 || j->r < 0)
-                retry_after_failure(s, "make", err_name(status < 0 ? status : j->r));
+                retry_after_failure(rotator, "make", err_name(status < 0 ? status : j->r));
         /* Discard the result: another replica changed the Secret first, or a write is in flight. */
-        else if (s->request || strcmp(j->rv, rv_of(cached_object(s, SECRET))) != 0)
-                arm_timer(s, 0);
+        else if (rotator->request || strcmp(j->rv, rv_of(cached_object(rotator, SECRET))) != 0)
+                arm_timer(rotator, 0);
         else
-                write_secret(s, &j->generated);
+                write_secret(rotator, &j->generated);
         job_free(j);
 }
 
-static int start_job(struct cert_rotator *s, const struct cert_set *set, enum cert_renewal renewal,
-        const struct cert_params *t)
+static int start_job(struct cert_rotator *rotator, const struct cert_set *set, enum cert_renewal renewal,
+        const struct cert_params *params)
 {
         struct cert_job *j = calloc(1, sizeof(*j));
         int r;
 
         if (!j)
                 return -ENOMEM;
-        j->s = s;
+        j->rotator = rotator;
         j->renewal = renewal;
-        j->params = *t;
-        (void)snprintf(j->rv, sizeof(j->rv), "%s", rv_of(cached_object(s, SECRET)));
+        j->params = *params;
+        (void)snprintf(j->rv, sizeof(j->rv), "%s", rv_of(cached_object(rotator, SECRET)));
         r = cert_set_copy(&j->old, set);
         if (r == 0)
                 r = uv_random(NULL, NULL, &j->serial, sizeof(j->serial), 0, NULL);
         if (r == 0)
-                r = uv_queue_work(kube_loop(s->conf.kube), &j->work, generate_on_worker, on_generated);
+                r = uv_queue_work(kube_loop(rotator->conf.kube), &j->work, generate_on_worker, on_generated);
         if (r < 0) {
                 job_free(j);
                 return r;
         }
-        s->job = j;
-        s->n_open++;
+        rotator->job = j;
+        rotator->n_open++;
         return 0;
 }
 
-static void renew(struct cert_rotator *s, const struct cert_set *set, const struct cert_result *v,
-        const struct cert_params *t)
+static void renew(struct cert_rotator *rotator, const struct cert_set *set, const struct cert_result *result,
+        const struct cert_params *params)
 {
         int r;
 
-        if (s->job || s->request || now(s) < s->not_before_ms)
+        if (rotator->job || rotator->request || now(rotator) < rotator->not_before_ms)
                 return;
-        log_info("webhook certificates are made", F_STR("secret", s->secret), F_STR("reason", v->reason),
-                F_BOOL("ca", v->renewal == CERT_RENEW_ALL));
-        series_add(s->renewals, 1);
-        r = start_job(s, set, v->renewal, t);
+        log_info("webhook certificates are made", F_STR("secret", rotator->secret),
+                F_STR("reason", result->reason), F_BOOL("ca", result->renewal == CERT_RENEW_ALL));
+        series_add(rotator->renewals, 1);
+        r = start_job(rotator, set, result->renewal, params);
         if (r < 0)
-                retry_after_failure(s, "make", err_name(r));
+                retry_after_failure(rotator, "make", err_name(r));
 }
 
 /* ---- CA bundles and reconciling ---- */
@@ -345,26 +350,26 @@ static void renew(struct cert_rotator *s, const struct cert_set *set, const stru
  * installations that overwrite each other's CA would break each other's webhooks. */
 static bool is_foreign_object(struct cert_resource *resource, const struct object *o)
 {
-        const char *ns = cert_objects_foreign_namespace(o, resource->s->ns);
+        const char *ns = cert_objects_foreign_namespace(o, resource->rotator->ns);
 
         if (ns && !resource->is_foreign)
                 log_warn(
                         "the webhooks belong to another installation and are left to it: delete the Deployment and the "
                         "DaemonSet of one of the two, nothing else, and apply the other again",
-                        F_STR("name", name_of(resource->s, resource->target)), F_STR("namespace", ns));
+                        F_STR("name", name_of(resource->rotator, resource->target)), F_STR("namespace", ns));
         resource->is_foreign = ns != NULL;
         return resource->is_foreign;
 }
 
 /* Returns true if every CA bundle that this installation can read and write equals @ca_crt. Otherwise starts
  * a write if one is allowed now. */
-static bool ensure_ca_bundles(struct cert_rotator *s, const char *ca_crt)
+static bool ensure_ca_bundles(struct cert_rotator *rotator, const char *ca_crt)
 {
         bool all = true;
 
-        for (enum cert_target p = WEBHOOK_CONFIG; p <= CRD; p++) {
-                struct cert_resource *resource = &s->resources[p];
-                const struct object *o = cached_object(s, p);
+        for (enum cert_target target = WEBHOOK_CONFIG; target <= CRD; target++) {
+                struct cert_resource *resource = &rotator->resources[target];
+                const struct object *o = cached_object(rotator, target);
 
                 if (!resource->known) {
                         all = false;
@@ -373,80 +378,83 @@ static bool ensure_ca_bundles(struct cert_rotator *s, const char *ca_crt)
                 if (resource->denied || !o || is_foreign_object(resource, o) ||
                         cert_objects_bundles_match(o, ca_crt) == 1)
                         continue;
-                if (now(s) < resource->denied_until_ms) {
-                        arm_timer(s, resource->denied_until_ms - now(s));
+                if (now(rotator) < resource->denied_until_ms) {
+                        arm_timer(rotator, resource->denied_until_ms - now(rotator));
                         continue;
                 }
                 all = false;
-                if (s->request || now(s) < s->not_before_ms)
+                if (rotator->request || now(rotator) < rotator->not_before_ms)
                         continue;
-                if (resource->written_ms != 0 && now(s) - resource->written_ms < REWRITE_INTERVAL_MS)
-                        arm_timer(s, REWRITE_INTERVAL_MS);
+                if (resource->written_ms != 0 && now(rotator) - resource->written_ms < REWRITE_INTERVAL_MS)
+                        arm_timer(rotator, REWRITE_INTERVAL_MS);
                 else
-                        write_bundle(s, p, ca_crt);
+                        write_bundle(rotator, target, ca_crt);
         }
         return all;
 }
 
 /* Passes a new certificate to on_cert(), after giving the API servers time to load its CA bundle. */
-static void deliver_cert(struct cert_rotator *s, const struct cert_set *set, const struct cert_result *v,
-        const struct cert_params *t)
+static void deliver_cert(struct cert_rotator *rotator, const struct cert_set *set,
+        const struct cert_result *result, const struct cert_params *params)
 {
-        uint64_t propagation_ms = MIN((uint64_t)BUNDLE_PROPAGATION_MS, (uint64_t)t->lifetime_s * 1000 / 20),
+        uint64_t propagation_ms =
+                         MIN((uint64_t)BUNDLE_PROPAGATION_MS, (uint64_t)params->lifetime_s * 1000 / 20),
                  elapsed_ms;
 
-        if (!s->published_ca || strcmp(s->published_ca, set->ca_crt) != 0) {
-                free(s->published_ca);
+        if (!rotator->published_ca || strcmp(rotator->published_ca, set->ca_crt) != 0) {
+                free(rotator->published_ca);
                 /* If out of memory, the wait restarts on the next call, which is harmless. */
-                s->published_ca = strdup(set->ca_crt);
-                s->published_ms = now(s);
+                rotator->published_ca = strdup(set->ca_crt);
+                rotator->published_ms = now(rotator);
         }
-        if (s->served && strcmp(s->served, set->tls_crt) == 0)
+        if (rotator->served && strcmp(rotator->served, set->tls_crt) == 0)
                 return;
-        elapsed_ms = now(s) - s->published_ms;
+        elapsed_ms = now(rotator) - rotator->published_ms;
         /* Wait for the bundle to propagate only if the new bundle also trusts the old certificate. Otherwise
          * every webhook call fails until the new certificate is served. */
-        if (s->served && elapsed_ms < propagation_ms &&
-                t->now_s + BUNDLE_PROPAGATION_MS / 1000 < s->served_not_after_s &&
-                cert_is_trusted(set->ca_crt, s->served, t->now_s)) {
-                arm_timer(s, propagation_ms - elapsed_ms);
+        if (rotator->served && elapsed_ms < propagation_ms &&
+                params->now_s + BUNDLE_PROPAGATION_MS / 1000 < rotator->served_not_after_s &&
+                cert_is_trusted(set->ca_crt, rotator->served, params->now_s)) {
+                arm_timer(rotator, propagation_ms - elapsed_ms);
                 return;
         }
-        free(s->served);
-        s->served = strdup(set->tls_crt);
-        s->served_not_after_s = v->not_after_s;
-        series_set(s->expiry, (double)v->not_after_s);
-        s->conf.on_cert(s->conf.ctx, set->tls_crt, set->tls_key);
+        free(rotator->served);
+        rotator->served = strdup(set->tls_crt);
+        rotator->served_not_after_s = result->not_after_s;
+        series_set(rotator->expiry, (double)result->not_after_s);
+        rotator->conf.on_cert(rotator->conf.ctx, set->tls_crt, set->tls_key);
 }
 
-static void reconcile(struct cert_rotator *s)
+static void reconcile(struct cert_rotator *rotator)
 {
         struct cert_params params = {
-                .dns = s->dns, .now_s = (int64_t)time(NULL), .lifetime_s = s->conf.lifetime_s
+                .dns = rotator->dns, .now_s = (int64_t)time(NULL), .lifetime_s = rotator->conf.lifetime_s
         };
-        const char *service = cert_objects_service_name(cached_object(s, WEBHOOK_CONFIG), s->ns);
-        struct cert_set set =
-                cert_objects_secret_certs(cached_object(s, SECRET)); /* Borrowed from the cached Secret. */
-        struct cert_result v;
+        const char *service = cert_objects_service_name(cached_object(rotator, WEBHOOK_CONFIG), rotator->ns);
+        struct cert_set set = cert_objects_secret_certs(
+                cached_object(rotator, SECRET)); /* Borrowed from the cached Secret. */
+        struct cert_result result;
         int64_t in_s = RESYNC_MAX_S;
 
-        if (!s->resources[SECRET].known || s->resources[SECRET].denied || !s->resources[WEBHOOK_CONFIG].known)
+        if (!rotator->resources[SECRET].known || rotator->resources[SECRET].denied ||
+                !rotator->resources[WEBHOOK_CONFIG].known)
                 return;
         if (service)
-                (void)snprintf(params.alt_dns, sizeof(params.alt_dns), "%s.%s.svc", service, s->ns);
-        cert_validate(&v, &set, &params);
-        if (v.renewal == CERT_RENEW_NONE)
-                in_s = MAX(MIN(v.renew_at_s - params.now_s, in_s), (int64_t)1);
+                (void)snprintf(params.alt_dns, sizeof(params.alt_dns), "%s.%s.svc", service, rotator->ns);
+        cert_validate(&result, &set, &params);
+        if (result.renewal == CERT_RENEW_NONE)
+                in_s = MAX(MIN(result.renew_at_s - params.now_s, in_s), (int64_t)1);
         else
-                renew(s, &set, &v, &params);
-        arm_timer(s, (uint64_t)in_s * 1000);
-        if (now(s) < s->not_before_ms) /* This call may have come before the end of the backoff. */
-                arm_timer(s, s->not_before_ms - now(s));
-        s->not_ready_reason = v.renewal == CERT_RENEW_NONE
+                renew(rotator, &set, &result, &params);
+        arm_timer(rotator, (uint64_t)in_s * 1000);
+        if (now(rotator) <
+                rotator->not_before_ms) /* This call may have come before the end of the backoff. */
+                arm_timer(rotator, rotator->not_before_ms - now(rotator));
+        rotator->not_ready_reason = result.renewal == CERT_RENEW_NONE
                 ? "the CA bundle is not in the webhook configuration yet"
-                : v.reason;
-        if (v.is_usable && ensure_ca_bundles(s, set.ca_crt))
-                deliver_cert(s, &set, &v, &params);
+                : result.reason;
+        if (result.is_usable && ensure_ca_bundles(rotator, set.ca_crt))
+                deliver_cert(rotator, &set, &result, &params);
 }
 
 /* ---- informer callbacks ---- */
@@ -457,22 +465,22 @@ static void on_change(void *ctx, const struct object *old UNUSED, const struct o
 
         /* Reconcile from the event loop, not from inside the informer. This also merges several changes into
          * one reconcile. */
-        if (resource->known && !resource->s->closing)
-                timer_soon(&resource->s->timer, on_timer);
+        if (resource->known && !resource->rotator->closing)
+                timer_soon(&resource->rotator->timer, on_timer);
 }
 
 static void on_synced(void *ctx)
 {
         struct cert_resource *resource = ctx;
-        struct cert_rotator *s = resource->s;
+        struct cert_rotator *rotator = resource->rotator;
 
         resource->known = true;
         resource->denied = false;
         if (resource->target == WEBHOOK_CONFIG && informer_count(resource->inf) == 0)
                 log_warn("there is no webhook configuration: nobody will ask us to judge objects",
                         F_STR("name", CERT_ROTATOR_WEBHOOK_CONFIG));
-        if (!s->closing)
-                timer_soon(&s->timer, on_timer);
+        if (!rotator->closing)
+                timer_soon(&rotator->timer, on_timer);
 }
 
 /* Handles a failure of the initial list. If an object with a CA bundle is unreadable, reconciling continues
@@ -482,38 +490,38 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         bool is_missing = code == ERR_DENIED || code == ERR_MISSING;
         struct cert_resource *resource = ctx;
-        struct cert_rotator *s = resource->s;
+        struct cert_rotator *rotator = resource->rotator;
 
         /* An informer that has synced once is expected to recover. */
-        if (s->closing || ok || informer_is_synced(resource->inf))
+        if (rotator->closing || ok || informer_is_synced(resource->inf))
                 return;
         if (!is_missing && code != -EAGAIN)
                 return;
         if (!is_missing && resource->target == SECRET) {
-                s->conf.on_denied(s->conf.ctx, false);
+                rotator->conf.on_denied(rotator->conf.ctx, false);
                 return;
         }
         resource->known = resource->denied = true;
-        timer_soon(&s->timer, on_timer);
+        timer_soon(&rotator->timer, on_timer);
         if (!is_missing)
                 return;
         if (resource->target == SECRET)
                 log_warn("this role may not read the webhook secret; certificates are taken from files",
-                        F_STR("secret", s->secret), F_STR("error", message),
+                        F_STR("secret", rotator->secret), F_STR("error", message),
                         F_STR("mend", kube_error_hint(code)));
         else
                 log_warn("this role may not read where the CA bundle goes; it is left as it is",
-                        F_STR("name", name_of(s, resource->target)), F_STR("error", message),
+                        F_STR("name", name_of(rotator, resource->target)), F_STR("error", message),
                         F_STR("mend", kube_error_hint(code)));
         if (resource->target == SECRET)
-                s->conf.on_denied(s->conf.ctx, true);
+                rotator->conf.on_denied(rotator->conf.ctx, true);
 }
 
 static int open_informer(struct cert_resource *resource)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct cert_rotator *s = resource->s;
+        struct cert_rotator *rotator = resource->rotator;
         struct informer_conf conf = { .resource = targets[resource->target].resource,
                 .decode = targets[resource->target].decode,
                 .retry_cap_ms = RETRY_CAP_MS,
@@ -525,41 +533,42 @@ static int open_informer(struct cert_resource *resource)
         int r;
 
         kube_path(&path, targets[resource->target].group, targets[resource->target].version,
-                resource->target == SECRET ? s->ns : NULL, targets[resource->target].resource, NULL, NULL);
+                resource->target == SECRET ? rotator->ns : NULL, targets[resource->target].resource, NULL,
+                NULL);
         buf_adds(&query, "fieldSelector=metadata.name%3D");
-        buf_add_url(&query, name_of(s, resource->target));
+        buf_add_url(&query, name_of(rotator, resource->target));
         if (!buf_ok(&path) || !buf_ok(&query))
                 return -ENOMEM;
         conf.path = buf_str(&path);
         conf.query = buf_str(&query);
-        r = informer_new(&resource->inf, s->conf.kube, &conf);
-        s->n_open += r == 0;
+        r = informer_new(&resource->inf, rotator->conf.kube, &conf);
+        rotator->n_open += r == 0;
         return r;
 }
 
 /* ---- lifecycle ---- */
 
-static void destroy(struct cert_rotator *s)
+static void destroy(struct cert_rotator *rotator)
 {
-        void (*closed)(void *ctx) = s->closed;
-        void *ctx = s->closed_ctx;
+        void (*closed)(void *ctx) = rotator->closed;
+        void *ctx = rotator->closed_ctx;
 
-        free(s->ns);
-        free(s->secret);
-        free(s->dns);
-        free(s->served);
-        free(s->published_ca);
-        free(s);
+        free(rotator->ns);
+        free(rotator->secret);
+        free(rotator->dns);
+        free(rotator->served);
+        free(rotator->published_ca);
+        free(rotator);
         if (closed)
                 closed(ctx);
 }
 
 static void release_ref(void *ctx)
 {
-        struct cert_rotator *s = ctx;
+        struct cert_rotator *rotator = ctx;
 
-        if (--s->n_open == 0)
-                destroy(s);
+        if (--rotator->n_open == 0)
+                destroy(rotator);
 }
 
 static void on_timer_closed(uv_handle_t *h)
@@ -567,33 +576,34 @@ static void on_timer_closed(uv_handle_t *h)
         release_ref(container_of(h, struct cert_rotator, timer));
 }
 
-void cert_rotator_close(struct cert_rotator *s, void (*closed)(void *ctx), void *ctx)
+void cert_rotator_close(struct cert_rotator *rotator, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closing)
+        if (rotator->closing)
                 return;
-        s->closing = true;
-        s->closed = closed;
-        s->closed_ctx = ctx;
-        if (s->request)
-                kube_cancel(s->request);
+        rotator->closing = true;
+        rotator->closed = closed;
+        rotator->closed_ctx = ctx;
+        if (rotator->request)
+                kube_cancel(rotator->request);
         for (size_t i = 0; i < N_TARGETS; i++)
-                if (s->resources[i].inf)
-                        informer_close(TAKE(s->resources[i].inf), release_ref, s);
-        uv_close((uv_handle_t *)&s->timer, on_timer_closed);
+                if (rotator->resources[i].inf)
+                        informer_close(TAKE(rotator->resources[i].inf), release_ref, rotator);
+        uv_close((uv_handle_t *)&rotator->timer, on_timer_closed);
 }
 
-static void register_metrics(struct cert_rotator *s, struct metrics *reg)
+static void register_metrics(struct cert_rotator *rotator, struct metrics *reg)
 {
         if (!reg)
                 return;
-        s->renewals =
+        rotator->renewals =
                 metrics_series(metrics_family(reg, METRIC_COUNTER, "metallb_webhook_cert_renewals_total",
                                        "Webhook certificates that were made.", NULL, NULL, 0),
                         NULL);
-        s->errors = metrics_series(metrics_family(reg, METRIC_COUNTER, "metallb_webhook_cert_errors_total",
-                                           "Failures to make or write webhook certificates.", NULL, NULL, 0),
-                NULL);
-        s->expiry = metrics_series(
+        rotator->errors =
+                metrics_series(metrics_family(reg, METRIC_COUNTER, "metallb_webhook_cert_errors_total",
+                                       "Failures to make or write webhook certificates.", NULL, NULL, 0),
+                        NULL);
+        rotator->expiry = metrics_series(
                 metrics_family(reg, METRIC_GAUGE, "metallb_webhook_cert_expiry_seconds",
                         "End of the webhook certificate in use, in seconds since 1970.", NULL, NULL, 0),
                 NULL);
@@ -601,47 +611,48 @@ static void register_metrics(struct cert_rotator *s, struct metrics *reg)
 
 int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf)
 {
-        struct cert_rotator *s = calloc(1, sizeof(*s));
+        struct cert_rotator *rotator = calloc(1, sizeof(*rotator));
         int r = -ENOMEM;
 
-        if (!s)
+        if (!rotator)
                 return r;
-        s->conf = *conf;
-        s->ns = strdup(conf->ns);
-        s->secret = strdup(conf->secret);
-        s->dns = strdup(conf->dns);
-        s->backoff = (struct backoff){ .base_ms = 500, .cap_ms = RETRY_CAP_MS };
-        s->rng.state = uv_hrtime();
-        s->not_ready_reason = "the webhook secret and configuration are not read yet";
-        if (s->ns && s->secret && s->dns)
-                r = uv_timer_init(kube_loop(conf->kube), &s->timer);
+        rotator->conf = *conf;
+        rotator->ns = strdup(conf->ns);
+        rotator->secret = strdup(conf->secret);
+        rotator->dns = strdup(conf->dns);
+        rotator->backoff = (struct backoff){ .base_ms = 500, .cap_ms = RETRY_CAP_MS };
+        rotator->rng.state = uv_hrtime();
+        rotator->not_ready_reason = "the webhook secret and configuration are not read yet";
+        if (rotator->ns && rotator->secret && rotator->dns)
+                r = uv_timer_init(kube_loop(conf->kube), &rotator->timer);
         if (r < 0) {
-                destroy(s);
+                destroy(rotator);
                 return r;
         }
-        s->n_open = 1;
-        register_metrics(s, kube_metrics(conf->kube));
+        rotator->n_open = 1;
+        register_metrics(rotator, kube_metrics(conf->kube));
         for (size_t i = 0; i < N_TARGETS; i++)
-                s->resources[i] = (struct cert_resource){ .s = s, .target = (enum cert_target)i };
+                rotator->resources[i] =
+                        (struct cert_resource){ .rotator = rotator, .target = (enum cert_target)i };
         for (size_t i = 0; i < N_TARGETS && r == 0; i++)
-                r = open_informer(&s->resources[i]);
+                r = open_informer(&rotator->resources[i]);
         if (r < 0) {
-                cert_rotator_close(s, NULL, NULL); /* Frees the object asynchronously. */
+                cert_rotator_close(rotator, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
-        *ret = s;
+        *ret = rotator;
         return 0;
 }
 
-bool cert_rotator_is_ready(const struct cert_rotator *s, struct buf *reason)
+bool cert_rotator_is_ready(const struct cert_rotator *rotator, struct buf *reason)
 {
-        if (s->served && (int64_t)time(NULL) < s->served_not_after_s)
+        if (rotator->served && (int64_t)time(NULL) < rotator->served_not_after_s)
                 return true;
-        buf_addf(reason, "webhook certificate: %s", s->not_ready_reason);
+        buf_addf(reason, "webhook certificate: %s", rotator->not_ready_reason);
         return false;
 }
 
-bool cert_rotator_has_no_access(const struct cert_rotator *s)
+bool cert_rotator_has_no_access(const struct cert_rotator *rotator)
 {
-        return s->resources[SECRET].denied && s->resources[WEBHOOK_CONFIG].denied;
+        return rotator->resources[SECRET].denied && rotator->resources[WEBHOOK_CONFIG].denied;
 }

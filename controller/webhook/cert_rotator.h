@@ -39,11 +39,11 @@ struct cert_rotator_conf { /* The struct and its strings are copied. */
 
 int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf) MUST_CHECK;
 /* Closes asynchronously, then calls @closed. */
-void cert_rotator_close(struct cert_rotator *s, void (*closed)(void *ctx), void *ctx);
+void cert_rotator_close(struct cert_rotator *rotator, void (*closed)(void *ctx), void *ctx);
 
 /* True if a certificate has been delivered, which happens once clients are configured to trust it, and has
  * not expired. Otherwise appends an explanation to @reason. */
-bool cert_rotator_is_ready(const struct cert_rotator *s, struct buf *reason);
+bool cert_rotator_is_ready(const struct cert_rotator *rotator, struct buf *reason);
 /* True if the permission to read the Secret is confirmed to be missing and reading the webhook configuration
  * is denied too. */
-bool cert_rotator_has_no_access(const struct cert_rotator *s);
+bool cert_rotator_has_no_access(const struct cert_rotator *rotator);

@@ -16,8 +16,8 @@ struct webhook_validator;
 
 struct webhook_review {
         const struct webhook_validator *validator;
-        cJSON *review;
-        const char *uid, *name, *ns; /* Borrowed from the JSON tree in @review. */
+        cJSON *root;
+        const char *uid, *name, *ns; /* Borrowed from the JSON tree in @root. */
         const char *op_text;
         enum webhook_operation op;
         bool subresource, dry_run;
@@ -37,33 +37,34 @@ struct webhook_validator {
         const char *path, *kind;
         object_decode_fn decode; /* NULL if the validator reads the JSON directly. */
         /* Returns the mask of kinds that validate() needs. NULL if it needs none. */
-        unsigned (*required_kinds)(const struct webhook_review *a);
+        unsigned (*required_kinds)(const struct webhook_review *review);
         /* Returns 0 or -ENOMEM. Called only for CREATE, UPDATE and DELETE. */
-        int (*validate)(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+        int (*validate)(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 };
 
 /* Denies the request; only the first denial is kept. Always returns 0, so that a validator can end with
- * `return webhook_deny(a, "...")`. */
-int webhook_deny(struct webhook_review *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
-void webhook_warn(struct webhook_review *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+ * `return webhook_deny(review, "...")`. */
+int webhook_deny(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
+int webhook_bad_request(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void webhook_warn(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* ---- validate_l2.c ---- */
 /* Returns the objects of @list sorted by name, as common/diagnose/l2adv.h requires. The caller frees the
  * array but not the objects. Returns NULL if out of memory. */
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
-unsigned webhook_pool_required_kinds(const struct webhook_review *a);
-int webhook_validate_pool(struct webhook_review *a, const struct webhook_snapshot *snapshot);
-unsigned webhook_l2adv_required_kinds(const struct webhook_review *a);
-int webhook_validate_l2adv(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+unsigned webhook_pool_required_kinds(const struct webhook_review *review);
+int webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+unsigned webhook_l2adv_required_kinds(const struct webhook_review *review);
+int webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 
 /* Defined in pool_impact.c. Adds a warning that names the Services that would lose an address if the pool
  * @old were replaced by @updated. @updated is NULL for a deletion. */
-int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot,
+int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated) MUST_CHECK;
 
 /* ---- validate_bgp.c ---- */
-int webhook_validate_bgp_peer(struct webhook_review *a, const struct webhook_snapshot *snapshot);
-int webhook_validate_bgp_adv(struct webhook_review *a, const struct webhook_snapshot *snapshot);
-int webhook_validate_community(struct webhook_review *a, const struct webhook_snapshot *snapshot);
-unsigned webhook_bfd_required_kinds(const struct webhook_review *a);
-int webhook_validate_bfd(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+int webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+int webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+int webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+unsigned webhook_bfd_required_kinds(const struct webhook_review *review);
+int webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot);

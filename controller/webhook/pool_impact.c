@@ -155,20 +155,20 @@ static int would_lose_address(const struct pool_impact *impact, const struct ser
         return after < before;
 }
 
-static void add_warning(struct webhook_review *a, const struct buf *names, size_t n)
+static void add_warning(struct webhook_review *review, const struct buf *names, size_t n)
 {
         size_t more = n > NAMES_MAX ? n - NAMES_MAX : 0;
 
         if (more > 0)
-                webhook_warn(a,
+                webhook_warn(review,
                         "this takes addresses from Services %.160s and %zu more; they get others if there are any",
                         buf_str(names), more);
         else
-                webhook_warn(a, "this takes the address from %s %.180s; %s another if there is one",
+                webhook_warn(review, "this takes the address from %s %.180s; %s another if there is one",
                         n > 1 ? "Services" : "Service", buf_str(names), n > 1 ? "they get" : "it gets");
 }
 
-int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot,
+int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated)
 {
         CLEANUP(pool_impact_fini) struct pool_impact impact = { .snapshot = snapshot };
@@ -199,6 +199,6 @@ int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snap
         if (r < 0 || !buf_ok(&names))
                 return -ENOMEM;
         if (n > 0)
-                add_warning(a, &names, n);
+                add_warning(review, &names, n);
         return 0;
 }

@@ -123,23 +123,23 @@ struct webhook_object_array {
 
 static int collect_one(void *ctx, const struct object *o)
 {
-        struct webhook_object_array *g = ctx;
+        struct webhook_object_array *array = ctx;
 
-        g->v[g->n++] = o;
+        array->v[array->n++] = o;
         return 0;
 }
 
 static int collect_objects(
         struct webhook_object_list *ret, const struct object ***owner, const struct informer *inf)
 {
-        struct webhook_object_array g = { .v = calloc(
-                                                  informer_count(inf) + 1, sizeof(const struct object *)) };
+        struct webhook_object_array array = { .v = calloc(informer_count(inf) + 1,
+                                                      sizeof(const struct object *)) };
 
-        if (!g.v)
+        if (!array.v)
                 return -ENOMEM;
-        (void)informer_each(inf, collect_one, &g); /* collect_one() never fails. */
-        *ret = (struct webhook_object_list){ .v = g.v, .n = g.n, .known = true };
-        *owner = g.v;
+        (void)informer_each(inf, collect_one, &array); /* collect_one() never fails. */
+        *ret = (struct webhook_object_list){ .v = array.v, .n = array.n, .known = true };
+        *owner = array.v;
         return 0;
 }
 
@@ -186,25 +186,28 @@ static void reply_error(struct webhook_server *w, struct http_server_request *r,
 
 static void expect_pool_change(struct webhook_server *w, const char *name)
 {
-        struct webhook_expectation *a = &w->expectations[w->n_expectations];
+        struct webhook_expectation *expectation = &w->expectations[w->n_expectations];
 
-        if (w->n_expectations == EXPECTATIONS_MAX || strlen(name) >= sizeof(a->name))
+        if (w->n_expectations == EXPECTATIONS_MAX || strlen(name) >= sizeof(expectation->name))
                 return;
-        (void)snprintf(a->name, sizeof(a->name), "%s", name);
-        a->until_ms = uv_now(w->loop) + CACHE_WAIT_MS;
+        (void)snprintf(expectation->name, sizeof(expectation->name), "%s", name);
+        expectation->until_ms = uv_now(w->loop) + CACHE_WAIT_MS;
         w->n_expectations++;
 }
 
-static void log_result(const struct webhook_review *a)
+static void log_result(const struct webhook_review *review)
 {
-        if (webhook_review_denial(a))
-                log_info("denied", F_STR("webhook", webhook_review_path(a)),
-                        F_STR("action", webhook_review_operation(a)), F_STR("kind", webhook_review_kind(a)),
-                        F_STR("name", webhook_review_name(a)), F_STR("reason", webhook_review_denial(a)));
+        if (webhook_review_denial(review))
+                log_info("denied", F_STR("webhook", webhook_review_path(review)),
+                        F_STR("action", webhook_review_operation(review)),
+                        F_STR("kind", webhook_review_kind(review)),
+                        F_STR("name", webhook_review_name(review)),
+                        F_STR("reason", webhook_review_denial(review)));
         else
-                log_debug("admitted", F_STR("webhook", webhook_review_path(a)),
-                        F_STR("action", webhook_review_operation(a)), F_STR("kind", webhook_review_kind(a)),
-                        F_STR("name", webhook_review_name(a)));
+                log_debug("admitted", F_STR("webhook", webhook_review_path(review)),
+                        F_STR("action", webhook_review_operation(review)),
+                        F_STR("kind", webhook_review_kind(review)),
+                        F_STR("name", webhook_review_name(review)));
 }
 
 /* Validates the request, sends the response and frees @req, which must not be in a waiting list. */

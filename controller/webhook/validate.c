@@ -31,46 +31,47 @@ static const struct webhook_validator validators[] = {
 
 /* ---- denials and warnings ---- */
 
-static int PRINTF_LIKE(3, 0) deny(struct webhook_review *a, int code, const char *fmt, va_list ap)
+static int PRINTF_LIKE(3, 0) deny(struct webhook_review *review, int code, const char *fmt, va_list ap)
 {
-        if (a->code)
+        if (review->code)
                 return 0;
-        a->code = code;
-        (void)vsnprintf(a->denial.text, sizeof(a->denial.text), fmt, ap); /* Truncates a long message. */
+        review->code = code;
+        (void)vsnprintf(
+                review->denial.text, sizeof(review->denial.text), fmt, ap); /* Truncates a long message. */
         return 0;
 }
 
-int webhook_deny(struct webhook_review *a, const char *fmt, ...)
+int webhook_deny(struct webhook_review *review, const char *fmt, ...)
 {
         va_list ap;
 
         va_start(ap, fmt);
-        (void)deny(a, 403, fmt, ap);
+        (void)deny(review, 403, fmt, ap);
         va_end(ap);
         return 0;
 }
 
-static int PRINTF_LIKE(2, 3) bad_request(struct webhook_review *a, const char *fmt, ...)
+int webhook_bad_request(struct webhook_review *review, const char *fmt, ...)
 {
         va_list ap;
 
         va_start(ap, fmt);
-        (void)deny(a, 400, fmt, ap);
+        (void)deny(review, 400, fmt, ap);
         va_end(ap);
         return 0;
 }
 
-void webhook_warn(struct webhook_review *a, const char *fmt, ...)
+void webhook_warn(struct webhook_review *review, const char *fmt, ...)
 {
-        struct err *to = &a->warnings[a->n_warnings];
+        struct err *to = &review->warnings[review->n_warnings];
         va_list ap;
 
-        if (a->n_warnings == WEBHOOK_WARNINGS_MAX)
+        if (review->n_warnings == WEBHOOK_WARNINGS_MAX)
                 return;
         va_start(ap, fmt);
         (void)vsnprintf(to->text, MIN(sizeof(to->text), (size_t)WEBHOOK_WARNING_BYTES), fmt, ap);
         va_end(ap);
-        a->n_warnings++;
+        review->n_warnings++;
 }
 
 /* ---- parsing ---- */
@@ -97,49 +98,50 @@ static enum webhook_operation parse_operation(const char *text)
         return WEBHOOK_OP_OTHER;
 }
 
-static int parse_review(struct webhook_review *a, struct err *e)
+static int parse_review(struct webhook_review *review, struct err *e)
 {
         const cJSON *request = NULL, *object = NULL;
 
-        if (strcmp(json_str_at(a->review, "kind", ""), "AdmissionReview") != 0 ||
-                strcmp(json_str_at(a->review, "apiVersion", ""), REVIEW_VERSION) != 0)
+        if (strcmp(json_str_at(review->root, "kind", ""), "AdmissionReview") != 0 ||
+                strcmp(json_str_at(review->root, "apiVersion", ""), REVIEW_VERSION) != 0)
                 return err_set(e, ERR_MALFORMED, "no AdmissionReview of " REVIEW_VERSION);
-        if (json_obj(a->review, "request", &request) < 0)
+        if (json_obj(review->root, "request", &request) < 0)
                 return err_set(e, ERR_MALFORMED, "the review holds no request");
-        a->uid = json_str_at(request, "uid", "");
-        if (*a->uid == '\0' || strlen(a->uid) > UID_MAX)
+        review->uid = json_str_at(request, "uid", "");
+        if (*review->uid == '\0' || strlen(review->uid) > UID_MAX)
                 return err_set(e, ERR_MALFORMED, "the request has no uid");
-        a->op_text = json_str_at(request, "operation", "");
-        a->op = parse_operation(a->op_text);
-        a->name = json_str_at(request, "name", "");
-        a->ns = json_str_at(request, "namespace", "");
-        a->subresource = *json_str_at(request, "subResource", "") != '\0';
-        (void)json_bool(request, "dryRun", &a->dry_run);
+        review->op_text = json_str_at(request, "operation", "");
+        review->op = parse_operation(review->op_text);
+        review->name = json_str_at(request, "name", "");
+        review->ns = json_str_at(request, "namespace", "");
+        review->subresource = *json_str_at(request, "subResource", "") != '\0';
+        (void)json_bool(request, "dryRun", &review->dry_run);
         if (json_obj(request, "object", &object) == 0)
-                a->json = object;
+                review->json = object;
         object = NULL;
         if (json_obj(request, "oldObject", &object) == 0)
-                a->old_json = object;
-        if (*a->name == '\0')
-                a->name = json_str_at(a->json ? a->json : a->old_json, "metadata.name", "");
-        if (strcmp(json_str_at(request, "kind.kind", ""), a->validator->kind) != 0 ||
+                review->old_json = object;
+        if (*review->name == '\0')
+                review->name =
+                        json_str_at(review->json ? review->json : review->old_json, "metadata.name", "");
+        if (strcmp(json_str_at(request, "kind.kind", ""), review->validator->kind) != 0 ||
                 strcmp(json_str_at(request, "kind.group", ""), GROUP) != 0)
-                (void)bad_request(a, "%s judges objects of kind %s." GROUP ", not %.60s.%.60s",
-                        a->validator->path, a->validator->kind, json_str_at(request, "kind.kind", ""),
-                        json_str_at(request, "kind.group", ""));
+                (void)webhook_bad_request(review, "%s judges objects of kind %s." GROUP ", not %.60s.%.60s",
+                        review->validator->path, review->validator->kind,
+                        json_str_at(request, "kind.kind", ""), json_str_at(request, "kind.group", ""));
         return 0;
 }
 
 /* Decodes an object. An object that uses generateName may have no name yet. It gets a placeholder, because
  * the decoders require a name. */
-static int decode(struct object **ret, const struct webhook_review *a, const cJSON *json)
+static int decode(struct object **ret, const struct webhook_review *review, const cJSON *json)
 {
         cJSON *meta = cJSON_GetObjectItemCaseSensitive(json, "metadata");
 
         if (cJSON_IsObject(meta) && !cJSON_GetObjectItemCaseSensitive(meta, "name") &&
                 !cJSON_AddStringToObject(meta, "name", UNNAMED))
                 return -ENOMEM;
-        return a->validator->decode(ret, json);
+        return review->validator->decode(ret, json);
 }
 
 /* Compares two JSON trees by their printed text, because cJSON_Compare() takes quadratic time. The API server
@@ -154,150 +156,153 @@ static bool json_text_equal(const cJSON *a, const cJSON *b)
         return same;
 }
 
-static int decode_objects(struct webhook_review *a)
+static int decode_objects(struct webhook_review *review)
 {
         int r = 0;
 
-        a->spec_unchanged = a->json && a->old_json &&
-                json_text_equal(json_at(a->json, "spec"), json_at(a->old_json, "spec"));
-        if (!a->validator->decode || a->code)
+        review->spec_unchanged = review->json && review->old_json &&
+                json_text_equal(json_at(review->json, "spec"), json_at(review->old_json, "spec"));
+        if (!review->validator->decode || review->code)
                 return 0;
-        if (a->json)
-                r = decode(&a->object, a, a->json);
-        if (r == 0 && a->old_json)
-                r = decode(&a->old, a, a->old_json);
+        if (review->json)
+                r = decode(&review->object, review, review->json);
+        if (r == 0 && review->old_json)
+                r = decode(&review->old, review, review->old_json);
         if (r == ERR_MALFORMED)
-                return bad_request(a, "the object has no metadata.name");
+                return webhook_bad_request(review, "the object has no metadata.name");
         return r;
 }
 
 int webhook_review_new(
         struct webhook_review **ret, const char *path, const char *body, size_t len, struct err *e)
 {
-        CLEANUP(webhook_review_freep) struct webhook_review *a = calloc(1, sizeof(*a));
+        CLEANUP(webhook_review_freep) struct webhook_review *review = calloc(1, sizeof(*review));
         int r;
 
-        if (!a)
+        if (!review)
                 return err_set(e, -ENOMEM, "no memory");
         for (size_t i = 0; i < ARRAY_LEN(validators); i++)
                 if (strcmp(validators[i].path, path) == 0)
-                        a->validator = &validators[i];
-        if (!a->validator)
+                        review->validator = &validators[i];
+        if (!review->validator)
                 return err_set(e, ERR_MISSING, "nothing is judged at this path");
         if (len > WEBHOOK_BODY_MAX || has_too_many_values(body, len))
                 return err_set(e, ERR_TOO_BIG, "the review is too big");
-        r = json_parse(&a->review, body, len);
+        r = json_parse(&review->root, body, len);
         if (r < 0)
                 return err_set(e, r, r == -ENOMEM ? "no memory" : "the body is no JSON that can be read");
-        r = parse_review(a, e);
+        r = parse_review(review, e);
         if (r < 0)
                 return r;
-        r = decode_objects(a);
+        r = decode_objects(review);
         if (r < 0)
                 return err_set(e, r, "no memory");
-        *ret = TAKE(a);
+        *ret = TAKE(review);
         return 0;
 }
 
-struct webhook_review *webhook_review_free(struct webhook_review *a)
+struct webhook_review *webhook_review_free(struct webhook_review *review)
 {
-        if (!a)
+        if (!review)
                 return NULL;
-        object_free(a->object);
-        object_free(a->old);
-        cJSON_Delete(a->review);
-        free(a);
+        object_free(review->object);
+        object_free(review->old);
+        cJSON_Delete(review->root);
+        free(review);
         return NULL;
 }
 
 /* ---- responding ---- */
 
-static bool needs_validation(const struct webhook_review *a)
+static bool needs_validation(const struct webhook_review *review)
 {
-        return !a->code && !a->subresource && a->op != WEBHOOK_OP_OTHER;
+        return !review->code && !review->subresource && review->op != WEBHOOK_OP_OTHER;
 }
 
-unsigned webhook_review_required_kinds(const struct webhook_review *a)
+unsigned webhook_review_required_kinds(const struct webhook_review *review)
 {
-        return needs_validation(a) && a->validator->required_kinds ? a->validator->required_kinds(a) : 0;
+        return needs_validation(review) && review->validator->required_kinds
+                ? review->validator->required_kinds(review)
+                : 0;
 }
 
-static int validate_review(struct webhook_review *a, const struct webhook_snapshot *snapshot)
+static int validate_review(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        if (!needs_validation(a))
+        if (!needs_validation(review))
                 return 0;
-        if (a->op != WEBHOOK_OP_DELETE && !a->json)
-                return bad_request(a, "the request holds no object");
-        if (a->op != WEBHOOK_OP_DELETE && json_at(a->json, "metadata.deletionTimestamp"))
+        if (review->op != WEBHOOK_OP_DELETE && !review->json)
+                return webhook_bad_request(review, "the request holds no object");
+        if (review->op != WEBHOOK_OP_DELETE && json_at(review->json, "metadata.deletionTimestamp"))
                 return 0;
-        if (a->op == WEBHOOK_OP_CREATE && strcmp(a->ns, snapshot->ns) != 0)
-                return webhook_deny(a,
+        if (review->op == WEBHOOK_OP_CREATE && strcmp(review->ns, snapshot->ns) != 0)
+                return webhook_deny(review,
                         "resource must be created in %s namespace: in %.80s a %s counts for nothing",
-                        snapshot->ns, a->ns, a->validator->kind);
-        return a->validator->validate(a, snapshot);
+                        snapshot->ns, review->ns, review->validator->kind);
+        return review->validator->validate(review, snapshot);
 }
 
-static void write_status(const struct webhook_review *a, struct buf *out)
+static void write_status(const struct webhook_review *review, struct buf *out)
 {
-        if (!a->code) {
+        if (!review->code) {
                 buf_adds(out, ",\"status\":{\"code\":200}");
                 return;
         }
-        buf_addf(out,
-                ",\"status\":{\"status\":\"Failure\",\"code\":%d,\"reason\":\"%s\",\"message\":", a->code,
-                a->code == 400 ? "BadRequest" : "Forbidden");
-        buf_add_json(out, a->denial.text);
+        buf_addf(out, ",\"status\":{\"status\":\"Failure\",\"code\":%d,\"reason\":\"%s\",\"message\":",
+                review->code, review->code == 400 ? "BadRequest" : "Forbidden");
+        buf_add_json(out, review->denial.text);
         buf_addc(out, '}');
 }
 
-int webhook_review_respond(struct webhook_review *a, const struct webhook_snapshot *snapshot, struct buf *out)
+int webhook_review_respond(
+        struct webhook_review *review, const struct webhook_snapshot *snapshot, struct buf *out)
 {
-        int r = validate_review(a, snapshot);
+        int r = validate_review(review, snapshot);
 
         if (r < 0)
                 return r;
-        a->responded = true;
+        review->responded = true;
         buf_adds(out,
                 "{\"apiVersion\":\"" REVIEW_VERSION "\",\"kind\":\"AdmissionReview\",\"response\":{\"uid\":");
-        buf_add_json(out, a->uid);
-        buf_addf(out, ",\"allowed\":%s", a->code ? "false" : "true");
-        write_status(a, out);
-        for (size_t i = 0; i < a->n_warnings; i++) {
+        buf_add_json(out, review->uid);
+        buf_addf(out, ",\"allowed\":%s", review->code ? "false" : "true");
+        write_status(review, out);
+        for (size_t i = 0; i < review->n_warnings; i++) {
                 buf_adds(out, i == 0 ? ",\"warnings\":[" : ",");
-                buf_add_json(out, a->warnings[i].text);
+                buf_add_json(out, review->warnings[i].text);
         }
-        buf_adds(out, a->n_warnings > 0 ? "]}}" : "}}");
+        buf_adds(out, review->n_warnings > 0 ? "]}}" : "}}");
         return buf_ok(out) ? 0 : -ENOMEM;
 }
 
-const char *webhook_review_path(const struct webhook_review *a)
+const char *webhook_review_path(const struct webhook_review *review)
 {
-        return a->validator->path;
+        return review->validator->path;
 }
 
-const char *webhook_review_kind(const struct webhook_review *a)
+const char *webhook_review_kind(const struct webhook_review *review)
 {
-        return a->validator->kind;
+        return review->validator->kind;
 }
 
-const char *webhook_review_operation(const struct webhook_review *a)
+const char *webhook_review_operation(const struct webhook_review *review)
 {
-        return a->op_text;
+        return review->op_text;
 }
 
-const char *webhook_review_name(const struct webhook_review *a)
+const char *webhook_review_name(const struct webhook_review *review)
 {
-        return a->name;
+        return review->name;
 }
 
-const char *webhook_review_denial(const struct webhook_review *a)
+const char *webhook_review_denial(const struct webhook_review *review)
 {
-        return a->code ? a->denial.text : NULL;
+        return review->code ? review->denial.text : NULL;
 }
 
-bool webhook_review_changes_pools(const struct webhook_review *a)
+bool webhook_review_changes_pools(const struct webhook_review *review)
 {
-        return a->responded && !a->code && !a->dry_run && !a->subresource &&
-                a->validator->validate == webhook_validate_pool &&
-                (a->op == WEBHOOK_OP_CREATE || (a->op == WEBHOOK_OP_UPDATE && !a->spec_unchanged));
+        return review->responded && !review->code && !review->dry_run && !review->subresource &&
+                review->validator->validate == webhook_validate_pool &&
+                (review->op == WEBHOOK_OP_CREATE ||
+                        (review->op == WEBHOOK_OP_UPDATE && !review->spec_unchanged));
 }

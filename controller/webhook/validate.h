@@ -57,23 +57,23 @@ struct webhook_review; /* One admission request and its result. */
  * usable review), ERR_TOO_BIG, -ENOMEM. */
 int webhook_review_new(struct webhook_review **ret, const char *path, const char *body, size_t len,
         struct err *e) MUST_CHECK;
-struct webhook_review *webhook_review_free(struct webhook_review *a);
+struct webhook_review *webhook_review_free(struct webhook_review *review);
 DEFINE_CLEANUP(struct webhook_review, webhook_review_free);
 
 /* Returns a mask with the bit (1u << kind) set for each kind that the response depends on. */
-unsigned webhook_review_required_kinds(const struct webhook_review *a);
+unsigned webhook_review_required_kinds(const struct webhook_review *review);
 
 /* Validates the request and appends the AdmissionReview response to @out. Returns 0 or -ENOMEM. */
 int webhook_review_respond(
-        struct webhook_review *a, const struct webhook_snapshot *snapshot, struct buf *out) MUST_CHECK;
+        struct webhook_review *review, const struct webhook_snapshot *snapshot, struct buf *out) MUST_CHECK;
 
 /* Accessors for logs and metrics. */
-const char *webhook_review_path(const struct webhook_review *a);
-const char *webhook_review_kind(const struct webhook_review *a); /* For example "IPAddressPool". */
-const char *webhook_review_operation(const struct webhook_review *a); /* For example "CREATE". */
-const char *webhook_review_name(const struct webhook_review *a); /* The object's name; "" if unknown. */
+const char *webhook_review_path(const struct webhook_review *review);
+const char *webhook_review_kind(const struct webhook_review *review); /* For example "IPAddressPool". */
+const char *webhook_review_operation(const struct webhook_review *review); /* For example "CREATE". */
+const char *webhook_review_name(const struct webhook_review *review); /* The object's name; "" if unknown. */
 /* Returns the denial message, or NULL if the request was allowed. Call after webhook_review_respond(). */
-const char *webhook_review_denial(const struct webhook_review *a);
+const char *webhook_review_denial(const struct webhook_review *review);
 /* True if the review allowed creating a pool or changing its spec, so the change will be stored unless a
  * later admission step rejects it. Subsequent reviews should wait until the cache contains the change. */
-bool webhook_review_changes_pools(const struct webhook_review *a);
+bool webhook_review_changes_pools(const struct webhook_review *review);

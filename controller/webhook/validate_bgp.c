@@ -9,24 +9,24 @@
 
 #define COMMUNITY_PARTS 3
 
-static void warn_unsupported(struct webhook_review *a)
+static void warn_unsupported(struct webhook_review *review)
 {
-        if (a->op != WEBHOOK_OP_DELETE)
-                webhook_warn(a,
+        if (review->op != WEBHOOK_OP_DELETE)
+                webhook_warn(review,
                         "this installation announces by layer 2 only: objects of kind %s are kept, but nothing acts on them",
-                        webhook_review_kind(a));
+                        webhook_review_kind(review));
 }
 
 /* ---- field checks ---- */
 
 /* True if the request is already denied, is a DELETE, or leaves the spec unchanged. An unchanged spec is not
  * checked, so that the labels of an object accepted under older rules remain editable. */
-static bool skip_spec_checks(const struct webhook_review *a)
+static bool skip_spec_checks(const struct webhook_review *review)
 {
-        return a->code != 0 || a->op == WEBHOOK_OP_DELETE || a->spec_unchanged;
+        return review->code != 0 || review->op == WEBHOOK_OP_DELETE || review->spec_unchanged;
 }
 
-static int check_selectors(struct webhook_review *a, const cJSON *spec, const char *field)
+static int check_selectors(struct webhook_review *review, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
@@ -39,11 +39,11 @@ static int check_selectors(struct webhook_review *a, const cJSON *spec, const ch
         r = selector_list_parse(&parsed, arena, list, field, false, &e);
         if (r == -ENOMEM)
                 return r;
-        return r < 0 ? webhook_deny(a, "%s", e.text) : 0;
+        return r < 0 ? webhook_deny(review, "%s", e.text) : 0;
 }
 
 /* Denies the request unless @field is a list of strings without duplicates. */
-static int check_names(struct webhook_review *a, const cJSON *spec, const char *field)
+static int check_names(struct webhook_review *review, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
         const char *error = NULL, *duplicate;
@@ -56,17 +56,18 @@ static int check_names(struct webhook_review *a, const cJSON *spec, const char *
         if (!arena_ok(arena))
                 return -ENOMEM;
         if (error)
-                return webhook_deny(a, "%s", error);
-        return duplicate ? webhook_deny(a, "duplicate definition of %s \"%.80s\"", field, duplicate) : 0;
+                return webhook_deny(review, "%s", error);
+        return duplicate ? webhook_deny(review, "duplicate definition of %s \"%.80s\"", field, duplicate) : 0;
 }
 
-static void check_ip(struct webhook_review *a, const cJSON *spec, const char *field)
+static void check_ip(struct webhook_review *review, const cJSON *spec, const char *field)
 {
         const char *text = json_str_at(spec, field, "");
         struct ip ip;
 
         if (*text != '\0' && ip_parse(&ip, text) < 0)
-                (void)webhook_deny(a, "invalid BGPPeer address: %s \"%.60s\" is no address", field, text);
+                (void)webhook_deny(
+                        review, "invalid BGPPeer address: %s \"%.60s\" is no address", field, text);
 }
 
 /* Parses a duration in the syntax of Go's time.ParseDuration(), such as "90s", "1m30s", "1.5h" or "0". */
@@ -111,33 +112,33 @@ static bool parse_duration(double *ret_s, const char *p)
 
 /* Reads a duration field and denies the request if the value is invalid. Returns false if the field is
  * absent. */
-static bool read_duration(struct webhook_review *a, const cJSON *spec, const char *field, double *ret_s)
+static bool read_duration(struct webhook_review *review, const cJSON *spec, const char *field, double *ret_s)
 {
         const char *text = json_str_at(spec, field, NULL);
 
         *ret_s = 0;
         if (text && !parse_duration(ret_s, text))
-                (void)webhook_deny(a, "%s \"%.60s\" is no duration such as 90s", field, text);
+                (void)webhook_deny(review, "%s \"%.60s\" is no duration such as 90s", field, text);
         return text;
 }
 
 /* Checks the BGP timers. The hold time must be zero or at least three seconds, and it is transmitted in whole
  * seconds (RFC 4271, section 4.2). */
-static void check_timers(struct webhook_review *a, const cJSON *spec)
+static void check_timers(struct webhook_review *review, const cJSON *spec)
 {
         double hold_time, keepalive, connect;
-        bool has_hold_time = read_duration(a, spec, "holdTime", &hold_time),
-             has_keepalive = read_duration(a, spec, "keepaliveTime", &keepalive);
+        bool has_hold_time = read_duration(review, spec, "holdTime", &hold_time),
+             has_keepalive = read_duration(review, spec, "keepaliveTime", &keepalive);
 
-        (void)read_duration(a, spec, "connectTime", &connect);
+        (void)read_duration(review, spec, "connectTime", &connect);
         if (!has_hold_time && has_keepalive)
                 hold_time = 3 * keepalive;
         if (hold_time <= -1 || (hold_time >= 1 && hold_time < 3))
-                (void)webhook_deny(a, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
+                (void)webhook_deny(review, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
                         has_hold_time ? "" : ", three times keepaliveTime,");
         if (has_hold_time && has_keepalive && keepalive > hold_time)
                 (void)webhook_deny(
-                        a, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
+                        review, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
 }
 
 /* ---- Community (RFC 1997: two 16-bit parts; RFC 8092: "large:" and three 32-bit parts) ---- */
@@ -164,19 +165,19 @@ static bool is_community(const char *text)
         }
 }
 
-int webhook_validate_community(struct webhook_review *a, const struct webhook_snapshot *snapshot UNUSED)
+int webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
 {
         const cJSON *list = NULL, *item;
 
-        warn_unsupported(a);
-        if (skip_spec_checks(a))
+        warn_unsupported(review);
+        if (skip_spec_checks(review))
                 return 0;
-        (void)json_arr(json_at(a->json, "spec"), "communities", &list);
+        (void)json_arr(json_at(review->json, "spec"), "communities", &list);
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "name", ""), *value = json_str_at(item, "value", "");
 
                 if (!is_community(value))
-                        return webhook_deny(a,
+                        return webhook_deny(review,
                                 "parsing community \"%.60s\": invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
                                 name, value);
         }
@@ -186,22 +187,24 @@ int webhook_validate_community(struct webhook_review *a, const struct webhook_sn
 
                 for (size_t i = 0; other && i < 1000; i++, other = other->next)
                         if (strcmp(json_str_at(other, "name", ""), name) == 0)
-                                return webhook_deny(a, "duplicate definition of community \"%.60s\"", name);
+                                return webhook_deny(
+                                        review, "duplicate definition of community \"%.60s\"", name);
         }
         return 0;
 }
 
 /* ---- BGPAdvertisement ---- */
 
-static void check_prefix_length(struct webhook_review *a, const cJSON *spec, const char *field, int64_t max)
+static void check_prefix_length(
+        struct webhook_review *review, const cJSON *spec, const char *field, int64_t max)
 {
         int64_t length = json_int_clamped(spec, field, 1);
 
         if (length < 0 || length > max)
-                (void)webhook_deny(a, "%s must be from 0 to %d", field, (int)max);
+                (void)webhook_deny(review, "%s must be from 0 to %d", field, (int)max);
 }
 
-static void check_communities(struct webhook_review *a, const cJSON *spec)
+static void check_communities(struct webhook_review *review, const cJSON *spec)
 {
         const cJSON *list = NULL, *item;
 
@@ -210,34 +213,35 @@ static void check_communities(struct webhook_review *a, const cJSON *spec)
                 /* A value without a colon is the name of an alias, which may be defined later. */
                 if (cJSON_IsString(item) && strchr(item->valuestring, ':') &&
                         !is_community(item->valuestring))
-                        (void)webhook_deny(a,
+                        (void)webhook_deny(review,
                                 "invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
                                 item->valuestring);
         }
 }
 
-int webhook_validate_bgp_adv(struct webhook_review *a, const struct webhook_snapshot *snapshot UNUSED)
+int webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
 {
         static const char *const selectors[] = { "ipAddressPoolSelectors", "nodeSelectors",
                 "serviceSelectors" };
         static const char *const names[] = { "ipAddressPools", "peers", "communities" };
-        const cJSON *spec = json_at(a->json, "spec");
+        const cJSON *spec = json_at(review->json, "spec");
         int r = 0;
 
-        warn_unsupported(a);
-        if (skip_spec_checks(a))
+        warn_unsupported(review);
+        if (skip_spec_checks(review))
                 return 0;
         for (size_t i = 0; i < ARRAY_LEN(names) && r == 0; i++)
-                r = check_names(a, spec, names[i]);
+                r = check_names(review, spec, names[i]);
         for (size_t i = 0; i < ARRAY_LEN(selectors) && r == 0; i++)
-                r = check_selectors(a, spec, selectors[i]);
-        check_prefix_length(a, spec, "aggregationLength", 32);
-        check_prefix_length(a, spec, "aggregationLengthV6", 128);
+                r = check_selectors(review, spec, selectors[i]);
+        check_prefix_length(review, spec, "aggregationLength", 32);
+        check_prefix_length(review, spec, "aggregationLengthV6", 128);
         if (cJSON_GetArraySize(json_at(spec, "serviceSelectors")) > 0 &&
                 (json_int_clamped(spec, "aggregationLength", 32) != 32 ||
                         json_int_clamped(spec, "aggregationLengthV6", 128) != 128))
-                (void)webhook_deny(a, "serviceSelectors and a shorter aggregationLength exclude each other");
-        check_communities(a, spec);
+                (void)webhook_deny(
+                        review, "serviceSelectors and a shorter aggregationLength exclude each other");
+        check_communities(review, spec);
         return r;
 }
 
@@ -248,54 +252,54 @@ static bool has_text(const cJSON *spec, const char *field)
         return *json_str_at(spec, field, "") != '\0';
 }
 
-int webhook_validate_bgp_peer(struct webhook_review *a, const struct webhook_snapshot *snapshot UNUSED)
+int webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
 {
-        const cJSON *spec = json_at(a->json, "spec");
+        const cJSON *spec = json_at(review->json, "spec");
         int64_t my_asn = json_int_clamped(spec, "myASN", 0);
         bool disable_mp = false, multi_hop = false;
 
-        warn_unsupported(a);
-        if (skip_spec_checks(a))
+        warn_unsupported(review);
+        if (skip_spec_checks(review))
                 return 0;
         (void)json_bool(spec, "disableMP", &disable_mp);
         if (disable_mp)
-                webhook_warn(a, "disableMP is deprecated");
-        check_ip(a, spec, "sourceAddress");
-        check_ip(a, spec, "routerID");
-        check_ip(a, spec, "peerAddress");
-        check_timers(a, spec);
+                webhook_warn(review, "disableMP is deprecated");
+        check_ip(review, spec, "sourceAddress");
+        check_ip(review, spec, "routerID");
+        check_ip(review, spec, "peerAddress");
+        check_timers(review, spec);
         if (my_asn == 0)
-                return webhook_deny(a, "the peer has no myASN");
+                return webhook_deny(review, "the peer has no myASN");
         if (has_text(spec, "peerAddress") && has_text(spec, "interface"))
-                return webhook_deny(a, "peerAddress and interface exclude each other");
+                return webhook_deny(review, "peerAddress and interface exclude each other");
         if (!has_text(spec, "peerAddress") && !has_text(spec, "interface"))
-                return webhook_deny(a, "the peer has neither peerAddress nor interface");
+                return webhook_deny(review, "the peer has neither peerAddress nor interface");
         if (json_int_clamped(spec, "peerASN", 0) != 0 && has_text(spec, "dynamicASN"))
-                return webhook_deny(a, "peerASN and dynamicASN exclude each other");
+                return webhook_deny(review, "peerASN and dynamicASN exclude each other");
         if (json_int_clamped(spec, "peerASN", 0) == 0 && !has_text(spec, "dynamicASN"))
-                return webhook_deny(a, "the peer has neither peerASN nor dynamicASN");
+                return webhook_deny(review, "the peer has neither peerASN nor dynamicASN");
         (void)json_bool(spec, "ebgpMultiHop", &multi_hop);
         if (multi_hop && json_int_clamped(spec, "peerASN", 0) == my_asn)
-                return webhook_deny(a, "ebgpMultiHop is not for a peer of the same ASN");
+                return webhook_deny(review, "ebgpMultiHop is not for a peer of the same ASN");
         if (has_text(spec, "password") && *json_str_at(spec, "passwordSecret.name", "") != '\0')
-                return webhook_deny(a, "password and passwordSecret exclude each other");
-        return check_selectors(a, spec, "nodeSelectors");
+                return webhook_deny(review, "password and passwordSecret exclude each other");
+        return check_selectors(review, spec, "nodeSelectors");
 }
 
 /* ---- BFDProfile ---- */
 
-unsigned webhook_bfd_required_kinds(const struct webhook_review *a)
+unsigned webhook_bfd_required_kinds(const struct webhook_review *review)
 {
-        return a->op == WEBHOOK_OP_DELETE ? 1u << WEBHOOK_BGP_PEERS : 0;
+        return review->op == WEBHOOK_OP_DELETE ? 1u << WEBHOOK_BGP_PEERS : 0;
 }
 
-int webhook_validate_bfd(struct webhook_review *a, const struct webhook_snapshot *snapshot)
+int webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         const struct webhook_object_list *peers = &snapshot->lists[WEBHOOK_BGP_PEERS];
 
-        warn_unsupported(a);
-        for (size_t i = 0; a->op == WEBHOOK_OP_DELETE && i < peers->n; i++)
-                if (strcmp(bgppeer_of(peers->v[i])->bfd_profile, a->name) == 0)
-                        return webhook_deny(a, "BGPPeer \"%.80s\" uses it", peers->v[i]->name);
+        warn_unsupported(review);
+        for (size_t i = 0; review->op == WEBHOOK_OP_DELETE && i < peers->n; i++)
+                if (strcmp(bgppeer_of(peers->v[i])->bfd_profile, review->name) == 0)
+                        return webhook_deny(review, "BGPPeer \"%.80s\" uses it", peers->v[i]->name);
         return 0;
 }

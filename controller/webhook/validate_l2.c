@@ -15,14 +15,15 @@
 
 /* ---- overlapping pools ---- */
 
-static int validate_overlap(struct webhook_review *a, struct pool *p, const struct webhook_object_list *pools)
+static int validate_overlap(
+        struct webhook_review *review, struct pool *p, const struct webhook_object_list *pools)
 {
         CLEANUP(overlap_fini) struct overlap o = { 0 };
         int r;
 
         if (!pools->known)
                 return 0;
-        if (a->op == WEBHOOK_OP_CREATE)
+        if (review->op == WEBHOOK_OP_CREATE)
                 /* A new pool counts as the youngest, whatever its timestamp says. */
                 p->meta.created_s = INT64_MAX;
         r = overlap_check(&o, pools->v, pools->n, p);
@@ -30,10 +31,10 @@ static int validate_overlap(struct webhook_review *a, struct pool *p, const stru
                 return r;
         if (o.invalidated_pool)
                 return webhook_deny(
-                        a, "pool \"%s\" could no longer be used: %s", o.invalidated_pool, o.error);
+                        review, "pool \"%s\" could no longer be used: %s", o.invalidated_pool, o.error);
         if (!o.is_tolerable)
-                return webhook_deny(a, "%s", o.error);
-        webhook_warn(a, "IPAddressPool %.60s gives out nothing until %.60s no longer has its addresses",
+                return webhook_deny(review, "%s", o.error);
+        webhook_warn(review, "IPAddressPool %.60s gives out nothing until %.60s no longer has its addresses",
                 p->meta.name, o.overlaps_with);
         return 0;
 }
@@ -57,32 +58,32 @@ const struct object **webhook_sort_by_name(const struct webhook_object_list *lis
 }
 
 static int warn_if_not_advertised(
-        struct webhook_review *a, const struct pool *p, const struct webhook_snapshot *snapshot)
+        struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
         CLEANUP(freep) const struct object **l2advs = NULL;
-        struct diagnose_l2adv_result v;
+        struct diagnose_l2adv_result result;
 
         if (!snapshot->lists[WEBHOOK_L2ADVS].known)
                 return 0;
         l2advs = webhook_sort_by_name(&snapshot->lists[WEBHOOK_L2ADVS]);
         if (!l2advs)
                 return -ENOMEM;
-        diagnose_l2adv_pool(&v,
+        diagnose_l2adv_pool(&result,
                 &(struct diagnose_l2adv_input){
                         .l2advs = l2advs, .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n },
                 p);
-        if (!v.ok)
-                webhook_warn(a, "IPAddressPool %.60s: %.180s", p->meta.name, v.message);
+        if (!result.ok)
+                webhook_warn(review, "IPAddressPool %.60s: %.180s", p->meta.name, result.message);
         return 0;
 }
 
-unsigned webhook_pool_required_kinds(const struct webhook_review *a)
+unsigned webhook_pool_required_kinds(const struct webhook_review *review)
 {
         unsigned required = BIT(WEBHOOK_POOLS) | BIT(WEBHOOK_L2ADVS);
-        const struct pool *updated = a->object ? pool_of(a->object) : NULL,
-                          *old = a->old ? pool_of(a->old) : NULL;
+        const struct pool *updated = review->object ? pool_of(review->object) : NULL,
+                          *old = review->old ? pool_of(review->old) : NULL;
 
-        if (!old || a->spec_unchanged || a->op == WEBHOOK_OP_CREATE || (updated && updated->error))
+        if (!old || review->spec_unchanged || review->op == WEBHOOK_OP_CREATE || (updated && updated->error))
                 return required;
         required |= BIT(WEBHOOK_SERVICES);
         if ((updated && updated->ns_selectors.n > 0) || old->ns_selectors.n > 0)
@@ -90,48 +91,48 @@ unsigned webhook_pool_required_kinds(const struct webhook_review *a)
         return required;
 }
 
-int webhook_validate_pool(struct webhook_review *a, const struct webhook_snapshot *snapshot)
+int webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        struct pool *p = (struct pool *)a->object;
-        const struct pool *old = a->old ? pool_of(a->old) : NULL;
+        struct pool *p = (struct pool *)review->object;
+        const struct pool *old = review->old ? pool_of(review->old) : NULL;
         int r;
 
-        if (a->op == WEBHOOK_OP_DELETE)
-                return old ? webhook_warn_pool_impact(a, snapshot, old, NULL) : 0;
-        if (a->spec_unchanged && p->error && old->error && strcmp(p->error, old->error) == 0) {
-                webhook_warn(a, "the pool still cannot be used: %s", p->error);
+        if (review->op == WEBHOOK_OP_DELETE)
+                return old ? webhook_warn_pool_impact(review, snapshot, old, NULL) : 0;
+        if (review->spec_unchanged && p->error && old->error && strcmp(p->error, old->error) == 0) {
+                webhook_warn(review, "the pool still cannot be used: %s", p->error);
                 return 0;
         }
         if (p->error)
-                return webhook_deny(a, "%s", p->error);
-        if (!a->spec_unchanged) {
-                r = validate_overlap(a, p, &snapshot->lists[WEBHOOK_POOLS]);
-                if (r < 0 || a->code)
+                return webhook_deny(review, "%s", p->error);
+        if (!review->spec_unchanged) {
+                r = validate_overlap(review, p, &snapshot->lists[WEBHOOK_POOLS]);
+                if (r < 0 || review->code)
                         return r;
         }
-        if (old && !a->spec_unchanged) {
-                r = webhook_warn_pool_impact(a, snapshot, old, p);
+        if (old && !review->spec_unchanged) {
+                r = webhook_warn_pool_impact(review, snapshot, old, p);
                 if (r < 0)
                         return r;
         }
-        return warn_if_not_advertised(a, p, snapshot);
+        return warn_if_not_advertised(review, p, snapshot);
 }
 
 /* ---- L2Advertisement ---- */
 
-unsigned webhook_l2adv_required_kinds(const struct webhook_review *a)
+unsigned webhook_l2adv_required_kinds(const struct webhook_review *review)
 {
         unsigned required = BIT(WEBHOOK_POOLS);
 
-        if (a->op == WEBHOOK_OP_DELETE)
+        if (review->op == WEBHOOK_OP_DELETE)
                 return 0;
-        if (a->object && l2adv_of(a->object)->node_selectors.n > 0)
+        if (review->object && l2adv_of(review->object)->node_selectors.n > 0)
                 required |= BIT(WEBHOOK_NODES);
         return required;
 }
 
 static int warn_if_ineffective(
-        struct webhook_review *a, const struct l2adv *l, const struct webhook_snapshot *snapshot)
+        struct webhook_review *review, const struct l2adv *l, const struct webhook_snapshot *snapshot)
 {
         const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS],
                                          *nodes = &snapshot->lists[WEBHOOK_NODES];
@@ -139,7 +140,7 @@ static int warn_if_ineffective(
         struct diagnose_l2adv_input input = {
                 .n_pools = pools->n, .n_nodes = nodes->n, .nodes_known = nodes->known
         };
-        struct diagnose_l2adv_result v;
+        struct diagnose_l2adv_result result;
 
         if (!pools->known)
                 return 0;
@@ -147,25 +148,25 @@ static int warn_if_ineffective(
         input.nodes = sorted_nodes = webhook_sort_by_name(nodes);
         if (!sorted_pools || !sorted_nodes)
                 return -ENOMEM;
-        diagnose_l2adv(&v, &input, l);
-        if (!v.ok)
-                webhook_warn(
-                        a, "L2Advertisement %.60s does not do all it says: %.160s", l->meta.name, v.message);
+        diagnose_l2adv(&result, &input, l);
+        if (!result.ok)
+                webhook_warn(review, "L2Advertisement %.60s does not do all it says: %.160s", l->meta.name,
+                        result.message);
         return 0;
 }
 
-int webhook_validate_l2adv(struct webhook_review *a, const struct webhook_snapshot *snapshot)
+int webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        const struct l2adv *l = a->object ? l2adv_of(a->object) : NULL;
+        const struct l2adv *l = review->object ? l2adv_of(review->object) : NULL;
         const char *spec_error = l ? l2adv_config_error(l) : NULL;
 
-        if (a->op == WEBHOOK_OP_DELETE)
+        if (review->op == WEBHOOK_OP_DELETE)
                 return 0;
-        if (spec_error && a->spec_unchanged) {
-                webhook_warn(a, "the advertisement still has an error: %s", spec_error);
+        if (spec_error && review->spec_unchanged) {
+                webhook_warn(review, "the advertisement still has an error: %s", spec_error);
                 return 0;
         }
         if (spec_error)
-                return webhook_deny(a, "%s", spec_error);
-        return warn_if_ineffective(a, l, snapshot);
+                return webhook_deny(review, "%s", spec_error);
+        return warn_if_ineffective(review, l, snapshot);
 }
