@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* internal - the state of one admission review and the validators of each kind. Shared only by validate*.c
- * and pool_impact.c. Pure: no I/O, clock or logging. */
+/* internal - the state of one admission review, shared by the files that implement validate.h. Pure: no I/O,
+ * clock or logging.
+ *
+ * Each file calls only files that are listed below it:
+ * - validate.c: parses a review, selects the validator and writes the response.
+ * - validate_l2.c, validate_bgp.c: the validators of each kind.
+ * - pool_impact.c: finds the Services that a pool change would take an address from.
+ * - review.c: records denials and warnings, and sorts a snapshot's objects.
+ *
+ * The other files in this folder do not use this header. server.c calls validate.h, convert.h and
+ * cert_rotator.h; cert_rotator.c calls cert_objects.h and cert.h. */
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/pool.h"
@@ -42,25 +51,29 @@ struct webhook_validator {
         int (*validate)(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 };
 
-/* Denies the request; only the first denial is kept. Always returns 0, so that a validator can end with
- * `return webhook_deny(review, "...")`. */
+/* ---- review.c ---- */
+/* Denies the request with code 403; only the first denial is kept. Always returns 0, so that a validator can
+ * end with `return webhook_deny(review, "...")`. */
 int webhook_deny(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Like webhook_deny(), but with code 400, for a request that the API server should not have sent. */
 int webhook_bad_request(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Adds an admission warning. Warnings beyond WEBHOOK_WARNINGS_MAX are dropped. */
 void webhook_warn(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
-
-/* ---- validate_l2.c ---- */
 /* Returns the objects of @list sorted by name, as common/diagnose/l2adv.h requires. The caller frees the
  * array but not the objects. Returns NULL if out of memory. */
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
+
+/* ---- pool_impact.c ---- */
+/* Adds a warning that names the Services that would lose an address if the pool
+ * @old were replaced by @updated. @updated is NULL for a deletion. */
+int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
+        const struct pool *old, const struct pool *updated) MUST_CHECK;
+
+/* ---- validate_l2.c ---- */
 unsigned webhook_pool_required_kinds(const struct webhook_review *review);
 int webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 unsigned webhook_l2adv_required_kinds(const struct webhook_review *review);
 int webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
-
-/* Defined in pool_impact.c. Adds a warning that names the Services that would lose an address if the pool
- * @old were replaced by @updated. @updated is NULL for a deletion. */
-int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
-        const struct pool *old, const struct pool *updated) MUST_CHECK;
 
 /* ---- validate_bgp.c ---- */
 int webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot);

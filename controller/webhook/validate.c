@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements validate.h: parses a review, applies the rules common to all kinds, and writes the response.
- * Pure: no I/O, clock or logging. */
+/* Implements validate.h: parses a review, applies the rules common to all kinds, calls the kind's validator
+ * and writes the response. Pure: no I/O, clock or logging. */
 #include "controller/webhook/validate.h"
 
 #include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,51 +26,6 @@ static const struct webhook_validator validators[] = {
                 webhook_validate_bfd },
         { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", NULL, NULL, webhook_validate_bgp_peer },
 };
-
-/* ---- denials and warnings ---- */
-
-static int PRINTF_LIKE(3, 0) deny(struct webhook_review *review, int code, const char *fmt, va_list ap)
-{
-        if (review->code)
-                return 0;
-        review->code = code;
-        (void)vsnprintf(
-                review->denial.text, sizeof(review->denial.text), fmt, ap); /* Truncates a long message. */
-        return 0;
-}
-
-int webhook_deny(struct webhook_review *review, const char *fmt, ...)
-{
-        va_list ap;
-
-        va_start(ap, fmt);
-        (void)deny(review, 403, fmt, ap);
-        va_end(ap);
-        return 0;
-}
-
-int webhook_bad_request(struct webhook_review *review, const char *fmt, ...)
-{
-        va_list ap;
-
-        va_start(ap, fmt);
-        (void)deny(review, 400, fmt, ap);
-        va_end(ap);
-        return 0;
-}
-
-void webhook_warn(struct webhook_review *review, const char *fmt, ...)
-{
-        struct err *to = &review->warnings[review->n_warnings];
-        va_list ap;
-
-        if (review->n_warnings == WEBHOOK_WARNINGS_MAX)
-                return;
-        va_start(ap, fmt);
-        (void)vsnprintf(to->text, MIN(sizeof(to->text), (size_t)WEBHOOK_WARNING_BYTES), fmt, ap);
-        va_end(ap);
-        review->n_warnings++;
-}
 
 /* ---- parsing ---- */
 
@@ -272,31 +225,6 @@ int webhook_review_respond(
         }
         buf_adds(out, review->n_warnings > 0 ? "]}}" : "}}");
         return buf_ok(out) ? 0 : -ENOMEM;
-}
-
-const char *webhook_review_path(const struct webhook_review *review)
-{
-        return review->validator->path;
-}
-
-const char *webhook_review_kind(const struct webhook_review *review)
-{
-        return review->validator->kind;
-}
-
-const char *webhook_review_operation(const struct webhook_review *review)
-{
-        return review->op_text;
-}
-
-const char *webhook_review_name(const struct webhook_review *review)
-{
-        return review->name;
-}
-
-const char *webhook_review_denial(const struct webhook_review *review)
-{
-        return review->code ? review->denial.text : NULL;
 }
 
 bool webhook_review_changes_pools(const struct webhook_review *review)

@@ -41,22 +41,6 @@ static int validate_overlap(
 
 /* ---- IPAddressPool ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-        return strcmp((*(const struct object *const *)a)->name, (*(const struct object *const *)b)->name);
-}
-
-const struct object **webhook_sort_by_name(const struct webhook_object_list *list)
-{
-        const struct object **v = calloc(list->n + 1, sizeof(const struct object *));
-
-        for (size_t i = 0; v && i < list->n; i++)
-                v[i] = list->v[i];
-        if (v && list->n > 1)
-                qsort(v, list->n, sizeof(*v), compare_names);
-        return v;
-}
-
 static int warn_if_not_advertised(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
