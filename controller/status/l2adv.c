@@ -123,8 +123,8 @@ static int problem_cmp(struct tree_node *a, struct tree_node *b)
         return problem_key_cmp(container_of(a, struct logged_problem, node)->key, b);
 }
 
-/* Remembers @result as the latest result for the object. Returns true if @result is a problem that differs from the
- * last one logged. */
+/* Remembers @result as the latest result for the object. Returns true if @result is a problem that differs
+ * from the last one logged. */
 static bool is_new_problem(struct l2adv_status *s, const char *kind, const char *name,
         const struct diagnose_l2adv_result *result)
 {

@@ -101,8 +101,8 @@ static int find_namespace(void *ctx, const struct object *o)
         return selector_list_matches(*l, &o->labels);
 }
 
-/* Adds to @result the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
- * 0 or -ENOMEM. */
+/* Adds to @result the pool's namespaces that do not exist and its selectors that currently match nothing.
+ * Returns 0 or -ENOMEM. */
 static int add_unmatched_selectors(
         struct diagnose_l2adv_result *result, const struct pool_status *p, const struct pool *pool)
 {
