@@ -25,8 +25,8 @@
 
 /* How long a Service must be unannounced before the cause is diagnosed. */
 #define UNANNOUNCED_GRACE_MS 1500
-#define ELECTED_GRACE_MS \
-        2000 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
+/* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
+#define ELECTED_GRACE_MS 2000
 /* More ServiceL2Status objects are expected for this long after one has arrived. A node that takes over
  * thousands of Services needs a while to write them all. */
 #define BURST_GAP_MS 1000
@@ -34,19 +34,19 @@
 #define BURST_GRACE_MAX_MS (2 * 60 * 1000)
 /* A speaker DaemonSet that was installed together with this controller has its Pods after this time. */
 #define POD_CREATION_GRACE_MS  5000
-#define SPEAKER_START_GRACE_MS 60000
-#define RESYNC_MIN_MS          5000
+#define SPEAKER_START_GRACE_MS 60000 /* Grace period while no speaker has reported yet. */
+#define RESYNC_MIN_MS          5000 /* Shortest interval between two periodic rounds of diagnoses. */
 #define RESYNC_MAX_MS          (5 * 60 * 1000)
-#define RATE_LIMIT_MIN_MS      200
+#define RATE_LIMIT_MIN_MS      200 /* Shortest pause between two EndpointSlice lists. */
 /* Delay before reporting a second announcing node. Usually this is a handover, and the first node is about to
  * withdraw. */
 #define HANDOVER_GRACE_MS 3000
 #define LIST_TIMEOUT_MS   15000
 #define DENIED_RETRY_MS   (60 * 1000)
-#define UNCONFIRMED_RETRY_MS \
-        4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define BATCH_CPU_MS 50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
-#define NODES_MAX    16 /* Maximum number of nodes named in a condition. */
+/* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define UNCONFIRMED_RETRY_MS 4000
+#define BATCH_CPU_MS         50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
+#define NODES_MAX            16 /* Maximum number of nodes named in a condition. */
 
 struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
         struct announced_ref *next;
@@ -60,12 +60,14 @@ struct announced_entry {
         TAILQ_ENTRY(announced_entry) unannounced_link, handover_link;
         struct announced_ref *refs;
         bool has_multiple_ips; /* The Service has more than one address. */
-        /* is_unannounced: the Service has an address, but no ServiceL2Status from an alive speaker. */
-        bool has_address, is_unannounced, in_handover;
+        bool has_address;
+        bool is_unannounced; /* The Service has an address, but no ServiceL2Status from an alive speaker. */
+        /* A second ServiceL2Status appeared, or one of several disappeared, less than HANDOVER_GRACE_MS ago.
+         * The condition keeps naming the previous nodes meanwhile. */
+        bool in_handover;
         bool is_stale; /* The Service has never been diagnosed, or has changed since its last diagnosis. */
         bool is_transient; /* The last diagnosis found an elected node that may be about to announce. */
-        /* The speakers' reports contradicted the ServiceL2Status objects when the condition was last
-         * computed. */
+        /* announced_check_network() found a problem on the LAN when the condition was last computed. */
         bool has_lan_mismatch;
         uint64_t unannounced_since_ms; /* When the Service became unannounced. */
         uint64_t diagnosed_list_ms; /* list_started_ms of the last round that evaluated this entry. */
@@ -112,9 +114,10 @@ struct announced_status {
         struct list_once *eps_list;
         bool is_diagnosing; /* The list is complete and batches of diagnoses are still running. */
         bool diagnosis_changed; /* At least one diagnosis changed in the current round. */
-        struct announced_result
-                last_condition; /* Storage for the strings that announced_status_desired() returns. */
+        /* Storage for the strings that announced_status_desired() returns. */
+        struct announced_result last_condition;
         bool stopped, closing;
+        /* References that keep this struct alive: the timer, the informers and @speakers. */
         unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -456,8 +459,8 @@ static bool diagnose_entry(
                 /* The cached Service differs from the version last passed to announced_status_desired(). Skip
                  * it, because its status may be about to be corrected. */
                 entry->is_stale = false;
-                entry->service_hash =
-                        0; /* Makes the next announced_status_desired() call mark the entry as stale. */
+                /* Makes the next announced_status_desired() call mark the entry as stale. */
+                entry->service_hash = 0;
                 return false;
         }
         /* Too early, or out of memory. The next round tries again. */
@@ -537,6 +540,8 @@ static int diagnose_from_caches(struct announced_status *a)
         return r < 0 ? r : diagnose_batch(a, model);
 }
 
+/* Ends a round: frees the EndpointSlice list, and schedules the next round after a pause that grows with the
+ * time this round took. */
 static void finish_list(struct announced_status *a)
 {
         uint64_t took_ms;
@@ -551,8 +556,8 @@ static void finish_list(struct announced_status *a)
 
 static void continue_diagnosis(struct announced_status *a)
 {
-        a->is_diagnosing = diagnose_from_caches(a) >
-                0; /* If out of memory, end this round. The next round tries again. */
+        /* If out of memory, end this round. The next round tries again. */
+        a->is_diagnosing = diagnose_from_caches(a) > 0;
         if (a->is_diagnosing)
                 return;
         update_stale_deadline(a);
@@ -749,6 +754,8 @@ static int drop_each_ref(void *ctx, const struct object *o)
         return 0;
 }
 
+/* Handles an initial list that is denied or whose CRD is missing: closes the informer, and reopens it
+ * later. */
 static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct announced_status *a = ctx;

@@ -7,8 +7,8 @@
  * objects of a speaker that is not alive (speaker_health.h) are ignored.
  *
  * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
- * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets 2
- * s to start announcing, and longer while new ServiceL2Status objects keep arriving.
+ * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets
+ * 2 s to start announcing, and longer while new ServiceL2Status objects keep arriving.
  *
  * One list request covers all Services that need a diagnosis. The pause after a diagnosis is ten times its
  * duration (200 ms to 5 s), which limits the load. While the results stay the same, the interval grows to 5
@@ -35,13 +35,14 @@ struct announced_status_conf {
 };
 
 int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf) MUST_CHECK;
-void announced_status_stop(
-        struct announced_status *a); /* Stops new diagnoses and further change notifications. */
+/* Stops new diagnoses and further change notifications. */
+void announced_status_stop(struct announced_status *a);
 /* Closes asynchronously, then calls @closed. */
 void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx);
 
 /* Returns the desired condition of the Service @ns/@name. Pass NULL for @s if the Service is deleted, has no
- * address, or is not handled by this controller. The returned strings are valid until the next call. */
+ * address, or is not handled by this controller. The returned strings are valid until the next call, and only
+ * until the event loop continues. */
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s);
 /* Returns the summary of the speakers' reports, built from the objects that RBAC allows reading. Returns NULL

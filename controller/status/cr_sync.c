@@ -20,13 +20,13 @@
 #define WRITE_INTERVAL_MS 1000 /* Minimum time between two writes of one object. */
 #define BUSY_INTERVAL_MS  2000 /* Replaces WRITE_INTERVAL_MS during continuous changes. */
 #define BUSY_WRITES       4 /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
-#define JOBS_MAX          4
+#define JOBS_MAX          4 /* Maximum number of writer jobs at a time. */
 /* Default wait after a rejected write, and between two writes that revert drift. */
 #define RETRY_MS             60000
 #define UNSUPPORTED_RETRY_MS 600000 /* Wait before retrying a write that the CRD or RBAC does not allow. */
-#define UNCONFIRMED_RETRY_MS \
-        5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define EVENT_INTERVAL_MS 3600000 /* The API server keeps events for an hour. */
+/* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define UNCONFIRMED_RETRY_MS 5000
+#define EVENT_INTERVAL_MS    3600000 /* An event is recorded again after it expires, which takes an hour. */
 
 struct cr_sync_item {
         struct tree_node node;
@@ -39,7 +39,7 @@ struct cr_sync_item {
         bool desired_changed; /* The desired status may have changed since the last write. */
         bool extended; /* The last write included the extended fields. */
         struct log_limit rejection_limit; /* Rate limit for reporting rejected writes. */
-        struct writer_job *job;
+        struct writer_job *job; /* The write in progress; NULL if none. */
         /* The resourceVersion that the last write was based on, or NULL. While the cache still has this
          * version, the write has not been observed. */
         char *rv;
@@ -53,11 +53,10 @@ struct cr_sync {
         struct tree items; /* Work items, ordered by name. */
         unsigned n_jobs;
         uint64_t armed_ms; /* When the timer fires; valid while the timer is active. */
-        /* Until these times the extended fields are omitted, and writes count as denied by RBAC,
-         * respectively. 0 if no such limit is known. */
-        uint64_t basic_until_ms, denied_until_ms;
-        /* Permission to write the status. Other requests can be assumed to succeed meanwhile, because the
-         * leader-election lock is being renewed. */
+        uint64_t basic_until_ms; /* Until this time, only the fields of upstream MetalLB's CRD are written. */
+        uint64_t denied_until_ms; /* After an RBAC denial: no write is sent until this time. */
+        /* Permission to write the status. Repeated 403s count as evidence that it is missing, because the
+         * leader's lock renewals show that the API server authorizes this client's other requests. */
         struct permission_state permission;
         bool logged_basic, logged_denied;
         bool stopped, closing;
@@ -124,6 +123,8 @@ static uint64_t write_interval_ms(const struct cr_sync_item *item)
         return item->consecutive_writes >= BUSY_WRITES ? BUSY_INTERVAL_MS : WRITE_INTERVAL_MS;
 }
 
+/* Schedules a reconcile after the debounce delay and the minimum write interval. An item that is already
+ * scheduled keeps its time, unless it waits to revert drift and its desired status has changed. */
 static void schedule_item(struct cr_sync_item *item)
 {
         uint64_t at_ms = now(item->sync) + DEBOUNCE_MS;
@@ -133,7 +134,6 @@ static void schedule_item(struct cr_sync_item *item)
         if (item->due_ms == UINT64_MAX ||
                 (item->desired_changed &&
                         item->due_ms == item->drift_reverted_ms + item->sync->conf.retry_ms))
-                /* A new desired status does not wait for the drift interval. */
                 item->due_ms = MIN(item->due_ms, at_ms);
 }
 
@@ -320,8 +320,8 @@ static void reconcile_item(struct cr_sync_item *item, const struct object *o)
                 item->due_ms = sync->denied_until_ms;
         } else if (!item->desired_changed && item->drift_reverted_ms > 0 &&
                 now_ms < item->drift_reverted_ms + sync->conf.retry_ms) {
-                item->due_ms = item->drift_reverted_ms +
-                        sync->conf.retry_ms; /* Another client keeps changing the status. */
+                /* Another client keeps changing the status. */
+                item->due_ms = item->drift_reverted_ms + sync->conf.retry_ms;
         } else if (send_status(item, o, &body) < 0) {
                 item->due_ms = now_ms + DEBOUNCE_MS;
         } else {
@@ -372,8 +372,8 @@ static struct cr_sync_item *item_get_or_create(struct cr_sync *sync, const char 
         memcpy(item->name, name, len);
         item->sync = sync;
         item->due_ms = UINT64_MAX;
-        (void)tree_insert(
-                &sync->items, &item->node, compare_items); /* Cannot fail: the name is not in the tree. */
+        /* Cannot fail: the name is not in the tree. */
+        (void)tree_insert(&sync->items, &item->node, compare_items);
         return item;
 }
 

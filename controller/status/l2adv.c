@@ -177,6 +177,8 @@ static void forget_deleted(struct l2adv_status *s)
         }
 }
 
+/* Logs a new problem. For an invalid spec, also records an event, unless the condition already shows the
+ * problem. */
 static void report_problem(
         struct l2adv_status *s, const struct l2adv *l, const struct diagnose_l2adv_result *result)
 {
@@ -228,6 +230,8 @@ static const struct object *find_cached(void *ctx, const char *name)
         return l2advs ? informer_get(l2advs, s->conf.ns, name) : NULL;
 }
 
+/* Implements cr_sync_conf.build_patch for an L2Advertisement. Its whole status is an extended field, so
+ * without @extended problems are only logged and recorded as events. */
 static bool build_patch(void *ctx, const struct object *o, bool extended, struct buf *body)
 {
         struct l2adv_status *s = ctx;

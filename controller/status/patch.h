@@ -20,7 +20,8 @@ enum patch_action { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };
 
 struct patch_announced { /* The desired ANNOUNCED_CONDITION of a Service. */
         enum patch_action action;
-        bool is_true; /* Only for PATCH_SET: the condition's status, followed by its reason and message. */
+        /* The condition's status, reason and message; used only for PATCH_SET. */
+        bool is_true;
         const char *reason, *message;
 };
 

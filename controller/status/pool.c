@@ -18,7 +18,7 @@ enum pool_gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, RESERVED,
 struct pool_status_entry {
         struct tree_node node;
         struct pool_status *p;
-        uint64_t version; /* The allocator's change stamp for this pool when it was last read. */
+        uint64_t version; /* ipam_pool_info.version when the pool was last read; UINT64_MAX if never. */
         bool seen; /* Used by pool_status_update(): the pool still exists in the allocator. */
         bool invalid;
         bool has_selectors; /* The pool is restricted to certain namespaces or Services. */
@@ -32,7 +32,7 @@ struct pool_status {
         struct cr_sync *sync;
         struct tree entries; /* Ordered by pool name. */
         struct metrics_family *families[N_GAUGES];
-        struct series *stale;
+        struct series *stale; /* The config_stale gauge: 1 while any pool is invalid. */
         /* on_errors_changed() has been called. The first update always calls it, even if there are no
          * pools. */
         bool notified_once;
@@ -123,6 +123,7 @@ static int add_unmatched_selectors(
         return 0;
 }
 
+/* Implements cr_sync_conf.build_patch for an IPAddressPool. */
 static bool build_patch(void *ctx, const struct object *o, bool extended, struct buf *body)
 {
         struct pool_status *p = ctx;
@@ -230,8 +231,8 @@ static struct pool_status_entry *entry_new(struct pool_status *p, const char *na
         entry->version = UINT64_MAX;
         for (size_t i = 0; i < N_GAUGES; i++)
                 entry->gauges[i] = metrics_with(p->families[i], name);
-        (void)tree_insert(
-                &p->entries, &entry->node, compare_entries); /* Cannot fail: the name is not in the tree. */
+        /* Cannot fail: the name is not in the tree. */
+        (void)tree_insert(&p->entries, &entry->node, compare_entries);
         return entry;
 }
 

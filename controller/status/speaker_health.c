@@ -31,6 +31,7 @@ struct speaker_health {
         bool has_summary; /* @summary has been computed at least once. */
         uv_timer_t timer;
         bool closing;
+        /* References that keep this struct alive: the timer and the informers. */
         unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;

@@ -15,8 +15,8 @@ struct speaker_health_conf { /* All pointers are borrowed and must stay valid un
         const char *ns;
         /* Returns the Node informer, or NULL while Nodes are not available. */
         const struct informer *(*nodes)(void *ctx);
-        void (*on_summary_changed)(
-                void *ctx); /* Called when the result of speaker_health_summary() may have changed. */
+        /* Called when the result of speaker_health_summary() may have changed. */
+        void (*on_summary_changed)(void *ctx);
         void *ctx;
 };
 

@@ -63,7 +63,7 @@ struct writer {
         void (*on_capacity)(void *ctx);
         void *conf_ctx;
         struct rng rng;
-        struct backoff pause;
+        struct backoff pause; /* Backoff of the pause that stops all jobs after a server-wide failure. */
         uint64_t pause_until_ms;
         struct writer_resource resources[RESOURCE_MAX];
         struct metrics_family *results;
@@ -173,6 +173,8 @@ static void update_patch_permission(const struct writer_job *j)
         state->logged_fallback = true;
 }
 
+/* Requeues a job that got no definitive response. A timeout or a 5xx other than 503 delays only this job; any
+ * other failure pauses all jobs. */
 static void retry_later(struct writer_job *j, const struct kube_response *res)
 {
         struct writer *w = j->w;
@@ -288,6 +290,7 @@ static int send_put(struct writer_job *j, cJSON *object)
         return body ? send_request(j, "PUT", NULL, body, strlen(body), on_written) : -ENOMEM;
 }
 
+/* Handles the response to the GET of the PUT fallback. */
 static void on_read(void *ctx, const struct kube_response *res)
 {
         struct writer_job *j = ctx;
@@ -349,6 +352,7 @@ static void arm_timer(struct writer *w, uint64_t at_ms)
         timer_at(&w->timer, on_timer, at_ms);
 }
 
+/* Moves the delayed jobs that are due to the ready list. Returns when the next one is due, or UINT64_MAX. */
 static uint64_t requeue_due_jobs(struct writer *w)
 {
         struct writer_job *j = TAILQ_FIRST(&w->delayed), *next;

@@ -25,7 +25,8 @@ struct bgp_unsupported {
         const char *ns;
         uv_timer_t timer;
         struct list_once *list;
-        struct bgp_uid_set reported[LIST_ONCE_MAX];
+        struct bgp_uid_set
+                reported[LIST_ONCE_MAX]; /* For each kind, the objects that already got the event. */
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;

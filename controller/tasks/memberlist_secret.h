@@ -20,4 +20,5 @@ int memberlist_secret_new(
         struct memberlist_secret **ret, const struct memberlist_secret_conf *conf) MUST_CHECK;
 /* Closes asynchronously, then calls @closed. */
 void memberlist_secret_close(struct memberlist_secret *s, void (*closed)(void *ctx), void *ctx);
+/* True if the last successful check found or created the Secret. */
 bool memberlist_secret_exists(const struct memberlist_secret *s);

@@ -32,8 +32,8 @@ struct other_controllers {
         struct other_controllers_conf conf;
         struct series *controllers_gauge;
         char *logged_pod; /* "namespace/name" of the controller Pod last logged; NULL if none. */
-        size_t n_controllers,
-                n_config_maps; /* Other controllers and obsolete ConfigMaps found by the current check. */
+        /* Other controllers and obsolete ConfigMaps found by the current check. */
+        size_t n_controllers, n_config_maps;
         bool logged_config_maps;
         /* pod-template-hash of this controller's Pod, set during a check; NULL if unknown. */
         const char *own_template_hash;

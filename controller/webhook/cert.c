@@ -271,6 +271,8 @@ static bool set_time(ASN1_TIME *at, int64_t s)
                 ASN1_TIME_set_string_X509(at, text) == 1;
 }
 
+/* Sets the fields that a CA and a leaf share. @serial is reduced to a positive, non-zero 63-bit number (RFC
+ * 5280, section 4.1.2.2). */
 static bool fill_common(X509 *x, EVP_PKEY *key, uint64_t serial, int64_t from_s, int64_t to_s)
 {
         return X509_set_version(x, X509_VERSION_3) == 1 &&

@@ -26,9 +26,9 @@
 /* Minimum time between two writes of one CA bundle, in case another client keeps removing it. */
 #define REWRITE_INTERVAL_MS 1000
 #define DENIED_RETRY_MS     600000 /* Wait before retrying a write whose permission is missing. */
-#define UNCONFIRMED_RETRY_MS \
-        5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define LOG_INTERVAL_MS 60000
+/* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define UNCONFIRMED_RETRY_MS 5000
+#define LOG_INTERVAL_MS      60000
 /* The same field manager as upstream MetalLB's rotator, because users refer to this name in their GitOps
  * tools. */
 #define FIELD_MANAGER "MetalLB"
@@ -76,6 +76,7 @@ struct cert_rotator {
         char *published_ca; /* The CA bundle that all webhook objects have contained since published_ms. */
         uint64_t published_ms;
         bool closing;
+        /* References that keep this struct alive: the timer, the informers, @request and @job. */
         unsigned n_open;
         struct series *renewals, *errors, *expiry;
         void (*closed)(void *ctx);
@@ -431,8 +432,8 @@ static void reconcile(struct cert_rotator *rotator)
                 .dns = rotator->dns, .now_s = (int64_t)time(NULL), .lifetime_s = rotator->conf.lifetime_s
         };
         const char *service = cert_objects_service_name(cached_object(rotator, WEBHOOK_CONFIG), rotator->ns);
-        struct cert_set set = cert_objects_secret_certs(
-                cached_object(rotator, SECRET)); /* Borrowed from the cached Secret. */
+        /* Borrowed from the cached Secret. */
+        struct cert_set set = cert_objects_secret_certs(cached_object(rotator, SECRET));
         struct cert_result result;
         int64_t in_s = RESYNC_MAX_S;
 
@@ -484,8 +485,8 @@ static void on_synced(void *ctx)
 }
 
 /* Handles a failure of the initial list. If an object with a CA bundle is unreadable, reconciling continues
- * immediately, because the bundle can still be written later. Doing without the Secret is a permanent
- * decision, so it requires a confirmed denial. */
+ * immediately, because the bundle can still be written later. The Secret counts as unreadable only after a
+ * confirmed denial; an unconfirmed one is only passed to on_denied(). */
 static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         bool is_missing = code == ERR_DENIED || code == ERR_MISSING;

@@ -15,8 +15,8 @@ static int PRINTF_LIKE(3, 0) deny(struct webhook_review *review, int code, const
         if (review->code)
                 return 0;
         review->code = code;
-        (void)vsnprintf(
-                review->denial.text, sizeof(review->denial.text), fmt, ap); /* Truncates a long message. */
+        /* Truncates a long message. */
+        (void)vsnprintf(review->denial.text, sizeof(review->denial.text), fmt, ap);
         return 0;
 }
 

@@ -67,12 +67,13 @@ struct webhook_server {
         char crt_file[256], key_file[256];
         uint64_t listen_ms; /* When to try to listen; UINT64_MAX if not scheduled. */
         struct webhook_request_list waiting_for_cache, waiting_for_list;
-        unsigned n_waiting;
+        unsigned n_waiting; /* Total length of both waiting lists. */
         struct webhook_expectation expectations[EXPECTATIONS_MAX];
         size_t n_expectations;
         struct log_limit log_limit;
         struct metrics_family *m_requests, *m_latency;
         bool closing;
+        /* References that keep this struct alive: the timer, the informers, @http and @rotator. */
         unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -578,7 +579,7 @@ void webhook_server_close(struct webhook_server *w, void (*closed)(void *ctx), v
         if (w->rotator)
                 cert_rotator_close(TAKE(w->rotator), release_ref, w);
         if (w->http)
-                /* Frees every waiting request through on_request_aborted(). */
+                /* on_request_aborted() frees the waiting requests later, as their connections close. */
                 http_server_close(TAKE(w->http), release_ref, w);
         if (w->pools)
                 informer_close(TAKE(w->pools), release_ref, w);

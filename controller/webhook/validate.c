@@ -43,6 +43,7 @@ static bool has_too_many_values(const char *body, size_t len)
 
 static enum webhook_operation parse_operation(const char *text)
 {
+        /* In the order of enum webhook_operation. */
         static const char *const names[] = { "CREATE", "UPDATE", "DELETE" };
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++)

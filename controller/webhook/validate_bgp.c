@@ -185,6 +185,7 @@ int webhook_validate_community(struct webhook_review *review, const struct webho
                 const cJSON *other = item->next;
                 const char *name = json_str_at(item, "name", "");
 
+                /* Compare with the next 1000 entries only, so that a huge list cannot take quadratic time. */
                 for (size_t i = 0; other && i < 1000; i++, other = other->next)
                         if (strcmp(json_str_at(other, "name", ""), name) == 0)
                                 return webhook_deny(
