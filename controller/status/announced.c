@@ -235,6 +235,7 @@ static void set_unannounced(struct announced_status *a, struct announced_entry *
         entry->is_unannounced = is_unannounced;
         entry->is_transient = false;
         if (is_unannounced) {
+                assert(!entry->diagnosis); /* Only unannounced entries have one. */
                 entry->unannounced_since_ms = now(a);
                 mark_stale(a, entry);
                 TAILQ_INSERT_TAIL(&a->unannounced, entry, unannounced_link);
@@ -526,6 +527,7 @@ static int diagnose_from_caches(struct announced_status *a)
         };
         int r = arena ? collect_unannounced(a, &l.services, arena) : -ENOMEM;
 
+        assert(a->speakers && a->eps_list);
         if (r == 0)
                 r = speaker_health_collect(a->speakers, &l, arena);
         if (r == 0)
@@ -546,6 +548,7 @@ static void finish_list(struct announced_status *a)
 {
         uint64_t took_ms;
 
+        assert(a->eps_list && !a->is_diagnosing);
         list_once_close(TAKE(a->eps_list), NULL, NULL);
         uv_update_time(kube_loop(a->conf.kube));
         took_ms = now(a) - a->list_started_ms;
@@ -600,6 +603,7 @@ static int list_endpointslices(struct announced_status *a)
         struct list_once_spec target = { "discovery.k8s.io", "v1", first->ns, "endpointslices",
                 endpointslice_decode, NULL };
 
+        assert(!a->eps_list && !a->is_diagnosing); /* One round at a time. */
         if (!other) {
                 buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");
                 buf_add_url(&query, first->name);
@@ -739,10 +743,13 @@ static void on_child_closed(void *ctx)
         void *closed_ctx = a->closed_ctx;
         struct tree_node *n;
 
+        assert(a->n_open > 0);
         if (--a->n_open > 0)
                 return;
+        assert(a->closing); /* on_state() also closes informers, but the timer's reference remains then. */
         while ((n = tree_pop_any(&a->entries)))
                 entry_free(a, container_of(n, struct announced_entry, node));
+        assert(TAILQ_EMPTY(&a->unannounced) && TAILQ_EMPTY(&a->handovers));
         free(a);
         if (closed)
                 closed(closed_ctx);
@@ -794,6 +801,7 @@ static int open_informer(struct announced_status *a)
                 .ctx = a };
         int r;
 
+        assert(!a->inf);
         kube_path(&path, "metallb.io", "v1beta1", a->conf.ns, conf.resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
@@ -843,6 +851,7 @@ static struct patch_announced condition_from_refs(
         size_t n = collect_announcing_nodes(entry, nodes);
         bool is_true;
 
+        assert(n > 0);
         announced_format_nodes(&a->last_condition, nodes, n);
         entry->has_lan_mismatch =
                 announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);

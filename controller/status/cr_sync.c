@@ -239,6 +239,8 @@ static void on_written(void *ctx, const struct writer_response *response)
         struct cr_sync_item *item = ctx;
         struct cr_sync *sync = item->sync;
 
+        assert(item->job && item->rv);
+        assert(sync->n_jobs > 0);
         item->job = NULL;
         sync->n_jobs--;
         if (response->result == WRITER_DONE) {
@@ -276,6 +278,8 @@ static int send_status(struct cr_sync_item *item, const struct object *o, struct
                 .ctx = item };
         int code;
 
+        assert(!item->job && !item->body);
+        assert(sync->n_jobs < JOBS_MAX);
         if (!rv || !buf_ok(body))
                 return -ENOMEM;
         call.body = body->p;

@@ -356,6 +356,7 @@ static void on_sync_closed(void *ctx)
         void *closed_ctx = s->closed_ctx;
         struct tree_node *n;
 
+        assert(!s->snapshot.pools); /* A snapshot never outlives its batch. */
         while ((n = tree_pop_any(&s->problems)))
                 free(container_of(n, struct logged_problem, node));
         free(s);

@@ -280,6 +280,7 @@ void pool_status_update(struct pool_status *p)
                 tree_remove(&p->entries, at);
                 entry_free(entry_of(at));
         }
+        assert(p->entries.n <= n); /* Fewer entries than pools only if memory ran out. */
         series_set(p->stale, any_invalid);
         p->notified_once = true;
         if (errors_changed)

@@ -219,6 +219,7 @@ static void on_child_closed(void *ctx)
         void (*closed)(void *ctx) = s->closed;
         void *closed_ctx = s->closed_ctx;
 
+        assert(s->closing && s->n_open > 0);
         if (--s->n_open > 0)
                 return;
         announced_speakers_fini(&s->summary);

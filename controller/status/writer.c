@@ -98,6 +98,9 @@ static void job_move(struct writer_job *j, struct writer_job_list *to)
                 w->n_ready += to == &w->ready;
                 w->n_in_flight += to == &w->in_flight;
         }
+        assert((w->n_ready == 0) == TAILQ_EMPTY(&w->ready));
+        assert((w->n_in_flight == 0) == TAILQ_EMPTY(&w->in_flight));
+        assert(w->n_in_flight <= w->max_in_flight);
 }
 
 static void job_free(struct writer_job *j)
@@ -113,6 +116,7 @@ static void job_finish(struct writer_job *j, enum writer_result result, int stat
         const struct writer_response response = { result, status, text, strlen(text) };
         struct writer *w = j->w;
 
+        assert(!j->request); /* The request's callback would get a freed job. */
         job_move(j, NULL);
         series_add(metrics_with(w->results, j->resource, result_names[result]), 1);
         /* The callback may send or drop jobs, and may stop or close the writer. */
@@ -129,6 +133,7 @@ static void finish_close_if_idle(struct writer *w)
 
         if (!w->closing || !w->timer_closed || !TAILQ_EMPTY(&w->in_flight))
                 return;
+        assert(TAILQ_EMPTY(&w->canceled));
         for (size_t i = 0; i < RESOURCE_MAX; i++)
                 watch_cache_fini(&w->resources[i].cache);
         free(w);
@@ -239,6 +244,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         struct writer_job *j = ctx;
         struct writer *w = j->w;
 
+        assert(j->list == &w->in_flight);
         j->request = NULL;
         handle_response(j, res);
         if (w->closing)
@@ -263,6 +269,7 @@ static int send_request(struct writer_job *j, const char *method, const char *ty
                                            : "get",
                 .resource = j->resource };
 
+        assert(!j->request);
         buf_adds(&path, j->path);
         if (method[0] == 'P')
                 buf_adds(&path, "/status");
@@ -298,6 +305,7 @@ static void on_read(void *ctx, const struct kube_response *res)
         CLEANUP(json_deletep) cJSON *object = NULL;
         int r;
 
+        assert(j->list == &w->in_flight);
         j->request = NULL;
         if (kube_response_code(res) < 0) {
                 handle_response(j, res);

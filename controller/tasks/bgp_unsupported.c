@@ -112,6 +112,7 @@ static void on_timer(uv_timer_t *t)
 
         if (task->closing)
                 return;
+        assert(!task->list); /* The timer does not run during a list. */
         for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
                 targets[kind] = (struct list_once_spec){ .group = GROUP,
                         .version = kinds[kind].version,

@@ -88,6 +88,7 @@ static void mark_exists(struct memberlist_secret *s)
  * freed and the caller must return immediately. */
 static bool end_request(struct memberlist_secret *s)
 {
+        assert(s->request);
         s->request = NULL;
         if (!s->closing)
                 return true;
@@ -97,6 +98,7 @@ static bool end_request(struct memberlist_secret *s)
 
 static int send_call(struct memberlist_secret *s, struct buf *path, struct kube_call *call)
 {
+        assert(!s->request);
         if (!buf_ok(path))
                 return -ENOMEM;
         call->path = buf_str(path);

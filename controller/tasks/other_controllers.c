@@ -191,6 +191,7 @@ static void on_timer(uv_timer_t *t)
 
         if (task->closing)
                 return;
+        assert(!task->list); /* The timer does not run during a list. */
         if (list_once_new(&task->list, task->conf.kube, targets, N_LISTS, LIST_TIMEOUT_MS, on_listed, task) <
                 0)
                 uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);

@@ -177,6 +177,7 @@ static void on_written(void *ctx, const struct kube_response *res)
                 release_ref(rotator);
                 return;
         }
+        assert(rotator->n_open > 1); /* The timer holds a reference too. */
         rotator->n_open--;
         if (code >= 0) {
                 backoff_reset(&rotator->backoff);
@@ -212,6 +213,7 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
                 .resource = targets[target].resource };
         int r;
 
+        assert(!rotator->request);
         kube_path(&path, targets[target].group, targets[target].version,
                 target == SECRET ? rotator->ns : NULL, targets[target].resource,
                 type ? name_of(rotator, target) : NULL, NULL);
@@ -250,6 +252,7 @@ static void write_bundle(struct cert_rotator *rotator, enum cert_target target, 
         const struct object *o = cached_object(rotator, target);
         int r;
 
+        assert(target != SECRET && o);
         if (target == WEBHOOK_CONFIG)
                 cert_objects_webhook_config_patch(&body, o, ca_crt);
         else
@@ -287,12 +290,14 @@ static void on_generated(uv_work_t *w, int status)
         struct cert_job *j = container_of(w, struct cert_job, work);
         struct cert_rotator *rotator = j->rotator;
 
+        assert(rotator->job == j);
         rotator->job = NULL;
         if (rotator->closing) {
                 job_free(j);
                 release_ref(rotator);
                 return;
         }
+        assert(rotator->n_open > 1); /* The timer holds a reference too. */
         rotator->n_open--;
         if (status < 0 || j->r < 0)
                 retry_after_failure(rotator, "make", err_name(status < 0 ? status : j->r));
@@ -310,6 +315,7 @@ static int start_job(struct cert_rotator *rotator, const struct cert_set *set, e
         struct cert_job *j = calloc(1, sizeof(*j));
         int r;
 
+        assert(!rotator->job);
         if (!j)
                 return -ENOMEM;
         j->rotator = rotator;
@@ -554,6 +560,7 @@ static void destroy(struct cert_rotator *rotator)
         void (*closed)(void *ctx) = rotator->closed;
         void *ctx = rotator->closed_ctx;
 
+        assert(!rotator->request && !rotator->job);
         free(rotator->ns);
         free(rotator->secret);
         free(rotator->dns);
@@ -568,6 +575,7 @@ static void release_ref(void *ctx)
 {
         struct cert_rotator *rotator = ctx;
 
+        assert(rotator->closing && rotator->n_open > 0);
         if (--rotator->n_open == 0)
                 destroy(rotator);
 }

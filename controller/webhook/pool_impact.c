@@ -145,6 +145,7 @@ static int would_lose_address(const struct pool_impact *impact, const struct ser
         r = request_init(&q, a, s, namespace_labels(impact, s->meta.ns));
         if (r < 0)
                 return r;
+        assert(q.n_current <= ARRAY_LEN(ips));
         for (size_t i = 0; i < q.n_current; i++)
                 if (old_pool_contains(impact, &q.current[i]))
                         ips[n++] = q.current[i];

@@ -255,6 +255,7 @@ static void on_listed(void *ctx, bool ok)
                         "not all that a question needs could be looked up; it is answered with what is known",
                         F_STR("webhook", webhook_review_path(req->review)),
                         F_STR("name", webhook_review_name(req->review)));
+        assert(req->list && w->n_waiting > 0);
         TAILQ_REMOVE(&w->waiting_for_list, req, next);
         w->n_waiting--;
         respond(req);
@@ -269,6 +270,7 @@ static bool start_list(struct webhook_request *req)
         unsigned required = webhook_review_required_kinds(req->review);
         size_t n = 0;
 
+        assert(!req->list);
         for (unsigned k = 0; k < WEBHOOK_N_KINDS && n < LIST_ONCE_MAX; k++) {
                 if (!(required & 1u << k) || synced_informer(w, (enum webhook_kind)k))
                         continue;
@@ -306,6 +308,8 @@ static void resume_waiting(struct webhook_server *w)
 
         drop_expired_expectations(w);
         while (w->n_expectations == 0 && (req = TAILQ_FIRST(&w->waiting_for_cache)) && !w->closing) {
+                /* on_request_aborted() tells the two waiting lists apart by req->list. */
+                assert(!req->list && w->n_waiting > 0);
                 TAILQ_REMOVE(&w->waiting_for_cache, req, next);
                 w->n_waiting--;
                 if (!start_list(req))
@@ -392,6 +396,7 @@ static void on_request_aborted(void *ctx, struct http_server_request *r)
 
         if (!req)
                 return;
+        assert(w->n_waiting > 0); /* A request that has no response yet is in a waiting list. */
         if (req->list)
                 TAILQ_REMOVE(&w->waiting_for_list, req, next);
         else
@@ -555,8 +560,10 @@ static void release_ref(void *ctx)
         void (*closed)(void *ctx) = w->closed;
         void *closed_ctx = w->closed_ctx;
 
+        assert(w->closing && w->n_open > 0);
         if (--w->n_open > 0)
                 return;
+        assert(w->n_waiting == 0);
         wipe(&w->crt);
         wipe(&w->key);
         free(w);

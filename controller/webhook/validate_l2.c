@@ -83,6 +83,8 @@ int webhook_validate_pool(struct webhook_review *review, const struct webhook_sn
 
         if (review->op == WEBHOOK_OP_DELETE)
                 return old ? webhook_warn_pool_impact(review, snapshot, old, NULL) : 0;
+        /* A request whose objects are missing or cannot be decoded was denied before this call. */
+        assert(p && (old || !review->spec_unchanged));
         if (review->spec_unchanged && p->error && old->error && strcmp(p->error, old->error) == 0) {
                 webhook_warn(review, "the pool still cannot be used: %s", p->error);
                 return 0;
