@@ -45,8 +45,9 @@
 #define DENIED_RETRY_MS   (60 * 1000)
 /* Retry interval after a 403, until the permission is confirmed to be missing. */
 #define UNCONFIRMED_RETRY_MS 4000
-#define BATCH_CPU_MS         50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
-#define NODES_MAX            16 /* Maximum number of nodes named in a condition. */
+/* CPU time of one batch of diagnoses, after which the event loop gets to run. */
+#define BATCH_CPU_MS 50
+#define NODES_MAX    16 /* Maximum number of nodes named in a condition. */
 
 struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
         struct announced_ref *next;

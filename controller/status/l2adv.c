@@ -14,7 +14,8 @@
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
 
-struct logged_problem { /* The problem last logged for an L2Advertisement, or for a pool that is not advertised. */
+/* The problem last logged for an L2Advertisement, or for a pool that is not advertised. */
+struct logged_problem {
         struct tree_node node;
         uint64_t hash; /* Hash of the message. */
         char key[]; /* "ad/NAME" or "pool/NAME" */

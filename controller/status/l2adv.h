@@ -12,7 +12,8 @@
 
 struct l2adv_status;
 
-struct l2adv_status_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
+/* All pointers are borrowed and must stay valid until the @closed callback has run. */
+struct l2adv_status_conf {
         struct kube *kube;
         struct writer *writer;
         struct events *events;

@@ -10,7 +10,8 @@
 
 struct speaker_health;
 
-struct speaker_health_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
+/* All pointers are borrowed and must stay valid until the @closed callback has run. */
+struct speaker_health_conf {
         struct kube *kube;
         const char *ns;
         /* Returns the Node informer, or NULL while Nodes are not available. */

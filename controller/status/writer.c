@@ -26,7 +26,8 @@
 #define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
 /* How long PUT replaces PATCH while the permission is not yet confirmed to be missing. */
 #define PATCH_UNCONFIRMED_RETRY_MS 5000
-#define RESOURCE_MAX               4 /* Slots for the resources that the controller writes; one slot always stays empty. */
+/* Slots for the resources that the controller writes; one slot always stays empty. */
+#define RESOURCE_MAX 4
 
 struct writer_job {
         TAILQ_ENTRY(writer_job) next;

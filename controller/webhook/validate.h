@@ -44,7 +44,8 @@ struct webhook_object_list { /* The objects of one kind, borrowed and in any ord
         bool known; /* If false, the rules and warnings that need this kind are skipped. */
 };
 
-struct webhook_snapshot { /* The cluster state that a review is validated against. All pointers are borrowed. */
+/* The cluster state that a review is validated against. All pointers are borrowed. */
+struct webhook_snapshot {
         const char *ns; /* The installation's namespace. */
         const char *lb_class;
         struct webhook_object_list lists[WEBHOOK_N_KINDS];
