@@ -87,8 +87,13 @@ int link_health_set(struct link_health *t, const struct link_state_iface *links,
         struct link_health now = { .now_ms = now_ms };
         struct ip_prefix *subnet_buf;
 
-        for (size_t i = 0; i < n; i++)
-                subnets += links[i].n_subnets;
+        /* Count inherited subnets once per interface: after lost netlink messages, several interfaces can
+         * briefly have the same name. */
+        for (size_t i = 0; i < n; i++) {
+                const struct link_health_entry *was = find_by_name(t, links[i].name);
+
+                subnets += MAX(links[i].n_subnets, was ? was->link.n_subnets : 0);
+        }
         for (size_t i = 0; i < t->n; i++)
                 subnets += t->links[i].link.n_subnets;
         now.links = calloc(1, size + subnets * sizeof(*subnet_buf));

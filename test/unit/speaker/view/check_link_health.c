@@ -161,6 +161,30 @@ START_TEST(allocation_failure_resets_state)
 }
 END_TEST
 
+/* After netlink messages were lost, a deleted interface and its replacement are both listed under the same
+ * name until the next dump completes. Without a carrier, each of them inherits the previous subnets. */
+START_TEST(two_interfaces_may_have_the_same_name)
+{
+        const struct ip_prefix subnet = { { IP_V4, { 192, 0, 2 } }, 24 };
+        const struct ip ip = { IP_V4, { 192, 0, 2, 10 } };
+        const struct link_state_iface before = {
+                .name = "eth0", .index = 2, .arp = LINK_STATE_USABLE, .subnets = &subnet, .n_subnets = 1
+        };
+        const struct link_state_iface after[] = {
+                { .name = "eth0", .index = 2, .arp = LINK_STATE_NO_CARRIER },
+                { .name = "eth0", .index = 3, .arp = LINK_STATE_NO_CARRIER },
+                { .name = "br0", .index = 4, .arp = LINK_STATE_USABLE },
+        };
+        struct link_health health = { .n = 0 };
+
+        ck_assert_int_eq(link_health_set(&health, &before, 1, 0), 0);
+        ck_assert_int_eq(link_health_set(&health, after, ARRAY_LEN(after), 10), 0);
+        ck_assert(link_health_tick(&health, 10 + DEBOUNCE));
+        ck_assert_int_eq(link_health_state(&health, &ip, NULL, 0), LINK_STATE_NO_CARRIER);
+        link_health_fini(&health);
+}
+END_TEST
+
 static const struct {
         enum link_state states[4]; /* The ARP and NDP states of the first interface, then of the second. */
         bool no_sockets;
@@ -189,6 +213,7 @@ int main(void)
 
         tcase_add_loop_test(tc, state_follows_interface_changes, 0, (int)ARRAY_LEN(cases));
         tcase_add_test(tc, removed_interfaces_are_bounded);
+        tcase_add_test(tc, two_interfaces_may_have_the_same_name);
         tcase_add_test(tc, allocation_failure_resets_state);
         tcase_add_loop_test(tc, detects_that_no_socket_can_be_opened, 0, (int)ARRAY_LEN(socket_cases));
         suite_add_tcase(s, tc);
