@@ -47,7 +47,7 @@ struct speaker {
         /* Stays empty, which means that every Node counts as alive. Used when memberlist is disabled. */
         struct members members;
         bool use_memberlist;
-        struct memberlist_conf gossip;
+        struct memberlist_conf memberlist;
         struct buf secret_path;
         uv_fs_poll_t secret_poll;
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
@@ -57,7 +57,7 @@ struct speaker {
         bool leaving, left, has_secret_poll;
         uint64_t leaving_ms;
         uv_loop_t loop;
-        struct signals stop;
+        struct signals signals;
         struct metrics *metrics;
         struct dataplane *dataplane;
         struct kube *kube;
@@ -77,7 +77,7 @@ static void on_kube_closed(void *ctx)
         struct speaker *s = ctx;
 
         s->kube = NULL;
-        signals_close(&s->stop);
+        signals_close(&s->signals);
         uv_close((uv_handle_t *)&s->leave_timer, NULL);
         uv_close((uv_handle_t *)&s->rekey_timer, NULL);
         memtrim_close(&s->trim);
@@ -195,18 +195,18 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
 
 static void publish_keys(struct speaker *s, const char *message)
 {
-        if (dataplane_set_keys(s->dataplane, &s->gossip.keys) < 0)
+        if (dataplane_set_keys(s->dataplane, &s->memberlist.keys) < 0)
                 log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
         else
                 log_info("the memberlist secret has changed", F_STR("now", message),
-                        F_UINT("keys", s->gossip.keys.n));
+                        F_UINT("keys", s->memberlist.keys.n));
 }
 
 static void on_rekey(uv_timer_t *t)
 {
         struct speaker *s = container_of(t, struct speaker, rekey_timer);
 
-        if (s->closing || !s->dataplane || keyring_use(&s->gossip.keys, &s->pending_key) < 0)
+        if (s->closing || !s->dataplane || keyring_use(&s->memberlist.keys, &s->pending_key) < 0)
                 /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
                 return;
         publish_keys(s, "the new key sends, the one before is still accepted");
@@ -230,7 +230,7 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
         if (r == 0 && fresh.n == 0)
                 r = err_set(&e, -EINVAL, "it is empty");
         if (r == 0)
-                r = keyring_stage(&s->gossip.keys, &fresh.keys[0]);
+                r = keyring_stage(&s->memberlist.keys, &fresh.keys[0]);
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
@@ -306,7 +306,7 @@ static int open_dataplane(struct speaker *s, struct err *e)
                 .refresh_ms = s->opt.refresh_s > 0 ? (uint32_t)s->opt.refresh_s * 1000 : UINT32_MAX,
                 .reg = s->metrics,
                 .node = s->opt.node_name,
-                .gossip = s->use_memberlist ? &s->gossip : NULL,
+                .gossip = s->use_memberlist ? &s->memberlist : NULL,
                 .require_subnet = strcmp(s->opt.require_subnet, "off") != 0,
                 .policy = strcmp(s->opt.conflict_policy, "yield") == 0 ? FAILOVER_POLICY_YIELD
                         : strcmp(s->opt.conflict_policy, "warn") == 0  ? FAILOVER_POLICY_WARN
@@ -319,7 +319,7 @@ static int open_dataplane(struct speaker *s, struct err *e)
                 .on_event = on_dataplane_event,
                 .ctx = s };
 
-        s->gossip.reg = s->metrics;
+        s->memberlist.reg = s->metrics;
         return dataplane_new(&s->dataplane, &s->loop, &conf, e);
 }
 
@@ -355,7 +355,7 @@ static int open_control(struct speaker *s)
                 .members = &s->members,
                 .use_memberlist = s->use_memberlist,
                 .ml_labels = s->opt.ml_labels,
-                .memberlist_family = s->gossip.bind.family,
+                .memberlist_family = s->memberlist.bind.family,
                 .on_peers = on_peers,
                 .on_synced = on_synced,
                 .publish = publish_desired,
@@ -374,7 +374,7 @@ static void on_trim(void *ctx)
 
 static int open_all(struct speaker *s, struct err *e)
 {
-        int r = signals_start(&s->stop, &s->loop, on_stop, s);
+        int r = signals_start(&s->signals, &s->loop, on_stop, s);
 
         (void)uv_timer_init(&s->loop, &s->leave_timer); /* Never fails. */
         (void)uv_timer_init(&s->loop, &s->rekey_timer);
@@ -389,7 +389,7 @@ static int open_all(struct speaker *s, struct err *e)
         }
         if (r == 0)
                 r = open_control(s);
-        if (r == 0 && s->gossip.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret_poll) == 0) {
+        if (r == 0 && s->memberlist.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret_poll) == 0) {
                 s->has_secret_poll = true;
                 r = uv_fs_poll_start(
                         &s->secret_poll, on_secret_changed, buf_str(&s->secret_path), SECRET_POLL_MS);
@@ -412,17 +412,18 @@ static int configure_memberlist(struct speaker *s, struct err *e)
                         F_STR("op", "startup"));
                 return 0;
         }
-        s->gossip = (struct memberlist_conf){ .name = s->opt.node_name,
+        s->memberlist = (struct memberlist_conf){ .name = s->opt.node_name,
                 .port = (uint16_t)strtol(s->opt.ml_bind_port, NULL, 10) };
-        r = speaker_options_memberlist_addrs(&s->gossip.bind, &s->gossip.advertise, &s->opt, e);
+        r = speaker_options_memberlist_addrs(&s->memberlist.bind, &s->memberlist.advertise, &s->opt, e);
         if (r == 0)
-                r = config_files_load_tuning(&s->gossip.tuning, s->opt.ml_wan, CONFIG_FILES_TUNING_PATH, e);
+                r = config_files_load_tuning(
+                        &s->memberlist.tuning, s->opt.ml_wan, CONFIG_FILES_TUNING_PATH, e);
         if (r > 0)
                 log_info("loading memberlist config from file", F_STR("op", "startup"),
                         F_STR("path", CONFIG_FILES_TUNING_PATH));
         if (r >= 0)
-                r = config_files_load_key(&s->gossip.keys, s->opt.ml_secret_key_path, e);
-        if (r == 0 && s->gossip.keys.n == 0)
+                r = config_files_load_key(&s->memberlist.keys, s->opt.ml_secret_key_path, e);
+        if (r == 0 && s->memberlist.keys.n == 0)
                 log_warn("no ml-secret-key set, memberlist traffic will not be encrypted",
                         F_STR("op", "startup"));
         buf_addf(&s->secret_path, "%s/secretkey", s->opt.ml_secret_key_path);
@@ -539,7 +540,7 @@ int main(int argc, char **argv)
         log_ignored_settings(&s, &found);
         status = run(&s);
         (void)metrics_free(s.metrics);
-        keyring_wipe(&s.gossip.keys);
+        keyring_wipe(&s.memberlist.keys);
         buf_fini(&s.secret_path);
         tlsopt_fini(&s.tls);
         kube_conf_fini(&s.kube_conf);

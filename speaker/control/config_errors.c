@@ -33,27 +33,27 @@ static int by_name(const void *a, const void *b)
 
 static int collect(void *ctx, const struct object *o)
 {
-        struct invalid_objects *f = ctx;
+        struct invalid_objects *invalid = ctx;
 
-        if (!error_of(f->kind, o))
+        if (!error_of(invalid->kind, o))
                 return 0;
-        f->total++;
-        if (f->n < LISTED_MAX)
-                f->v[f->n++] = o;
+        invalid->total++;
+        if (invalid->n < LISTED_MAX)
+                invalid->v[invalid->n++] = o;
         return 0;
 }
 
 void config_errors_format(struct buf *out, enum config_errors_kind kind, const struct informer *inf)
 {
-        struct invalid_objects f = { .kind = kind };
+        struct invalid_objects invalid = { .kind = kind };
 
-        (void)informer_each(inf, collect, &f); /* collect() never aborts the iteration. */
-        qsort(f.v, f.n, sizeof(f.v[0]), by_name);
-        for (size_t i = 0; i < f.n; i++)
-                buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", kinds[kind], f.v[i]->name,
-                        error_of(kind, f.v[i]));
-        if (f.total > f.n)
-                buf_addf(out, "\nand %zu more of kind %s", f.total - f.n, kinds[kind]);
+        (void)informer_each(inf, collect, &invalid); /* collect() never aborts the iteration. */
+        qsort(invalid.v, invalid.n, sizeof(invalid.v[0]), by_name);
+        for (size_t i = 0; i < invalid.n; i++)
+                buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", kinds[kind], invalid.v[i]->name,
+                        error_of(kind, invalid.v[i]));
+        if (invalid.total > invalid.n)
+                buf_addf(out, "\nand %zu more of kind %s", invalid.total - invalid.n, kinds[kind]);
 }
 
 void config_errors_log_change(

@@ -169,12 +169,13 @@ static void on_view_change(void *ctx, const struct view_change *change)
         }
 }
 
-static void replay_status(void *ctx, const struct view_active_vip *m)
+static void replay_status(void *ctx, const struct view_active_vip *active)
 {
         struct control *c = ctx;
 
-        if (view_is_announced(c->view, m->ns, m->name, &m->ip) &&
-                l2status_announce(c->l2status, m->ns, m->name, m->interfaces, m->n_interfaces) < 0)
+        if (view_is_announced(c->view, active->ns, active->name, &active->ip) &&
+                l2status_announce(
+                        c->l2status, active->ns, active->name, active->interfaces, active->n_interfaces) < 0)
                 c->needs_status_replay = true;
 }
 
@@ -258,9 +259,9 @@ static int apply_to_view(
 
 static int replay_object(void *ctx, const struct object *o)
 {
-        const struct control_informer *f = ctx;
+        const struct control_informer *inf = ctx;
 
-        return apply_to_view(f->c, f->resource, o, o);
+        return apply_to_view(inf->c, inf->resource, o, o);
 }
 
 static void replay_all_objects(struct control *c)
@@ -281,20 +282,20 @@ static void update_api_server_endpoints(struct control *c, const struct endpoint
 
 static void on_object(void *ctx, const struct object *old, const struct object *now)
 {
-        struct control_informer *f = ctx;
-        struct control *c = f->c;
+        struct control_informer *inf = ctx;
+        struct control *c = inf->c;
 
         if (c->closing)
                 return;
         series_add(c->updates, 1);
-        if (f->resource == POOLS || f->resource == L2ADVS) {
+        if (inf->resource == POOLS || inf->resource == L2ADVS) {
                 config_errors_log_change(
-                        f->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
+                        inf->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
                 c->config_dirty = true;
         }
-        if (f->resource == ENDPOINTSLICES && now)
+        if (inf->resource == ENDPOINTSLICES && now)
                 update_api_server_endpoints(c, endpointslice_of(now)->api_servers);
-        if (apply_to_view(c, f->resource, old, now) < 0) {
+        if (apply_to_view(c, inf->resource, old, now) < 0) {
                 c->needs_replay = true;
                 retry_after_oom(c);
         }
@@ -303,11 +304,11 @@ static void on_object(void *ctx, const struct object *old, const struct object *
 
 static void on_decode_error(void *ctx, const char *ns, const char *name, const char *message)
 {
-        const struct control_informer *f = ctx;
+        const struct control_informer *inf = ctx;
 
-        series_add(f->c->update_errors, 1);
+        series_add(inf->c->update_errors, 1);
         log_warn("an object cannot be read and keeps its last state",
-                F_STR("resource", resource_names[f->resource]), F_STR("namespace", ns), F_STR("name", name),
+                F_STR("resource", resource_names[inf->resource]), F_STR("namespace", ns), F_STR("name", name),
                 F_STR("error", message));
 }
 
@@ -409,8 +410,8 @@ static bool is_api_unreachable(const struct control *c)
 
 static void on_informer_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct control_informer *f = ctx;
-        struct control *c = f->c;
+        struct control_informer *inf = ctx;
+        struct control *c = inf->c;
         /* A denied or missing resource concerns this informer alone. Such an error may be reported after a
          * different failure. */
         bool resource_specific = code == ERR_DENIED || code == ERR_MISSING,
@@ -419,9 +420,9 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
 
         if (c->closing)
                 return;
-        c->n_failing = before - f->failing + !ok;
-        f->failing = !ok;
-        f->unreachable = !ok && !resource_specific && code != -EAGAIN;
+        c->n_failing = before - inf->failing + !ok;
+        inf->failing = !ok;
+        inf->unreachable = !ok && !resource_specific && code != -EAGAIN;
         if (before > 0 && c->n_failing == 0) {
                 (void)uv_timer_stop(&c->outage_log_timer);
                 log_info("the API server can be used again", F_STR("server", kube_server(c->kube)));
@@ -430,9 +431,9 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
                 (void)uv_timer_start(&c->outage_log_timer, log_ongoing_outage, LOG_REPEAT_MS, LOG_REPEAT_MS);
         }
         /* Log a general outage once, rather than once for each resource. */
-        if (!ok && (before == 0 || resource_specific || (f->unreachable && !was_unreachable)))
+        if (!ok && (before == 0 || resource_specific || (inf->unreachable && !was_unreachable)))
                 log_warn("the API server cannot be used; trying again", F_STR("server", kube_server(c->kube)),
-                        F_STR("resource", resource_names[f->resource]), F_STR("reason", message),
+                        F_STR("resource", resource_names[inf->resource]), F_STR("reason", message),
                         F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
@@ -665,16 +666,16 @@ static int open_informers(struct control *c)
 
         for (int i = 0; i < N_RESOURCES; i++) {
                 CLEANUP(buf_fini) struct buf path = BUF_INIT;
-                struct control_informer *f = &c->informers[i];
+                struct control_informer *inf = &c->informers[i];
                 int r;
 
-                f->c = c;
-                f->resource = (enum control_resource)i;
+                inf->c = c;
+                inf->resource = (enum control_resource)i;
                 kube_path(&path, kinds[i].group, kinds[i].version, kinds[i].own_ns ? c->ns : NULL,
                         resource_names[i], NULL, NULL);
                 if (!buf_ok(&path))
                         return -ENOMEM;
-                r = informer_new(&f->informer, c->kube,
+                r = informer_new(&inf->informer, c->kube,
                         &(struct informer_conf){ .path = buf_str(&path),
                                 .resource = resource_names[i],
                                 .decode = kinds[i].decode,
@@ -683,7 +684,7 @@ static int open_informers(struct control *c)
                                 .on_state = on_informer_state,
                                 .debounce_denials = true,
                                 .on_bad_object = on_decode_error,
-                                .ctx = f });
+                                .ctx = inf });
                 if (r < 0)
                         return r;
                 c->n_open++;
@@ -729,7 +730,7 @@ static int open_writers(struct control *c, const struct control_conf *conf)
         r = node_reporter_new(&c->node_report,
                 &(struct node_reporter_conf){ .loop = c->loop,
                         .memberlist = c->use_memberlist,
-                        .all_nodes = conf->ignore_exclude,
+                        .ignore_exclude_lb = conf->ignore_exclude,
                         .write = write_report,
                         .unannounced_ips = get_inactive_vips,
                         .reg = conf->reg,
@@ -777,9 +778,9 @@ static void open_metrics(struct control *c, struct metrics *reg)
         failover_events_init(&c->failover_events, c->node, reg);
 }
 
-static void save_vip(void *ctx, const struct view_active_vip *m)
+static void save_vip(void *ctx, const struct view_active_vip *active)
 {
-        state_file_add(ctx, &m->ip, m->interfaces, m->n_interfaces, m->ns, m->name);
+        state_file_add(ctx, &active->ip, active->interfaces, active->n_interfaces, active->ns, active->name);
 }
 
 static void save_active_vips(void *ctx, struct state_file_writer *w)

@@ -6,16 +6,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-void control_members_fini(struct control_members *r)
+void control_members_fini(struct control_members *list)
 {
-        for (size_t i = 0; i < r->n; i++) {
-                free(r->names[i]);
-                free(r->metas[i]);
+        for (size_t i = 0; i < list->n; i++) {
+                free(list->names[i]);
+                free(list->metas[i]);
         }
-        free(r->names);
-        free(r->ips);
-        free(r->metas);
-        *r = (struct control_members){ .known = r->known };
+        free(list->names);
+        free(list->ips);
+        free(list->metas);
+        *list = (struct control_members){ .known = list->known };
 }
 
 static int by_name(const void *a, const void *b)
@@ -26,21 +26,22 @@ static int by_name(const void *a, const void *b)
         return strcmp(x->name, y->name);
 }
 
-static int copy_members(struct control_members *r, const struct dataplane_member **sorted, size_t n)
+static int copy_members(struct control_members *list, const struct dataplane_member **sorted, size_t n)
 {
-        r->names = calloc(n + 1, sizeof(*r->names));
-        r->ips = calloc(n + 1, sizeof(*r->ips));
-        r->metas = calloc(n + 1, sizeof(*r->metas));
-        if (!r->names || !r->ips || !r->metas)
+        list->names = calloc(n + 1, sizeof(*list->names));
+        list->ips = calloc(n + 1, sizeof(*list->ips));
+        list->metas = calloc(n + 1, sizeof(*list->metas));
+        if (!list->names || !list->ips || !list->metas)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
-                r->n++;
-                r->names[i] = strdup(sorted[i]->name);
-                r->metas[i] = node_meta_decode(sorted[i]->meta, sorted[i]->n_meta);
-                if (!r->names[i] || !r->metas[i])
+                list->n++;
+                list->names[i] = strdup(sorted[i]->name);
+                list->metas[i] = node_meta_decode(sorted[i]->meta, sorted[i]->n_meta);
+                if (!list->names[i] || !list->metas[i])
                         return -ENOMEM;
-                r->ips[i] = sorted[i]->ip;
-                r->links_hash = r->links_hash * 31 + node_meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
+                list->ips[i] = sorted[i]->ip;
+                list->links_hash =
+                        list->links_hash * 31 + node_meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
         }
         return 0;
 }
@@ -62,7 +63,7 @@ static void notify_changes(const struct control_members *old, const struct contr
         }
 }
 
-int control_members_set(struct control_members *r, const struct dataplane_member *members, size_t n,
+int control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
         CLEANUP(freep) const struct dataplane_member **sorted = calloc(n + 1, sizeof(*sorted));
@@ -79,9 +80,9 @@ int control_members_set(struct control_members *r, const struct dataplane_member
                 control_members_fini(&next);
                 return -ENOMEM;
         }
-        notify_changes(r, &next, on_change, ctx);
-        control_members_fini(r);
-        *r = next;
+        notify_changes(list, &next, on_change, ctx);
+        control_members_fini(list);
+        *list = next;
         return 0;
 }
 
@@ -90,9 +91,9 @@ static int by_text(const void *a, const void *b)
         return strcmp(a, *(const char *const *)b);
 }
 
-static char **find(const struct control_members *r, const char *node)
+static char **find(const struct control_members *list, const char *node)
 {
-        return r->n > 0 ? bsearch(node, r->names, r->n, sizeof(r->names[0]), by_text) : NULL;
+        return list->n > 0 ? bsearch(node, list->names, list->n, sizeof(list->names[0]), by_text) : NULL;
 }
 
 bool control_members_has(void *members, const char *node)
@@ -103,9 +104,9 @@ bool control_members_has(void *members, const char *node)
 enum node_meta_reach control_members_reachability(
         void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
 {
-        const struct control_members *r = members;
-        char **at = find(r, node);
+        const struct control_members *list = members;
+        char **at = find(list, node);
 
-        return at ? node_meta_reachability_with_dampened(r->metas[at - r->names], ip, interfaces, n)
+        return at ? node_meta_reachability_with_dampened(list->metas[at - list->names], ip, interfaces, n)
                   : NODE_META_REACHABLE;
 }

@@ -16,10 +16,10 @@ struct control_members {
         bool known; /* The memberlist cluster has been joined, or memberlist is disabled. */
 };
 
-void control_members_fini(struct control_members *r);
+void control_members_fini(struct control_members *list);
 /* Replaces the member list. Calls @on_change for each member that joined or left, before the new list takes
  * effect. Returns 0, or -ENOMEM with the list unchanged. */
-int control_members_set(struct control_members *r, const struct dataplane_member *members, size_t n,
+int control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined),
         void *ctx) MUST_CHECK;
 /* True if @node is alive. Has the signature of the callback in struct members. */

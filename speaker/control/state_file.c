@@ -143,13 +143,13 @@ static bool next_token(struct state_file_span *line, struct state_file_span *ret
 /* Counts the interface names and the Services that follow them in @line. At least one Service is required. */
 static int count_tokens(struct state_file_span line, size_t *ret_interfaces, size_t *ret_services)
 {
-        struct state_file_span w;
+        struct state_file_span token;
 
         *ret_interfaces = *ret_services = 0;
-        while (next_token(&line, &w)) {
-                if (*ret_services == 0 && is_interface(w.p, w.len))
+        while (next_token(&line, &token)) {
+                if (*ret_services == 0 && is_interface(token.p, token.len))
                         ++*ret_interfaces;
-                else if (is_service(w.p, w.len))
+                else if (is_service(token.p, token.len))
                         ++*ret_services;
                 else
                         return ERR_MALFORMED;
@@ -160,19 +160,19 @@ static int count_tokens(struct state_file_span line, size_t *ret_interfaces, siz
 static const char **copy_tokens(struct arena *a, struct state_file_span *line, size_t n)
 {
         const char **v = arena_calloc(a, n, sizeof(*v));
-        struct state_file_span w;
+        struct state_file_span token;
 
-        for (size_t i = 0; v && i < n && next_token(line, &w); i++)
-                v[i] = arena_dup_n(a, w.p, w.len);
+        for (size_t i = 0; v && i < n && next_token(line, &token); i++)
+                v[i] = arena_dup_n(a, token.p, token.len);
         return v;
 }
 
 static int read_vip(struct state_file_reader *r, struct state_file_vip *v)
 {
-        struct state_file_span line, w;
+        struct state_file_span line, token;
         int e;
 
-        if (!next_line(r, &line) || !next_token(&line, &w) || ip_parse_n(&v->ip, w.p, w.len) < 0)
+        if (!next_line(r, &line) || !next_token(&line, &token) || ip_parse_n(&v->ip, token.p, token.len) < 0)
                 return ERR_MALFORMED;
         e = count_tokens(line, &v->n_interfaces, &v->n_services);
         if (e < 0)
@@ -191,11 +191,11 @@ static int by_ip(const void *a, const void *b)
 
 static int read_all(struct state_file_reader *r, size_t n_vips)
 {
-        struct state_file_span line, w;
+        struct state_file_span line, token;
         int e;
 
-        if (!next_line(r, &line) || !next_token(&line, &w) || w.len != 4 || memcmp(w.p, "node", 4) != 0 ||
-                !is_token(line.p ? line.p : "", line.p ? line.len : 0))
+        if (!next_line(r, &line) || !next_token(&line, &token) || token.len != 4 ||
+                memcmp(token.p, "node", 4) != 0 || !is_token(line.p ? line.p : "", line.p ? line.len : 0))
                 return ERR_MALFORMED;
         r->s->node = arena_dup_n(r->s->arena, line.p, line.len);
         r->s->vips = arena_calloc(r->s->arena, n_vips, sizeof(*r->s->vips));

@@ -28,7 +28,7 @@ struct warm_start {
         char *path, *tmp_path, *node;
         struct metrics_family *outcome_metric; /* The metric metallb_speaker_saved_addresses. */
         struct series *active_gauge;
-        enum warm_start_phase state;
+        enum warm_start_phase phase;
         /* The parsed state file, kept until the CONVERGED phase; NULL if there is none. */
         struct state_file *saved;
         uint8_t *outcome; /* The probe outcome of each saved VIP, during the ACTIVE phase. */
@@ -47,24 +47,24 @@ struct warm_start {
 
 /* ---- announcing the saved VIPs ---- */
 
-static void update_outcome_metric(struct warm_start *b)
+static void update_outcome_metric(struct warm_start *ws)
 {
         static const char *const names[N_OUTCOMES] = { "asking", "announced", "elsewhere" };
 
         for (int i = 0; i < N_OUTCOMES; i++)
-                series_set(metrics_with(b->outcome_metric, names[i]), (double)b->n_outcomes[i]);
+                series_set(metrics_with(ws->outcome_metric, names[i]), (double)ws->n_outcomes[i]);
 }
 
 static void set_announced_gauge(
-        const struct warm_start *b, const struct state_file_vip *v, const char *service, bool on)
+        const struct warm_start *ws, const struct state_file_vip *v, const char *service, bool on)
 {
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&v->ip, ip);
         if (on)
-                series_set(metrics_with(b->conf.announced, ip, b->node, PROTOCOL, service), 1);
+                series_set(metrics_with(ws->conf.announced, ip, ws->node, PROTOCOL, service), 1);
         else
-                metrics_drop(b->conf.announced, ip, b->node, PROTOCOL, service);
+                metrics_drop(ws->conf.announced, ip, ws->node, PROTOCOL, service);
 }
 
 static int build_desired(const struct state_file *s, struct desired **ret)
@@ -83,34 +83,34 @@ static int build_desired(const struct state_file *s, struct desired **ret)
         return 0;
 }
 
-static void forget_saved(struct warm_start *b)
+static void forget_saved(struct warm_start *ws)
 {
-        b->saved = state_file_free(b->saved);
-        link_health_fini(&b->link_health);
-        free(b->outcome);
-        b->outcome = NULL;
+        ws->saved = state_file_free(ws->saved);
+        link_health_fini(&ws->link_health);
+        free(ws->outcome);
+        ws->outcome = NULL;
 }
 
-static void activate_saved_vips(struct warm_start *b)
+static void activate_saved_vips(struct warm_start *ws)
 {
         struct desired *d = NULL;
 
-        b->outcome = calloc(b->saved->n, sizeof(*b->outcome)); /* Zero means PROBING. */
-        if (!b->outcome || build_desired(b->saved, &d) < 0) {
+        ws->outcome = calloc(ws->saved->n, sizeof(*ws->outcome)); /* Zero means PROBING. */
+        if (!ws->outcome || build_desired(ws->saved, &d) < 0) {
                 log_error("out of memory: nothing is announced before the API server can be used");
-                forget_saved(b);
+                forget_saved(ws);
                 return;
         }
-        b->state = ACTIVE;
-        b->n_outcomes[PROBING] = b->saved->n;
-        series_set(b->active_gauge, 1);
-        update_outcome_metric(b);
+        ws->phase = ACTIVE;
+        ws->n_outcomes[PROBING] = ws->saved->n;
+        series_set(ws->active_gauge, 1);
+        update_outcome_metric(ws);
         log_warn(
                 "no complete picture from the API server yet: going on with what this node announced before, where "
                 "nobody else answers",
-                F_STR("event", "savedAnnouncements"), F_STR("file", b->path),
-                F_UINT("addresses", b->saved->n));
-        b->conf.publish(b->conf.ctx, d);
+                F_STR("event", "savedAnnouncements"), F_STR("file", ws->path),
+                F_UINT("addresses", ws->saved->n));
+        ws->conf.publish(ws->conf.ctx, d);
 }
 
 static int by_ip(const void *ip, const void *vip)
@@ -118,64 +118,64 @@ static int by_ip(const void *ip, const void *vip)
         return ip_cmp(ip, &((const struct state_file_vip *)vip)->ip);
 }
 
-static void log_probe_result(
-        const struct warm_start *b, const struct state_file_vip *v, const struct dataplane_probe_result *a)
+static void log_probe_result(const struct warm_start *ws, const struct state_file_vip *v,
+        const struct dataplane_probe_result *result)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
         (void)ip_format(&v->ip, ip);
-        (void)mac_format(a->mac, mac);
-        if (a->answered)
+        (void)mac_format(result->mac, mac);
+        if (result->answered)
                 log_info("another host answers for an address that was announced from here before: silent",
                         F_STR("event", "savedElsewhere"), F_STR("ip", ip), F_STR("mac", mac),
-                        F_STR("service", v->services[0]), F_STR("node", b->node));
+                        F_STR("service", v->services[0]), F_STR("node", ws->node));
         else
                 log_info("announcing as before, without the API server", F_STR("event", "serviceAnnounced"),
                         F_STR("ip", ip), F_STR("service", v->services[0]), F_STR("protocol", PROTOCOL),
-                        F_STR("node", b->node), F_BOOL("saved", true));
+                        F_STR("node", ws->node), F_BOOL("saved", true));
 }
 
-static void update_announced_gauges(const struct warm_start *b, const struct state_file_vip *v)
+static void update_announced_gauges(const struct warm_start *ws, const struct state_file_vip *v)
 {
-        bool on = b->outcome[v - b->saved->vips] == ANNOUNCED &&
-                link_health_state(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >=
+        bool on = ws->outcome[v - ws->saved->vips] == ANNOUNCED &&
+                link_health_state(&ws->link_health, &v->ip, v->interfaces, v->n_interfaces) >=
                         LINK_STATE_UNKNOWN;
 
         for (size_t k = 0; k < v->n_services; k++)
-                set_announced_gauge(b, v, v->services[k], on);
+                set_announced_gauge(ws, v, v->services[k], on);
 }
 
-void warm_start_on_links(struct warm_start *b, const struct link_state_iface *links, size_t n)
+void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *links, size_t n)
 {
-        uint64_t now = uv_now(b->conf.loop);
+        uint64_t now = uv_now(ws->conf.loop);
 
-        if (!b->saved || b->closing || link_health_set(&b->link_health, links, n, now) < 0)
+        if (!ws->saved || ws->closing || link_health_set(&ws->link_health, links, n, now) < 0)
                 return;
         /* Skip the debounce period: a brief flap may show in the gauge. */
-        (void)link_health_tick(&b->link_health, now + LINK_HEALTH_DEBOUNCE_MS);
-        for (size_t i = 0; b->state == ACTIVE && i < b->saved->n; i++)
-                if (b->outcome[i] == ANNOUNCED)
-                        update_announced_gauges(b, &b->saved->vips[i]);
+        (void)link_health_tick(&ws->link_health, now + LINK_HEALTH_DEBOUNCE_MS);
+        for (size_t i = 0; ws->phase == ACTIVE && i < ws->saved->n; i++)
+                if (ws->outcome[i] == ANNOUNCED)
+                        update_announced_gauges(ws, &ws->saved->vips[i]);
 }
 
-void warm_start_on_probe_results(struct warm_start *b, const struct dataplane_probe_result *v, size_t n)
+void warm_start_on_probe_results(struct warm_start *ws, const struct dataplane_probe_result *v, size_t n)
 {
-        if (b->state != ACTIVE || b->closing)
+        if (ws->phase != ACTIVE || ws->closing)
                 return;
         for (size_t i = 0; i < n; i++) {
                 const struct state_file_vip *vip =
-                        bsearch(&v[i].ip, b->saved->vips, b->saved->n, sizeof(*vip), by_ip);
-                uint8_t *outcome = vip ? &b->outcome[vip - b->saved->vips] : NULL;
+                        bsearch(&v[i].ip, ws->saved->vips, ws->saved->n, sizeof(*vip), by_ip);
+                uint8_t *outcome = vip ? &ws->outcome[vip - ws->saved->vips] : NULL;
 
                 if (!outcome)
                         continue;
-                b->n_outcomes[*outcome]--;
+                ws->n_outcomes[*outcome]--;
                 *outcome = v[i].answered ? ELSEWHERE : ANNOUNCED;
-                b->n_outcomes[*outcome]++;
-                log_probe_result(b, vip, &v[i]);
-                update_announced_gauges(b, vip);
+                ws->n_outcomes[*outcome]++;
+                log_probe_result(ws, vip, &v[i]);
+                update_announced_gauges(ws, vip);
         }
-        update_outcome_metric(b);
+        update_outcome_metric(ws);
 }
 
 /* True if the view announces @ip for @service, which is given as "<namespace>/<name>". */
@@ -189,27 +189,27 @@ static bool still_announced(struct view *view, const struct ip *ip, const char *
         return view_is_announced(view, ns, slash + 1, ip);
 }
 
-static void deactivate_saved_vips(struct warm_start *b, struct view *view)
+static void deactivate_saved_vips(struct warm_start *ws, struct view *view)
 {
         size_t kept = 0, withdrawn = 0;
 
-        for (size_t i = 0; i < b->saved->n; i++) {
-                const struct state_file_vip *v = &b->saved->vips[i];
+        for (size_t i = 0; i < ws->saved->n; i++) {
+                const struct state_file_vip *v = &ws->saved->vips[i];
                 bool stays = false;
 
-                for (size_t k = 0; k < v->n_services && b->outcome[i] == ANNOUNCED; k++) {
+                for (size_t k = 0; k < v->n_services && ws->outcome[i] == ANNOUNCED; k++) {
                         bool announced = still_announced(view, &v->ip, v->services[k]);
 
                         stays |= announced;
                         if (!announced)
-                                set_announced_gauge(b, v, v->services[k], false);
+                                set_announced_gauge(ws, v, v->services[k], false);
                 }
                 kept += stays;
-                withdrawn += b->outcome[i] == ANNOUNCED && !stays;
+                withdrawn += ws->outcome[i] == ANNOUNCED && !stays;
         }
-        memset(b->n_outcomes, 0, sizeof(b->n_outcomes));
-        series_set(b->active_gauge, 0);
-        update_outcome_metric(b);
+        memset(ws->n_outcomes, 0, sizeof(ws->n_outcomes));
+        series_set(ws->active_gauge, 0);
+        update_outcome_metric(ws);
         log_info("the picture from the API server is complete: it decides again", F_UINT("kept", kept),
                 F_UINT("withdrawn", withdrawn));
 }
@@ -233,115 +233,115 @@ static int write_all(int fd, const char *p, size_t len)
  * power failure the file is either complete or fails its checksum. */
 static void write_work(uv_work_t *w)
 {
-        struct warm_start *b = container_of(w, struct warm_start, work);
+        struct warm_start *ws = container_of(w, struct warm_start, work);
         int fd;
 
-        if (!buf_ok(&b->writer.out)) {
-                b->write_result = ERR_TOO_BIG;
+        if (!buf_ok(&ws->writer.out)) {
+                ws->write_result = ERR_TOO_BIG;
         } else {
-                fd = open(b->tmp_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-                b->write_result = fd < 0 ? -errno : write_all(fd, b->writer.out.p, b->writer.out.len);
-                if (fd >= 0 && close(fd) < 0 && b->write_result == 0)
-                        b->write_result = -errno;
-                if (b->write_result == 0 && rename(b->tmp_path, b->path) < 0)
-                        b->write_result = -errno;
+                fd = open(ws->tmp_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+                ws->write_result = fd < 0 ? -errno : write_all(fd, ws->writer.out.p, ws->writer.out.len);
+                if (fd >= 0 && close(fd) < 0 && ws->write_result == 0)
+                        ws->write_result = -errno;
+                if (ws->write_result == 0 && rename(ws->tmp_path, ws->path) < 0)
+                        ws->write_result = -errno;
         }
-        if (b->write_result == 0)
+        if (ws->write_result == 0)
                 return;
-        (void)unlink(b->tmp_path); /* The file may not exist. */
-        (void)unlink(b->path);
+        (void)unlink(ws->tmp_path); /* The file may not exist. */
+        (void)unlink(ws->path);
 }
 
 static void on_timer(uv_timer_t *t);
-static void release_ref(struct warm_start *b);
+static void release_ref(struct warm_start *ws);
 
-static void arm_timer(struct warm_start *b, uint64_t ms)
+static void arm_timer(struct warm_start *ws, uint64_t ms)
 {
-        if (!uv_is_active((uv_handle_t *)&b->timer))
-                timer_at(&b->timer, on_timer, MAX(uv_now(b->conf.loop), b->next_write_ms) + ms);
+        if (!uv_is_active((uv_handle_t *)&ws->timer))
+                timer_at(&ws->timer, on_timer, MAX(uv_now(ws->conf.loop), ws->next_write_ms) + ms);
 }
 
 static void after_write(uv_work_t *w, int status)
 {
-        struct warm_start *b = container_of(w, struct warm_start, work);
+        struct warm_start *ws = container_of(w, struct warm_start, work);
 
         (void)status; /* The work is never cancelled. */
-        b->busy = false;
-        b->next_write_ms = uv_now(b->conf.loop) + b->writer.out.len / BYTES_PER_DELAY_MS;
+        ws->busy = false;
+        ws->next_write_ms = uv_now(ws->conf.loop) + ws->writer.out.len / BYTES_PER_DELAY_MS;
         /* Free the buffer, which may be large, rather than keep it for the next write. */
-        buf_fini(&b->writer.out);
-        if (b->closing) {
-                release_ref(b);
+        buf_fini(&ws->writer.out);
+        if (ws->closing) {
+                release_ref(ws);
                 return;
         }
-        b->n_open--;
-        if (b->write_result < 0 && !b->failed)
+        ws->n_open--;
+        if (ws->write_result < 0 && !ws->failed)
                 log_warn(
                         "what this node announces cannot be kept; a start without the API server would announce "
                         "nothing",
-                        F_STR("file", b->path), F_ERR(b->write_result));
-        b->failed = b->write_result < 0;
-        b->changed |= b->failed;
-        if (b->changed)
-                arm_timer(b, b->failed ? WRITE_RETRY_MS : b->conf.save_ms);
+                        F_STR("file", ws->path), F_ERR(ws->write_result));
+        ws->failed = ws->write_result < 0;
+        ws->changed |= ws->failed;
+        if (ws->changed)
+                arm_timer(ws, ws->failed ? WRITE_RETRY_MS : ws->conf.save_ms);
 }
 
-static void save(struct warm_start *b)
+static void save(struct warm_start *ws)
 {
-        b->changed = false;
-        state_file_begin(&b->writer, b->node);
-        b->conf.write(b->conf.ctx, &b->writer);
-        state_file_end(&b->writer);
-        b->busy = true;
-        b->n_open++;
+        ws->changed = false;
+        state_file_begin(&ws->writer, ws->node);
+        ws->conf.write(ws->conf.ctx, &ws->writer);
+        state_file_end(&ws->writer);
+        ws->busy = true;
+        ws->n_open++;
         /* Fails only if the work callback is NULL. */
-        (void)uv_queue_work(b->conf.loop, &b->work, write_work, after_write);
+        (void)uv_queue_work(ws->conf.loop, &ws->work, write_work, after_write);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct warm_start *b = container_of(t, struct warm_start, timer);
+        struct warm_start *ws = container_of(t, struct warm_start, timer);
 
-        if (b->closing)
+        if (ws->closing)
                 return;
-        if (b->state == WAITING && b->saved)
-                activate_saved_vips(b);
-        else if (b->state == CONVERGED && b->changed && !b->busy)
-                save(b);
+        if (ws->phase == WAITING && ws->saved)
+                activate_saved_vips(ws);
+        else if (ws->phase == CONVERGED && ws->changed && !ws->busy)
+                save(ws);
 }
 
-void warm_start_mark_dirty(struct warm_start *b)
+void warm_start_mark_dirty(struct warm_start *ws)
 {
-        if (b->path[0] == '\0' || b->closing)
+        if (ws->path[0] == '\0' || ws->closing)
                 return;
-        b->changed = true;
-        if (b->state == CONVERGED && !b->busy)
-                arm_timer(b, b->conf.save_ms);
+        ws->changed = true;
+        if (ws->phase == CONVERGED && !ws->busy)
+                arm_timer(ws, ws->conf.save_ms);
 }
 
 /* ---- lifecycle ---- */
 
-bool warm_start_is_active(const struct warm_start *b)
+bool warm_start_is_active(const struct warm_start *ws)
 {
-        return b->state == ACTIVE;
+        return ws->phase == ACTIVE;
 }
 
-void warm_start_on_synced(struct warm_start *b)
+void warm_start_on_synced(struct warm_start *ws)
 {
-        if (b->state == WAITING && !b->closing)
-                (void)uv_timer_stop(&b->timer);
+        if (ws->phase == WAITING && !ws->closing)
+                (void)uv_timer_stop(&ws->timer);
 }
 
-void warm_start_on_converged(struct warm_start *b, struct view *view)
+void warm_start_on_converged(struct warm_start *ws, struct view *view)
 {
-        if (b->closing || b->state == CONVERGED)
+        if (ws->closing || ws->phase == CONVERGED)
                 return;
-        if (b->state == ACTIVE)
-                deactivate_saved_vips(b, view);
-        b->state = CONVERGED;
-        forget_saved(b);
-        (void)uv_timer_stop(&b->timer);
-        warm_start_mark_dirty(b); /* The existing file may be out of date. */
+        if (ws->phase == ACTIVE)
+                deactivate_saved_vips(ws, view);
+        ws->phase = CONVERGED;
+        forget_saved(ws);
+        (void)uv_timer_stop(&ws->timer);
+        warm_start_mark_dirty(ws); /* The existing file may be out of date. */
 }
 
 /* Reads the whole file. If the file does not exist, returns 0 and leaves *ret unchanged. */
@@ -377,13 +377,13 @@ static int read_file(char **ret, size_t *ret_len, const char *path)
         return 0;
 }
 
-static void read_saved(struct warm_start *b)
+static void read_saved(struct warm_start *ws)
 {
         CLEANUP(freep) char *text = NULL;
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct err e = { "" };
         size_t len = 0;
-        int r = read_file(&text, &len, b->path);
+        int r = read_file(&text, &len, ws->path);
 
         if (r == 0 && !text)
                 return;
@@ -391,71 +391,71 @@ static void read_saved(struct warm_start *b)
                 (void)err_set(&e, r, "%s", err_name(r));
         else
                 r = state_file_parse(&s, text, len, &e);
-        if (r == 0 && strcmp(s->node, b->node) != 0)
+        if (r == 0 && strcmp(s->node, ws->node) != 0)
                 r = err_set(&e, ERR_REJECTED, "it is from another node");
         if (r < 0)
-                log_warn("the file of what this node announced before is not used", F_STR("file", b->path),
+                log_warn("the file of what this node announced before is not used", F_STR("file", ws->path),
                         F_STR("error", e.text));
         else if (s->n > 0)
-                b->saved = TAKE(s);
+                ws->saved = TAKE(s);
 }
 
-static void warm_start_free(struct warm_start *b)
+static void warm_start_free(struct warm_start *ws)
 {
-        buf_fini(&b->writer.out);
-        forget_saved(b);
-        free(b->path);
-        free(b->tmp_path);
-        free(b->node);
-        free(b);
+        buf_fini(&ws->writer.out);
+        forget_saved(ws);
+        free(ws->path);
+        free(ws->tmp_path);
+        free(ws->node);
+        free(ws);
 }
 
 int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
 {
         static const char *const state[] = { "state", NULL };
-        struct warm_start *b = calloc(1, sizeof(*b));
+        struct warm_start *ws = calloc(1, sizeof(*ws));
         size_t size = strlen(conf->path) + sizeof(".new");
 
-        if (!b)
+        if (!ws)
                 return -ENOMEM;
-        b->conf = *conf;
-        b->conf.wait_ms = conf->wait_ms ? conf->wait_ms : WARM_START_WAIT_MS;
-        b->conf.save_ms = conf->save_ms ? conf->save_ms : WARM_START_SAVE_MS;
-        b->path = strdup(conf->path);
-        b->tmp_path = malloc(size);
-        b->node = strdup(conf->node);
-        if (!b->path || !b->tmp_path || !b->node) {
-                warm_start_free(b);
+        ws->conf = *conf;
+        ws->conf.wait_ms = conf->wait_ms ? conf->wait_ms : WARM_START_WAIT_MS;
+        ws->conf.save_ms = conf->save_ms ? conf->save_ms : WARM_START_SAVE_MS;
+        ws->path = strdup(conf->path);
+        ws->tmp_path = malloc(size);
+        ws->node = strdup(conf->node);
+        if (!ws->path || !ws->tmp_path || !ws->node) {
+                warm_start_free(ws);
                 return -ENOMEM;
         }
-        (void)snprintf(b->tmp_path, size, "%s.new", conf->path);
-        b->active_gauge = metrics_series(
+        (void)snprintf(ws->tmp_path, size, "%s.new", conf->path);
+        ws->active_gauge = metrics_series(
                 metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_announcements_bool",
                         "1 while the node announces what it did before its start, for want of the API server.",
                         NULL, NULL, 0),
                 NULL);
-        b->outcome_metric = metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_addresses",
+        ws->outcome_metric = metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_addresses",
                 "Addresses announced before the start, while the API server is missing: by what became of them.",
                 state, NULL, 0);
-        (void)uv_timer_init(conf->loop, &b->timer); /* Never fails. */
-        b->timer.data = b;
-        b->n_open = 1;
-        if (b->path[0] != '\0')
-                read_saved(b);
-        if (b->saved)
-                arm_timer(b, b->conf.wait_ms);
-        *ret = b;
+        (void)uv_timer_init(conf->loop, &ws->timer); /* Never fails. */
+        ws->timer.data = ws;
+        ws->n_open = 1;
+        if (ws->path[0] != '\0')
+                read_saved(ws);
+        if (ws->saved)
+                arm_timer(ws, ws->conf.wait_ms);
+        *ret = ws;
         return 0;
 }
 
-static void release_ref(struct warm_start *b)
+static void release_ref(struct warm_start *ws)
 {
-        void (*closed)(void *ctx) = b->closed;
-        void *ctx = b->closed_ctx;
+        void (*closed)(void *ctx) = ws->closed;
+        void *ctx = ws->closed_ctx;
 
-        if (--b->n_open > 0)
+        if (--ws->n_open > 0)
                 return;
-        warm_start_free(b);
+        warm_start_free(ws);
         closed(ctx);
 }
 
@@ -464,12 +464,12 @@ static void on_timer_closed(uv_handle_t *h)
         release_ref(h->data);
 }
 
-void warm_start_close(struct warm_start *b, void (*closed)(void *ctx), void *ctx)
+void warm_start_close(struct warm_start *ws, void (*closed)(void *ctx), void *ctx)
 {
-        if (b->closing)
+        if (ws->closing)
                 return;
-        b->closing = true;
-        b->closed = closed;
-        b->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&b->timer, on_timer_closed);
+        ws->closing = true;
+        ws->closed = closed;
+        ws->closed_ctx = ctx;
+        uv_close((uv_handle_t *)&ws->timer, on_timer_closed);
 }

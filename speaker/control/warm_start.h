@@ -41,17 +41,17 @@ struct warm_start_conf { /* Copied by warm_start_new(), including the strings. *
 int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf) MUST_CHECK;
 /* True while the saved VIPs are in effect. During that time the caller must not publish another set until all
  * elections have run. */
-bool warm_start_is_active(const struct warm_start *b);
+bool warm_start_is_active(const struct warm_start *ws);
 /* Handles a DATAPLANE_PROBE_RESULTS event. */
-void warm_start_on_probe_results(struct warm_start *b, const struct dataplane_probe_result *v, size_t n);
+void warm_start_on_probe_results(struct warm_start *ws, const struct dataplane_probe_result *v, size_t n);
 /* Handles a DATAPLANE_LINKS event. */
-void warm_start_on_links(struct warm_start *b, const struct link_state_iface *links, size_t n);
+void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *links, size_t n);
 /* Called when the view of the cluster is complete and elections are about to run. If the saved VIPs are not
  * in effect yet, they will never be used. */
-void warm_start_on_synced(struct warm_start *b);
+void warm_start_on_synced(struct warm_start *ws);
 /* Called when all elections have run and the caller is about to publish its own set. From this call on, the
  * state file is written. */
-void warm_start_on_converged(struct warm_start *b, struct view *view);
+void warm_start_on_converged(struct warm_start *ws, struct view *view);
 /* Schedules a write, because this node's VIPs or their Services have changed. */
-void warm_start_mark_dirty(struct warm_start *b);
-void warm_start_close(struct warm_start *b, void (*closed)(void *ctx), void *ctx);
+void warm_start_mark_dirty(struct warm_start *ws);
+void warm_start_close(struct warm_start *ws, void (*closed)(void *ctx), void *ctx);

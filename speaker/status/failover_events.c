@@ -9,7 +9,7 @@
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
 
-void failover_events_init(struct failover_events *r, const char *node, struct metrics *reg)
+void failover_events_init(struct failover_events *fe, const char *node, struct metrics *reg)
 {
         static const char *const cause[] = { "cause", NULL }, *const none[] = { NULL };
         static const double takeover_buckets[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 1, 2, 5, 10, 30 };
@@ -17,128 +17,129 @@ void failover_events_init(struct failover_events *r, const char *node, struct me
                 30 };
         struct metrics_family *f;
 
-        *r = (struct failover_events){ .node = node };
-        r->taken = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_taken_total",
+        *fe = (struct failover_events){ .node = node };
+        fe->acquired = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_taken_total",
                 "Addresses that this node began to answer for, by cause.", cause, NULL, 0);
-        r->lost = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_lost_total",
+        fe->lost = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_lost_total",
                 "Addresses that this node ceased to answer for, by cause.", cause, NULL, 0);
-        r->blocked = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_held_total",
+        fe->blocked = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_held_total",
                 "Times that this node would have taken an address over, but somebody on the LAN answered for it.",
                 cause, NULL, 0);
         for (int c = 0; c < FAILOVER_N_CAUSES; c++) {
                 /* Create every series with the value 0. Otherwise Prometheus would not see the first
                          * increment as an increase. */
-                (void)metrics_with(r->taken, failover_cause_name((enum failover_cause)c));
-                (void)metrics_with(r->lost, failover_cause_name((enum failover_cause)c));
-                (void)metrics_with(r->blocked, failover_cause_name((enum failover_cause)c));
+                (void)metrics_with(fe->acquired, failover_cause_name((enum failover_cause)c));
+                (void)metrics_with(fe->lost, failover_cause_name((enum failover_cause)c));
+                (void)metrics_with(fe->blocked, failover_cause_name((enum failover_cause)c));
         }
         f = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_strangers_total",
                 "Times that a MAC address of no speaker was found at an address of ours.", none, NULL, 0);
-        r->conflicts = metrics_series(f, (const char *const[]){ NULL });
+        fe->conflicts = metrics_series(f, (const char *const[]){ NULL });
         f = metrics_family(reg, METRIC_GAUGE, "metallb_layer2_selftest_wrong",
                 "Addresses of other nodes for which the LAN does not answer as it should, as seen from here.",
                 none, NULL, 0);
-        r->selftest_failures = metrics_series(f, (const char *const[]){ NULL });
+        fe->selftest_failures = metrics_series(f, (const char *const[]){ NULL });
         f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_takeover_detection_seconds",
                 "From the first sign of a dead owner to answering for its address.", none, takeover_buckets,
                 ARRAY_LEN(takeover_buckets));
-        r->detection = metrics_series(f, (const char *const[]){ NULL });
+        fe->detection = metrics_series(f, (const char *const[]){ NULL });
         f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_takeover_asking_seconds",
                 "Part of it from the first question to the LAN.", none, takeover_buckets,
                 ARRAY_LEN(takeover_buckets));
-        r->takeover = metrics_series(f, (const char *const[]){ NULL });
+        fe->probing = metrics_series(f, (const char *const[]){ NULL });
         f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_handover_seconds",
                 "From giving an address away to hearing its next owner; until then this node answers.", none,
                 handover_buckets, ARRAY_LEN(handover_buckets));
-        r->handover = metrics_series(f, (const char *const[]){ NULL });
+        fe->handover = metrics_series(f, (const char *const[]){ NULL });
 }
 
 struct failover_warning {
-        struct failover_events *r;
+        struct failover_events *fe;
         const char *reason, *message;
 };
 
-static void record_service_event(void *ctx, const struct view_service_ref *h)
+static void record_service_event(void *ctx, const struct view_service_ref *service)
 {
         const struct failover_warning *warning = ctx;
 
-        events_record(warning->r->events, &(struct event_object){ "v1", "Service", h->ns, h->name, h->uid },
+        events_record(warning->fe->events,
+                &(struct event_object){ "v1", "Service", service->ns, service->name, service->uid },
                 EVENT_WARNING, warning->reason, "%s", warning->message);
 }
 
-static void report_other_responder(struct failover_events *r, struct view *view,
+static void report_other_responder(struct failover_events *fe, struct view *view,
         const struct failover_event *ev, const char *reason, const char *message)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
-        struct failover_warning warning = { r, reason, message };
+        struct failover_warning warning = { fe, reason, message };
 
         (void)mac_format(ev->mac, mac);
         log_warn("an address is answered for by somebody else", F_STR("reason", message),
                 F_STR("event", reason), F_STR("ip", ip_format(&ev->ip, ip)), F_STR("mac", mac),
                 F_STR("interface", ev->link), F_STR("announcer", ev->node ? ev->node : ""),
                 F_STR("state", failover_state_name(ev->state)));
-        if (r->events)
+        if (fe->events)
                 view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
-static void report_blocked(struct failover_events *r, struct view *view, const struct failover_event *ev)
+static void report_blocked(struct failover_events *fe, struct view *view, const struct failover_event *ev)
 {
         char message[256], ip[IP_TEXT_MAX];
 
-        series_add(metrics_with(r->blocked, failover_cause_name(ev->cause)), 1);
+        series_add(metrics_with(fe->blocked, failover_cause_name(ev->cause)), 1);
         (void)snprintf(message, sizeof(message),
-                "node \"%s\" does not take over %s from node \"%s\": %s on the LAN", r->node,
+                "node \"%s\" does not take over %s from node \"%s\": %s on the LAN", fe->node,
                 ip_format(&ev->ip, ip), ev->node ? ev->node : "unknown",
                 ev->cause == FAILOVER_CAUSE_OWNER_DIED ? "gossip does not reach it, but it answers"
                                                        : "it answers, too");
-        report_other_responder(r, view, ev, "announceHeld", message);
+        report_other_responder(fe, view, ev, "announceHeld", message);
 }
 
 static void report_handover_stalled(
-        struct failover_events *r, struct view *view, const struct failover_event *ev)
+        struct failover_events *fe, struct view *view, const struct failover_event *ev)
 {
         char message[256], ip[IP_TEXT_MAX];
-        struct failover_warning warning = { r, "announceKept", message };
+        struct failover_warning warning = { fe, "announceKept", message };
 
         (void)snprintf(message, sizeof(message),
-                "node \"%s\" still answers for %s: node \"%s\" is to, and has not begun", r->node,
+                "node \"%s\" still answers for %s: node \"%s\" is to, and has not begun", fe->node,
                 ip_format(&ev->ip, ip), ev->node ? ev->node : "unknown");
         log_warn("an address is not taken over by the node whose it is", F_STR("reason", message),
                 F_STR("event", warning.reason), F_STR("ip", ip),
                 F_STR("announcer", ev->node ? ev->node : ""));
-        if (r->events)
+        if (fe->events)
                 view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
-static void report_conflict(struct failover_events *r, struct view *view, const struct failover_event *ev)
+static void report_conflict(struct failover_events *fe, struct view *view, const struct failover_event *ev)
 {
         char message[256], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
-        series_add(r->conflicts, 1);
+        series_add(fe->conflicts, 1);
         (void)snprintf(message, sizeof(message), "%s, which is no speaker's, answers for %s on the LAN: %s",
                 mac_format(ev->mac, mac), ip_format(&ev->ip, ip),
                 failover_state_answers(ev->state) ? "announced all the same" : "not announced");
-        report_other_responder(r, view, ev, "addressConflict", message);
+        report_other_responder(fe, view, ev, "addressConflict", message);
 }
 
-void failover_events_report(struct failover_events *r, struct view *view, const struct failover_event *ev)
+void failover_events_report(struct failover_events *fe, struct view *view, const struct failover_event *ev)
 {
         switch (ev->type) {
         case FAILOVER_EVENT_ACQUIRED:
-                series_add(metrics_with(r->taken, failover_cause_name(ev->cause)), 1);
+                series_add(metrics_with(fe->acquired, failover_cause_name(ev->cause)), 1);
                 if (ev->cause != FAILOVER_CAUSE_OWNER_DIED)
                         break;
-                series_observe(r->detection, (double)ev->detected_ms / 1000);
-                series_observe(r->takeover, (double)ev->probed_ms / 1000);
+                series_observe(fe->detection, (double)ev->detected_ms / 1000);
+                series_observe(fe->probing, (double)ev->probed_ms / 1000);
                 break;
         case FAILOVER_EVENT_LOST:
-                series_add(metrics_with(r->lost, failover_cause_name(ev->cause)), 1);
+                series_add(metrics_with(fe->lost, failover_cause_name(ev->cause)), 1);
                 if (ev->handover_ms != UINT32_MAX)
-                        series_observe(r->handover, (double)ev->handover_ms / 1000);
+                        series_observe(fe->handover, (double)ev->handover_ms / 1000);
                 break;
-        case FAILOVER_EVENT_BLOCKED: report_blocked(r, view, ev); break;
-        case FAILOVER_EVENT_HANDOVER_DELAYED: report_handover_stalled(r, view, ev); break;
-        case FAILOVER_EVENT_CONFLICT: report_conflict(r, view, ev); break;
+        case FAILOVER_EVENT_BLOCKED: report_blocked(fe, view, ev); break;
+        case FAILOVER_EVENT_HANDOVER_DELAYED: report_handover_stalled(fe, view, ev); break;
+        case FAILOVER_EVENT_CONFLICT: report_conflict(fe, view, ev); break;
         case FAILOVER_EVENT_REASSIGNED:
                 break; /* The blocked takeover was reported earlier; its end needs no report. */
         }
@@ -146,11 +147,11 @@ void failover_events_report(struct failover_events *r, struct view *view, const 
 
 /* ---- self-test results ---- */
 
-void failover_events_fini(struct failover_events *r)
+void failover_events_fini(struct failover_events *fe)
 {
-        free(r->failed_ips);
-        r->failed_ips = NULL;
-        r->n_failed = 0;
+        free(fe->failed_ips);
+        fe->failed_ips = NULL;
+        fe->n_failed = 0;
 }
 
 static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)
@@ -162,28 +163,28 @@ static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)
 }
 
 static void report_selftest_failure(
-        struct failover_events *r, struct view *view, const struct selftest_failure *w)
+        struct failover_events *fe, struct view *view, const struct selftest_failure *failure)
 {
         char message[448], observed[64] = "nobody answered", ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
-        struct failover_warning warning = { r, "selfTestFailed", message };
+        struct failover_warning warning = { fe, "selfTestFailed", message };
 
-        (void)mac_format(w->mac, mac);
-        if (w->result != SELFTEST_NO_REPLY)
-                (void)snprintf(observed, sizeof(observed), "%s answered on %s, %s", mac, w->link,
-                        w->result == SELFTEST_EXTRA_HOST ? "too" : "and the node did not");
+        (void)mac_format(failure->mac, mac);
+        if (failure->result != SELFTEST_NO_REPLY)
+                (void)snprintf(observed, sizeof(observed), "%s answered on %s, %s", mac, failure->link,
+                        failure->result == SELFTEST_EXTRA_HOST ? "too" : "and the node did not");
         (void)snprintf(message, sizeof(message), "asked on the LAN for %s, which node \"%s\" announces: %s",
-                ip_format(&w->ip, ip), w->node, observed);
+                ip_format(&failure->ip, ip), failure->node, observed);
         log_warn("the LAN does not answer for an address as it should", F_STR("reason", message),
                 F_STR("event", warning.reason), F_STR("ip", ip),
-                F_STR("heard", selftest_result_name(w->result)),
-                F_STR("mac", w->result == SELFTEST_NO_REPLY ? "" : mac), F_STR("interface", w->link),
-                F_STR("announcer", w->node));
-        if (r->events)
-                view_each_service_of(view, &w->ip, record_service_event, &warning);
+                F_STR("heard", selftest_result_name(failure->result)),
+                F_STR("mac", failure->result == SELFTEST_NO_REPLY ? "" : mac),
+                F_STR("interface", failure->link), F_STR("announcer", failure->node));
+        if (fe->events)
+                view_each_service_of(view, &failure->ip, record_service_event, &warning);
 }
 
 void failover_events_report_selftest(
-        struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n)
+        struct failover_events *fe, struct view *view, const struct selftest_failure *failures, size_t n)
 {
         struct ip *ips = calloc(n + 1, sizeof(*ips));
         char ip[IP_TEXT_MAX];
@@ -192,16 +193,16 @@ void failover_events_report_selftest(
                 return; /* Out of memory. The next change reports the failures. */
         for (size_t i = 0; i < n; i++) {
                 ips[i] = failures[i].ip;
-                if (!has_ip(r->failed_ips, r->n_failed, &ips[i]))
-                        report_selftest_failure(r, view, &failures[i]);
+                if (!has_ip(fe->failed_ips, fe->n_failed, &ips[i]))
+                        report_selftest_failure(fe, view, &failures[i]);
         }
-        for (size_t i = 0; i < r->n_failed; i++)
-                if (!has_ip(ips, n, &r->failed_ips[i]))
+        for (size_t i = 0; i < fe->n_failed; i++)
+                if (!has_ip(ips, n, &fe->failed_ips[i]))
                         log_info("nothing is wrong any more with how the LAN answers for an address",
                                 F_STR("event", "selfTestPassed"),
-                                F_STR("ip", ip_format(&r->failed_ips[i], ip)));
-        free(r->failed_ips);
-        r->failed_ips = ips;
-        r->n_failed = n;
-        series_set(r->selftest_failures, (double)n);
+                                F_STR("ip", ip_format(&fe->failed_ips[i], ip)));
+        free(fe->failed_ips);
+        fe->failed_ips = ips;
+        fe->n_failed = n;
+        series_set(fe->selftest_failures, (double)n);
 }

@@ -13,17 +13,17 @@ struct failover_events {
         const char *node; /* Name of this node; borrowed. */
         /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
         struct events *events;
-        struct metrics_family *taken, *lost, *blocked; /* Counters labeled by cause. */
-        struct series *conflicts, *detection, *takeover, *handover, *selftest_failures;
+        struct metrics_family *acquired, *lost, *blocked; /* Counters labeled by cause. */
+        struct series *conflicts, *detection, *probing, *handover, *selftest_failures;
         struct ip *failed_ips; /* The VIPs that failed the self-test at the last report; owned. */
         size_t n_failed;
 };
 
-void failover_events_init(struct failover_events *r, const char *node, struct metrics *reg);
-void failover_events_fini(struct failover_events *r);
+void failover_events_init(struct failover_events *fe, const char *node, struct metrics *reg);
+void failover_events_fini(struct failover_events *fe);
 /* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
  * those that have recovered. */
 void failover_events_report_selftest(
-        struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n);
+        struct failover_events *fe, struct view *view, const struct selftest_failure *failures, size_t n);
 /* Reports one event of the failover state machine. */
-void failover_events_report(struct failover_events *r, struct view *view, const struct failover_event *ev);
+void failover_events_report(struct failover_events *fe, struct view *view, const struct failover_event *ev);

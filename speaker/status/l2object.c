@@ -102,18 +102,19 @@ static void add_owner_references(struct buf *b, const char *pod, const char *uid
         buf_adds(b, "}]");
 }
 
-void l2object_create_body(struct buf *b, const struct l2object_desired *a, const char *pod, const char *uid)
+void l2object_create_body(
+        struct buf *b, const struct l2object_desired *desired, const char *pod, const char *uid)
 {
         char value[LABEL_VALUE_MAX];
 
         buf_adds(b,
                 "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"ServiceL2Status\",\"metadata\":"
                 "{\"generateName\":\"l2-\",\"labels\":{\"metallb.io/node\":");
-        buf_add_json(b, label_value(value, a->node));
+        buf_add_json(b, label_value(value, desired->node));
         buf_adds(b, ",\"metallb.io/service-name\":");
-        buf_add_json(b, label_value(value, a->service_name));
+        buf_add_json(b, label_value(value, desired->service_name));
         buf_adds(b, ",\"metallb.io/service-namespace\":");
-        buf_add_json(b, label_value(value, a->service_ns));
+        buf_add_json(b, label_value(value, desired->service_ns));
         buf_adds(b, "}");
         if (pod) {
                 buf_adds(b, ",");
@@ -129,21 +130,21 @@ void l2object_owner_patch(struct buf *b, const char *pod, const char *uid)
         buf_adds(b, "}}");
 }
 
-void l2object_status_patch(struct buf *b, const struct l2object_desired *a)
+void l2object_status_patch(struct buf *b, const struct l2object_desired *desired)
 {
         buf_adds(b, "{\"status\":{\"node\":");
-        buf_add_json(b, a->node);
+        buf_add_json(b, desired->node);
         buf_adds(b, ",\"serviceName\":");
-        buf_add_json(b, a->service_name);
+        buf_add_json(b, desired->service_name);
         buf_adds(b, ",\"serviceNamespace\":");
-        buf_add_json(b, a->service_ns);
+        buf_add_json(b, desired->service_ns);
         buf_adds(b, ",\"interfaces\":");
-        if (a->n_interfaces == 0)
+        if (desired->n_interfaces == 0)
                 buf_adds(b, "null"); /* In a merge patch, null removes the existing list. */
-        for (size_t i = 0; i < a->n_interfaces; i++) {
+        for (size_t i = 0; i < desired->n_interfaces; i++) {
                 buf_adds(b, i == 0 ? "[{\"name\":" : ",{\"name\":");
-                buf_add_json(b, a->interfaces[i]);
-                buf_adds(b, i + 1 == a->n_interfaces ? "}]" : "}");
+                buf_add_json(b, desired->interfaces[i]);
+                buf_adds(b, i + 1 == desired->n_interfaces ? "}]" : "}");
         }
         buf_adds(b, "}}");
 }

@@ -44,6 +44,7 @@ int l2object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CH
 /* These functions append request bodies: a POST that creates the object (the API server generates the name),
  * a merge patch of its owner, and a merge patch of its status. If @pod is NULL, the object is created without
  * an owner. */
-void l2object_create_body(struct buf *b, const struct l2object_desired *a, const char *pod, const char *uid);
+void l2object_create_body(
+        struct buf *b, const struct l2object_desired *desired, const char *pod, const char *uid);
 void l2object_owner_patch(struct buf *b, const char *pod, const char *uid);
-void l2object_status_patch(struct buf *b, const struct l2object_desired *a);
+void l2object_status_patch(struct buf *b, const struct l2object_desired *desired);

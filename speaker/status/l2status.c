@@ -449,11 +449,11 @@ static void on_created(void *ctx, const struct kube_response *res)
         uint64_t expected = parse_response(res, &name);
 
         if (!w->closing && code == 0) {
-                const struct l2object_desired a = desired_of(e);
+                const struct l2object_desired desired = desired_of(e);
 
                 backoff_reset(&w->backoff);
                 e->status_written = true;
-                l2object_status_patch(&body, &a);
+                l2object_status_patch(&body, &desired);
                 if (e->announced && name.len > 0 && buf_ok(&name) &&
                         send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written,
                                 e) == 0) {
@@ -468,20 +468,20 @@ static void on_created(void *ctx, const struct kube_response *res)
 static int start_action(struct l2status_entry *e, enum l2status_action action)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct l2object_desired a = desired_of(e);
+        const struct l2object_desired desired = desired_of(e);
         struct l2status_writer *w = e->w;
         const char *name = e->cached ? e->cached->name : NULL;
 
         switch (action) {
         case ACTION_CREATE:
-                l2object_create_body(&body, &a, w->pod, w->uid);
+                l2object_create_body(&body, &desired, w->pod, w->uid);
                 return send_request(w, &e->request, "POST", NULL, NULL, &body, on_created, e);
         case ACTION_SET_OWNER:
                 l2object_owner_patch(&body, w->pod, w->uid);
                 return send_request(w, &e->request, "PATCH", name, NULL, &body, on_written, e);
         case ACTION_SET_STATUS:
                 e->status_written = true;
-                l2object_status_patch(&body, &a);
+                l2object_status_patch(&body, &desired);
                 return send_request(w, &e->request, "PATCH", name, "status", &body, on_written, e);
         case ACTION_DELETE: return send_request(w, &e->request, "DELETE", name, NULL, NULL, on_deleted, e);
         case ACTION_NONE: break;

@@ -48,63 +48,63 @@ struct node_reporter {
         void *closed_ctx;
 };
 
-static int64_t to_unix_s(const struct node_reporter *s, uint64_t ms)
+static int64_t to_unix_s(const struct node_reporter *nr, uint64_t ms)
 {
-        return ms == 0 ? 0 : s->epoch_s + (int64_t)(ms / 1000);
+        return ms == 0 ? 0 : nr->epoch_s + (int64_t)(ms / 1000);
 }
 
-static size_t collect_problems(const struct node_reporter *s, struct nodereport_address *v)
+static size_t collect_problems(const struct node_reporter *nr, struct nodereport_address *v)
 {
-        size_t n = s->n_selftest_failures;
+        size_t n = nr->n_selftest_failures;
 
         if (n > 0)
-                memcpy(v, s->selftest_failures, n * sizeof(*v));
-        for (size_t i = 0; i < s->kernel.n; i++)
-                v[n++] = (struct nodereport_address){ .ip = s->kernel.v[i].ip,
+                memcpy(v, nr->selftest_failures, n * sizeof(*v));
+        for (size_t i = 0; i < nr->kernel.n; i++)
+                v[n++] = (struct nodereport_address){ .ip = nr->kernel.v[i].ip,
                         .reason = NODEREPORT_KERNEL,
-                        .iface = s->kernel.v[i].iface,
+                        .iface = nr->kernel.v[i].iface,
                         .node = "" };
         return n;
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct node_reporter *s = container_of(t, struct node_reporter, timer);
+        struct node_reporter *nr = container_of(t, struct node_reporter, timer);
         struct nodereport_address problems[SELFTEST_FAILURES_MAX + STRICTARP_MAX];
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct nodereport r = s->report;
+        struct nodereport r = nr->report;
 
-        if (s->closing)
+        if (nr->closing)
                 return;
         r.anomalies = problems;
-        r.n_anomalies = collect_problems(s, problems);
+        r.n_anomalies = collect_problems(nr, problems);
         nodereport_encode(&b, &r);
         if (!buf_ok(&b)) {
                 /* Fails only for a closing handle. */
-                (void)uv_timer_start(&s->timer, on_timer, s->conf.debounce_ms, 0);
+                (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms, 0);
                 return;
         }
-        if (s->last_text && strcmp(s->last_text, buf_str(&b)) == 0)
+        if (nr->last_text && strcmp(nr->last_text, buf_str(&b)) == 0)
                 return;
-        free(s->last_text);
-        s->last_text = buf_take(&b);
-        s->conf.write(s->conf.ctx, s->last_text);
+        free(nr->last_text);
+        nr->last_text = buf_take(&b);
+        nr->conf.write(nr->conf.ctx, nr->last_text);
 }
 
-static void section_changed(struct node_reporter *s, enum node_reporter_section section, struct arena *a)
+static void section_changed(struct node_reporter *nr, enum node_reporter_section section, struct arena *a)
 {
         bool is_cluster_wide = section == SECTION_MEMBERS ||
                 section == SECTION_KERNEL; /* All nodes see these changes at the same time. */
         uint64_t jitter_ms =
-                is_cluster_wide ? rng_below(&s->rng, s->report.n_members * JITTER_PER_MEMBER_MS) : 0;
+                is_cluster_wide ? rng_below(&nr->rng, nr->report.n_members * JITTER_PER_MEMBER_MS) : 0;
 
-        (void)arena_free(s->arenas[section]);
-        s->arenas[section] = a;
-        if (uv_is_active((uv_handle_t *)&s->timer) &&
-                (is_cluster_wide || uv_timer_get_due_in(&s->timer) <= s->conf.debounce_ms))
+        (void)arena_free(nr->arenas[section]);
+        nr->arenas[section] = a;
+        if (uv_is_active((uv_handle_t *)&nr->timer) &&
+                (is_cluster_wide || uv_timer_get_due_in(&nr->timer) <= nr->conf.debounce_ms))
                 return;
         /* Starting the timer fails only for a closing handle. */
-        (void)uv_timer_start(&s->timer, on_timer, s->conf.debounce_ms + jitter_ms, 0);
+        (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms + jitter_ms, 0);
 }
 
 static void copy_iface(struct nodereport_link *to, struct arena *a, const struct link_state_iface *l)
@@ -126,7 +126,7 @@ static bool is_used(const struct link_state_iface *l)
 
 /* Copies the interfaces into the report. Used interfaces come first, so that they are kept if not all
  * interfaces fit. */
-static void update_ifaces(struct node_reporter *s, const struct link_state_iface *links, size_t n)
+static void update_ifaces(struct node_reporter *nr, const struct link_state_iface *links, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_link *v =
@@ -139,9 +139,9 @@ static void update_ifaces(struct node_reporter *s, const struct link_state_iface
                                 copy_iface(&v[n_copied++], a, &links[i]);
         if (!a || !arena_ok(a))
                 return;
-        s->report.links = v;
-        s->report.n_links = n_copied;
-        section_changed(s, SECTION_IFACES, TAKE(a));
+        nr->report.links = v;
+        nr->report.n_links = n_copied;
+        section_changed(nr, SECTION_IFACES, TAKE(a));
 }
 
 static enum nodereport_member_state member_state(const struct dataplane_member *m)
@@ -151,7 +151,7 @@ static enum nodereport_member_state member_state(const struct dataplane_member *
         return m->left ? NODEREPORT_LEFT : NODEREPORT_DEAD;
 }
 
-static void update_members(struct node_reporter *s, const struct dataplane_member *members, size_t n)
+static void update_members(struct node_reporter *nr, const struct dataplane_member *members, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_member *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
@@ -164,64 +164,64 @@ static void update_members(struct node_reporter *s, const struct dataplane_membe
         }
         if (!a || !arena_ok(a))
                 return;
-        s->report.members = v;
-        s->report.n_members = n;
-        section_changed(s, SECTION_MEMBERS, TAKE(a));
+        nr->report.members = v;
+        nr->report.n_members = n;
+        section_changed(nr, SECTION_MEMBERS, TAKE(a));
 }
 
 static struct nodereport_address convert_selftest_failure(
-        const struct node_reporter *s, struct arena *a, const struct selftest_failure *w)
+        const struct node_reporter *nr, struct arena *a, const struct selftest_failure *failure)
 {
-        struct nodereport_address to = { .ip = w->ip,
-                .reason = w->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
-                        : w->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY
-                                                           : NODEREPORT_EXTRA_REPLY,
-                .iface = arena_dup(a, w->link),
-                .node = arena_dup(a, w->node),
-                .since_s = to_unix_s(s, w->since_ms) };
+        struct nodereport_address to = { .ip = failure->ip,
+                .reason = failure->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
+                        : failure->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY
+                                                                 : NODEREPORT_EXTRA_REPLY,
+                .iface = arena_dup(a, failure->link),
+                .node = arena_dup(a, failure->node),
+                .since_s = to_unix_s(nr, failure->since_ms) };
 
-        memcpy(to.mac, w->mac, sizeof(to.mac));
+        memcpy(to.mac, failure->mac, sizeof(to.mac));
         return to;
 }
 
-static void update_self(struct node_reporter *s, const struct dataplane_node_status *self)
+static void update_self(struct node_reporter *nr, const struct dataplane_node_status *self)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *failures;
 
         for (size_t i = 0; v && i < self->n_blocked; i++) {
-                const struct failover_blocked_vip *h = &self->blocked[i];
+                const struct failover_blocked_vip *blocked = &self->blocked[i];
 
-                v[i] = (struct nodereport_address){ .ip = h->ip,
-                        .reason = h->foreign ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
+                v[i] = (struct nodereport_address){ .ip = blocked->ip,
+                        .reason = blocked->foreign ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
                         .iface = "",
-                        .node = arena_dup(a, h->node),
-                        .since_s = to_unix_s(s, h->since_ms) };
-                memcpy(v[i].mac, h->mac, sizeof(v[i].mac));
+                        .node = arena_dup(a, blocked->node),
+                        .since_s = to_unix_s(nr, blocked->since_ms) };
+                memcpy(v[i].mac, blocked->mac, sizeof(v[i].mac));
         }
         failures = a ? arena_calloc(a, self->n_failures + 1, sizeof(*failures)) : NULL;
         for (size_t i = 0; failures && i < self->n_failures; i++)
-                failures[i] = convert_selftest_failure(s, a, &self->failures[i]);
+                failures[i] = convert_selftest_failure(nr, a, &self->failures[i]);
         if (!a || !arena_ok(a))
                 return;
-        s->report.blocked = v;
-        s->report.n_blocked = self->n_blocked;
-        s->selftest_failures = failures;
-        s->n_selftest_failures = self->n_failures;
-        s->report.joined = s->conf.memberlist && self->joined;
-        s->report.leaving = self->leaving;
-        s->report.failback_until_s = to_unix_s(s, self->failback_until_ms);
-        section_changed(s, SECTION_SELF, TAKE(a));
+        nr->report.blocked = v;
+        nr->report.n_blocked = self->n_blocked;
+        nr->selftest_failures = failures;
+        nr->n_selftest_failures = self->n_failures;
+        nr->report.joined = nr->conf.memberlist && self->joined;
+        nr->report.leaving = self->leaving;
+        nr->report.failback_until_s = to_unix_s(nr, self->failback_until_ms);
+        section_changed(nr, SECTION_SELF, TAKE(a));
 }
 
-void node_reporter_on_dataplane_event(struct node_reporter *s, const struct dataplane_event *ev)
+void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev)
 {
-        if (s->closing)
+        if (nr->closing)
                 return;
         switch (ev->type) {
-        case DATAPLANE_LINKS: update_ifaces(s, ev->links, ev->n_links); break;
-        case DATAPLANE_MEMBERS: update_members(s, ev->members, ev->n_members); break;
-        case DATAPLANE_NODE_STATUS: update_self(s, ev->node_status); break;
+        case DATAPLANE_LINKS: update_ifaces(nr, ev->links, ev->n_links); break;
+        case DATAPLANE_MEMBERS: update_members(nr, ev->members, ev->n_members); break;
+        case DATAPLANE_NODE_STATUS: update_self(nr, ev->node_status); break;
         case DATAPLANE_PROBE_RESULTS:
         case DATAPLANE_FAILOVER:
         case DATAPLANE_LEFT:
@@ -251,12 +251,12 @@ static unsigned read_arp_ignore(const char *name)
 /* True if the kernel would reply to an ARP request for @ip on one of the report's interfaces. @not_strict has
  * one flag per interface. If any interface is on the subnet of @ip, only such interfaces count, because hosts
  * on other subnets send no ARP requests for @ip. */
-static bool kernel_would_reply(const struct node_reporter *s, const bool *not_strict, const struct ip *ip)
+static bool kernel_would_reply(const struct node_reporter *nr, const bool *not_strict, const struct ip *ip)
 {
         bool has_subnet = false, replies_on_subnet = false, any = false;
 
-        for (size_t i = 0; i < s->report.n_links; i++) {
-                const struct nodereport_link *l = &s->report.links[i];
+        for (size_t i = 0; i < nr->report.n_links; i++) {
+                const struct nodereport_link *l = &nr->report.links[i];
 
                 for (size_t k = 0; l->up && k < l->n_subnets; k++) {
                         if (!ip_prefix_has(&l->subnets[k], ip))
@@ -269,7 +269,7 @@ static bool kernel_would_reply(const struct node_reporter *s, const bool *not_st
         return has_subnet ? replies_on_subnet : any;
 }
 
-static int check_kernel(const struct node_reporter *s, struct strictarp *found)
+static int check_kernel(const struct node_reporter *nr, struct strictarp *found)
 {
         unsigned indexes[STRICTARP_MAX], all = read_arp_ignore("all");
         bool not_strict[NODEREPORT_LINKS_MAX] = { false }, any = false;
@@ -278,15 +278,15 @@ static int check_kernel(const struct node_reporter *s, struct strictarp *found)
         size_t n;
         int r;
 
-        for (size_t i = 0; i < s->report.n_links; i++) {
-                not_strict[i] = s->report.links[i].up &&
-                        strictarp_is_off(all, read_arp_ignore(s->report.links[i].name));
+        for (size_t i = 0; i < nr->report.n_links; i++) {
+                not_strict[i] = nr->report.links[i].up &&
+                        strictarp_is_off(all, read_arp_ignore(nr->report.links[i].name));
                 any |= not_strict[i];
         }
-        n = any ? s->conf.unannounced_ips(s->conf.ctx, ips, STRICTARP_MAX) : 0;
+        n = any ? nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX) : 0;
         r = n > 0 ? netlink_find_local(indexes, ips, n) : 0;
         for (size_t i = 0; i < n && r == 0; i++)
-                if (indexes[i] != 0 && kernel_would_reply(s, not_strict, &ips[i]) &&
+                if (indexes[i] != 0 && kernel_would_reply(nr, not_strict, &ips[i]) &&
                         if_indextoname(indexes[i], link))
                         strictarp_add(found, link, &ips[i]);
         return r;
@@ -307,73 +307,73 @@ static void log_kernel_change(const struct strictarp *previous, const struct str
 
 static void on_kernel_timer(uv_timer_t *t)
 {
-        struct node_reporter *s = container_of(t, struct node_reporter, kernel_timer);
+        struct node_reporter *nr = container_of(t, struct node_reporter, kernel_timer);
         struct strictarp current = { .n = 0 };
 
-        if (s->closing || check_kernel(s, &current) < 0) /* After a failure, wait for the next check. */
+        if (nr->closing || check_kernel(nr, &current) < 0) /* After a failure, wait for the next check. */
                 return;
-        series_set(s->kernel_replies, (double)current.n);
-        if (strictarp_equal(&s->kernel, &current))
+        series_set(nr->kernel_replies, (double)current.n);
+        if (strictarp_equal(&nr->kernel, &current))
                 return;
-        log_kernel_change(&s->kernel, &current);
-        s->kernel = current;
-        section_changed(s, SECTION_KERNEL, NULL);
+        log_kernel_change(&nr->kernel, &current);
+        nr->kernel = current;
+        section_changed(nr, SECTION_KERNEL, NULL);
 }
 
 /* ---- lifecycle ---- */
 
 int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf)
 {
-        struct node_reporter *s = calloc(1, sizeof(*s));
+        struct node_reporter *nr = calloc(1, sizeof(*nr));
 
-        if (!s)
+        if (!nr)
                 return -ENOMEM;
-        s->conf = *conf;
-        s->conf.debounce_ms = conf->debounce_ms ? conf->debounce_ms : DEBOUNCE_MS;
-        s->report.version = VERSION;
-        s->report.has_memberlist = conf->memberlist;
-        s->report.ignore_exclude_lb = conf->all_nodes;
-        s->rng.state = uv_hrtime() ^ (uint64_t)getpid();
-        s->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
-        (void)uv_timer_init(conf->loop, &s->timer); /* Never fails. */
-        (void)uv_timer_init(conf->loop, &s->kernel_timer);
-        s->n_open = 2;
+        nr->conf = *conf;
+        nr->conf.debounce_ms = conf->debounce_ms ? conf->debounce_ms : DEBOUNCE_MS;
+        nr->report.version = VERSION;
+        nr->report.has_memberlist = conf->memberlist;
+        nr->report.ignore_exclude_lb = conf->ignore_exclude_lb;
+        nr->rng.state = uv_hrtime() ^ (uint64_t)getpid();
+        nr->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
+        (void)uv_timer_init(conf->loop, &nr->timer); /* Never fails. */
+        (void)uv_timer_init(conf->loop, &nr->kernel_timer);
+        nr->n_open = 2;
         if (conf->unannounced_ips)
-                (void)uv_timer_start(&s->kernel_timer, on_kernel_timer, KERNEL_CHECK_MS, KERNEL_CHECK_MS);
+                (void)uv_timer_start(&nr->kernel_timer, on_kernel_timer, KERNEL_CHECK_MS, KERNEL_CHECK_MS);
         if (conf->reg)
-                s->kernel_replies = metrics_series(
+                nr->kernel_replies = metrics_series(
                         metrics_family(conf->reg, METRIC_GAUGE, "metallb_layer2_kernel_answers",
                                 "Addresses of Services for which this node's kernel answers ARP, though the speaker does not.",
                                 NULL, NULL, 0),
                         NULL);
-        *ret = s;
+        *ret = nr;
         return 0;
 }
 
 static void on_closed(uv_handle_t *h)
 {
-        struct node_reporter *s = h->data;
-        void (*closed)(void *ctx) = s->closed;
-        void *ctx = s->closed_ctx;
+        struct node_reporter *nr = h->data;
+        void (*closed)(void *ctx) = nr->closed;
+        void *ctx = nr->closed_ctx;
 
-        if (--s->n_open > 0)
+        if (--nr->n_open > 0)
                 return;
         for (size_t i = 0; i < N_SECTIONS; i++)
-                (void)arena_free(s->arenas[i]);
-        free(s->last_text);
-        free(s);
+                (void)arena_free(nr->arenas[i]);
+        free(nr->last_text);
+        free(nr);
         if (closed)
                 closed(ctx);
 }
 
-void node_reporter_close(struct node_reporter *s, void (*closed)(void *ctx), void *ctx)
+void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closing)
+        if (nr->closing)
                 return;
-        s->closing = true;
-        s->closed = closed;
-        s->closed_ctx = ctx;
-        s->timer.data = s->kernel_timer.data = s;
-        uv_close((uv_handle_t *)&s->timer, on_closed);
-        uv_close((uv_handle_t *)&s->kernel_timer, on_closed);
+        nr->closing = true;
+        nr->closed = closed;
+        nr->closed_ctx = ctx;
+        nr->timer.data = nr->kernel_timer.data = nr;
+        uv_close((uv_handle_t *)&nr->timer, on_closed);
+        uv_close((uv_handle_t *)&nr->kernel_timer, on_closed);
 }

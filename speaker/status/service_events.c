@@ -10,22 +10,22 @@
 
 #define PROTOCOL "layer2"
 
-void service_events_init(struct service_events *r, const char *node, struct metrics *reg)
+void service_events_init(struct service_events *se, const char *node, struct metrics *reg)
 {
         static const char *const announced[] = { "ip", "node", "protocol", "service", NULL };
         static const char *const reason[] = { "reason", NULL },
                                  *const eligible_label[] = { "able_nodes", NULL };
 
-        *r = (struct service_events){ .node = node };
-        r->announced = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_announced",
+        *se = (struct service_events){ .node = node };
+        se->announced = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_announced",
                 "1 for each address of a Service that this node announces.", announced, NULL, 0);
-        r->addresses = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses",
+        se->addresses = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses",
                 "Addresses of Services by what this node does about them: announced, or why not.", reason,
                 NULL, 0);
-        r->withdrawn = metrics_family(reg, METRIC_COUNTER, "metallb_speaker_withdrawn_total",
+        se->withdrawn = metrics_family(reg, METRIC_COUNTER, "metallb_speaker_withdrawn_total",
                 "Addresses of Services that this node announced and then did not, by reason.", reason, NULL,
                 0);
-        r->candidates = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses_by_candidates",
+        se->candidates = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses_by_candidates",
                 "Addresses of Services by how many nodes are able to announce them.", eligible_label, NULL,
                 0);
 }
@@ -51,24 +51,24 @@ static void add_ip(struct buf *b, const struct ip *ip)
 }
 
 static void update_announced_gauge(
-        const struct service_events *r, const char *service, const struct view_address *a)
+        const struct service_events *se, const char *service, const struct view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
         if (a->now == VIEW_ANNOUNCED)
-                series_set(metrics_with(r->announced, ip, r->node, PROTOCOL, service), 1);
+                series_set(metrics_with(se->announced, ip, se->node, PROTOCOL, service), 1);
         else
-                metrics_drop(r->announced, ip, r->node, PROTOCOL, service);
+                metrics_drop(se->announced, ip, se->node, PROTOCOL, service);
 }
 
 void service_events_record_assigned(
-        struct service_events *r, const char *ns, const char *name, const char *uid)
+        struct service_events *se, const char *ns, const char *name, const char *uid)
 {
-        if (r->events)
-                events_record(r->events, &(struct event_object){ "v1", "Service", ns, name, uid },
+        if (se->events)
+                events_record(se->events, &(struct event_object){ "v1", "Service", ns, name, uid },
                         EVENT_NORMAL, "nodeAssigned",
-                        "announcing from node \"%s\" with protocol \"" PROTOCOL "\"", r->node);
+                        "announcing from node \"%s\" with protocol \"" PROTOCOL "\"", se->node);
 }
 
 static bool is_newly_announced(const struct view_address *a)
@@ -85,7 +85,7 @@ static bool same_pool_and_ifaces(const struct view_address *a, const struct view
 /* Logs one line for the address at index @at and all other newly announced addresses with the same pool and
  * interfaces. */
 static void log_announced_group(
-        const struct service_events *r, const struct view_change *c, size_t at, const char *service)
+        const struct service_events *se, const struct view_change *c, size_t at, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT, interfaces = BUF_INIT;
         const struct view_address *first = &c->addresses[at];
@@ -102,23 +102,23 @@ static void log_announced_group(
         add_interfaces(&interfaces, first);
         log_info("service has IP, announcing", F_STR("event", "serviceAnnounced"), F_STR("service", service),
                 F_JSON("ips", buf_ok(&ips) ? buf_str(&ips) : "[]"), F_STR("ip", ip_format(&first->ip, ip)),
-                F_STR("pool", first->pool), F_STR("protocol", PROTOCOL), F_STR("node", r->node),
+                F_STR("pool", first->pool), F_STR("protocol", PROTOCOL), F_STR("node", se->node),
                 F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
 }
 
 static void report_announced(
-        struct service_events *r, const struct view_change *c, const char *service, bool already_recorded)
+        struct service_events *se, const struct view_change *c, const char *service, bool already_recorded)
 {
         bool any = false;
 
         for (size_t i = 0; i < c->n; i++) {
                 if (!is_newly_announced(&c->addresses[i]))
                         continue;
-                log_announced_group(r, c, i, service);
+                log_announced_group(se, c, i, service);
                 any = true;
         }
         if (any && c->service && !already_recorded)
-                service_events_record_assigned(r, c->ns, c->name, c->service->meta.uid);
+                service_events_record_assigned(se, c->ns, c->name, c->service->meta.uid);
 }
 
 /* Explains why this node does not announce the address. For a node that may not announce at all, the text is
@@ -149,22 +149,22 @@ static void log_withdrawn(const struct view_address *a, const char *service)
 
 /* Appends the message of the announceFailed event, followed by the interface names. For missing interfaces,
  * the message is upstream MetalLB's. */
-static void format_failure(struct buf *b, const struct service_events *r, const struct view_address *a,
+static void format_failure(struct buf *b, const struct service_events *se, const struct view_address *a,
         const char *ip, bool missing)
 {
         if (missing)
                 buf_addf(b,
                         "the interfaces specified by LB IP \"%s\" doesn't exist in assigned node \"%s\" with "
                         "protocol \"" PROTOCOL "\"",
-                        ip, r->node);
+                        ip, se->node);
         else
-                buf_addf(b, "LB IP \"%s\" is not announced from assigned node \"%s\": %s", ip, r->node,
+                buf_addf(b, "LB IP \"%s\" is not announced from assigned node \"%s\": %s", ip, se->node,
                         elect_reason_message(a->reason));
         for (size_t i = 0; i < a->n_interfaces; i++)
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
 
-static void report_failed(const struct service_events *r, const struct view_change *c,
+static void report_failed(const struct service_events *se, const struct view_change *c,
         const struct view_address *a, const char *service)
 {
         CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, message = BUF_INIT;
@@ -173,19 +173,19 @@ static void report_failed(const struct service_events *r, const struct view_chan
 
         (void)ip_format(&a->ip, ip);
         add_interfaces(&interfaces, a);
-        format_failure(&message, r, a, ip, missing);
+        format_failure(&message, se, a, ip, missing);
         if (missing)
                 log_warn("the specified interfaces used to announce LB IP don't exist",
                         F_STR("event", "announceFailed"), F_STR("service", service), F_STR("ip", ip),
-                        F_STR("node", r->node), F_STR("protocol", PROTOCOL),
+                        F_STR("node", se->node), F_STR("protocol", PROTOCOL),
                         F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
         else
                 log_warn("nobody can hear this node announce LB IP", F_STR("event", "announceFailed"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node),
+                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->node),
                         F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(a->reason)),
                         F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
-        if (r->events && c->service)
-                events_record(r->events,
+        if (se->events && c->service)
+                events_record(se->events,
                         &(struct event_object){ "v1", "Service", c->ns, c->name, c->service->meta.uid },
                         EVENT_WARNING, "announceFailed", "%s", buf_str(&message));
 }
@@ -205,7 +205,7 @@ static const char *skip_message(enum elect_reason reason)
 }
 
 static void log_not_announced(
-        const struct service_events *r, const char *service, const struct view_address *a)
+        const struct service_events *se, const char *service, const struct view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
@@ -219,18 +219,18 @@ static void log_not_announced(
                         F_STR("service", service), F_STR("ip", ip), F_STR("reason", skip_message(a->reason)));
         else if (a->reason == ELECT_NOT_OWNER && !a->winner)
                 log_debug("this node is to announce it, and has not begun", F_STR("event", "shouldannounce"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node));
+                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->node));
         else if (a->reason == ELECT_NOT_OWNER)
                 log_debug("another node is to announce it", F_STR("event", "shouldannounce"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node),
+                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->node),
                         F_STR("announcer", a->winner ? a->winner : ""));
         else
                 log_debug("not announced", F_STR("event", "skipping should announce l2"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node),
+                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->node),
                         F_STR("reason", skip_message(a->reason)), F_STR("why", reason_detail(a)));
 }
 
-void service_events_report_reasons(const struct service_events *r, const struct view_change *c)
+void service_events_report_reasons(const struct service_events *se, const struct view_change *c)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
@@ -246,14 +246,14 @@ void service_events_report_reasons(const struct service_events *r, const struct 
                 if (!a->reason_changed || a->was != a->now)
                         continue;
                 if (a->now == VIEW_NOT_ANNOUNCED)
-                        log_not_announced(r, buf_str(&name), a);
+                        log_not_announced(se, buf_str(&name), a);
                 else if (a->now == VIEW_FAILED)
-                        report_failed(r, c, a, buf_str(&name));
+                        report_failed(se, c, a, buf_str(&name));
         }
 }
 
 void service_events_report_change(
-        struct service_events *r, const struct view_change *c, bool already_recorded)
+        struct service_events *se, const struct view_change *c, bool already_recorded)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
         const char *service;
@@ -265,18 +265,18 @@ void service_events_report_change(
 
                 if (a->was == a->now)
                         continue;
-                update_announced_gauge(r, service, a);
+                update_announced_gauge(se, service, a);
                 if (a->was == VIEW_ANNOUNCED) {
-                        series_add(metrics_with(r->withdrawn, elect_reason_name(a->reason)), 1);
+                        series_add(metrics_with(se->withdrawn, elect_reason_name(a->reason)), 1);
                         log_withdrawn(a, service);
                 }
                 if (a->now == VIEW_FAILED)
-                        report_failed(r, c, a, service);
+                        report_failed(se, c, a, service);
         }
-        report_announced(r, c, service, already_recorded);
+        report_announced(se, c, service, already_recorded);
 }
 
-void service_events_set_counts(struct service_events *r, const struct view_counts *c)
+void service_events_set_counts(struct service_events *se, const struct view_counts *c)
 {
         static const char *const eligible_buckets[] = { "0", "1", "2", "3+" };
 
@@ -284,10 +284,10 @@ void service_events_set_counts(struct service_events *r, const struct view_count
                 const char *name = elect_reason_name((enum elect_reason)i);
 
                 if (c->reasons[i] > 0)
-                        series_set(metrics_with(r->addresses, name), (double)c->reasons[i]);
+                        series_set(metrics_with(se->addresses, name), (double)c->reasons[i]);
                 else
-                        metrics_drop(r->addresses, name);
+                        metrics_drop(se->addresses, name);
         }
         for (size_t i = 0; i < ARRAY_LEN(eligible_buckets); i++)
-                series_set(metrics_with(r->candidates, eligible_buckets[i]), (double)c->candidates[i]);
+                series_set(metrics_with(se->candidates, eligible_buckets[i]), (double)c->candidates[i]);
 }

@@ -41,20 +41,20 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
         return ifset_get(ret, &v->interfaces, v->names.p, n);
 }
 
-void view_set_candidates(struct view *v, struct view_vip *p, struct candidate_list *list)
+void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_list *list)
 {
         /* The desired set omits VIPs for which this node is no candidate. */
-        if (p->published && list != p->candidates)
-                view_mark_changed(v, p);
-        if (list != p->candidates) { /* The recorded owner may not be in the new list. */
-                ifset_unref(&v->owner_names, p->owner_name);
-                p->owner_name = NULL;
+        if (vip->published && list != vip->candidates)
+                view_mark_changed(v, vip);
+        if (list != vip->candidates) { /* The recorded owner may not be in the new list. */
+                ifset_unref(&v->owner_names, vip->owner_name);
+                vip->owner_name = NULL;
         }
-        candidate_list_unref(p->candidates);
-        p->candidates = list;
+        candidate_list_unref(vip->candidates);
+        vip->candidates = list;
 }
 
-static int node_reachability(struct view *v, const struct view_vip *p, const struct elect_input *in,
+static int node_reachability(struct view *v, const struct view_vip *vip, const struct elect_input *in,
         size_t node, enum node_meta_reach *ret)
 {
         struct ifset *names;
@@ -63,7 +63,7 @@ static int node_reachability(struct view *v, const struct view_vip *p, const str
         if (r < 0)
                 return r;
         *ret = v->reachability(
-                v->reachability_ctx, in->nodes[node].name, &p->ip, ifset_names(names), ifset_count(names));
+                v->reachability_ctx, in->nodes[node].name, &vip->ip, ifset_names(names), ifset_count(names));
         ifset_unref(&v->interfaces, names);
         return 0;
 }
@@ -93,7 +93,7 @@ static int by_number(const void *a, const void *b)
 
 /* Replaces the second half of the list with the most reachable of the remaining nodes, out of @n_all
  * candidates in total. The list stays in rank order. */
-static int prefer_reachable(struct view *v, const struct view_vip *p, const struct elect_input *in,
+static int prefer_reachable(struct view *v, const struct view_vip *vip, const struct elect_input *in,
         size_t n_all, size_t *chosen, size_t n)
 {
         size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 },
@@ -102,12 +102,12 @@ static int prefer_reachable(struct view *v, const struct view_vip *p, const stru
         int r = 0;
 
         for (size_t i = N_BY_RANK; i < n && r == 0 && reach == NODE_META_REACHABLE; i++)
-                r = node_reachability(v, p, in, chosen[i], &reach);
+                r = node_reachability(v, vip, in, chosen[i], &reach);
         if (r < 0 || reach == NODE_META_REACHABLE)
                 return r;
         r = sort_by_rank(v, in, n_all);
         for (size_t i = N_BY_RANK; i < n_all && r == 0 && count[NODE_META_REACHABLE] < n - N_BY_RANK; i++) {
-                r = node_reachability(v, p, in, ((const size_t *)v->order.p)[i], &reach);
+                r = node_reachability(v, vip, in, ((const size_t *)v->order.p)[i], &reach);
                 if (r == 0 && count[reach] < n - N_BY_RANK)
                         found[reach][count[reach]++] = i;
         }
@@ -123,7 +123,7 @@ static int prefer_reachable(struct view *v, const struct view_vip *p, const stru
 }
 
 int view_build_candidates(
-        struct view *v, struct view_vip *p, const struct elect_input *in, size_t n_candidates)
+        struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         struct ifset *interfaces[CANDIDATE_LIST_MAX] = { NULL };
@@ -133,7 +133,7 @@ int view_build_candidates(
         int r = elect_candidate_list(v->elect, in, v->ranks.p, CANDIDATE_LIST_MAX, chosen, &n);
 
         if (r == 0 && n_candidates > n && v->reachability)
-                r = prefer_reachable(v, p, in, n_candidates, chosen, n);
+                r = prefer_reachable(v, vip, in, n_candidates, chosen, n);
         if (r < 0)
                 return r;
         for (size_t i = 0; i < n && r == 0; i++) {
@@ -145,13 +145,13 @@ int view_build_candidates(
                 r = candidate_list_get(&list, &v->candidate_lists, entries, n);
         for (size_t i = 0; i < n; i++) {
                 if (r == 0 && chosen[i] == t->self_index) {
-                        ifset_unref(&v->interfaces, p->interfaces);
-                        p->interfaces = ifset_ref(interfaces[i]);
-                        p->published = true;
+                        ifset_unref(&v->interfaces, vip->interfaces);
+                        vip->interfaces = ifset_ref(interfaces[i]);
+                        vip->published = true;
                 }
                 ifset_unref(&v->interfaces, interfaces[i]);
         }
         if (r == 0)
-                view_set_candidates(v, p, list);
+                view_set_candidates(v, vip, list);
         return r;
 }

@@ -9,8 +9,8 @@
 
 static bool has_usable_endpoint(const struct view_service *s)
 {
-        for (const struct view_endpointslice_ref *slot = s->endpointslices; slot; slot = slot->next)
-                if (claim_has_usable_endpoint(slot->o))
+        for (const struct view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next)
+                if (claim_has_usable_endpoint(ref->o))
                         return true;
         return false;
 }
@@ -56,18 +56,18 @@ static size_t sorted_index_of(const struct view *v, const struct ip *ip)
         return lo;
 }
 
-void view_drop_vip(struct view *v, struct view_vip *p)
+void view_drop_vip(struct view *v, struct view_vip *vip)
 {
-        size_t at = sorted_index_of(v, &p->ip);
+        size_t at = sorted_index_of(v, &vip->ip);
 
-        HASH_DEL(v->vips, p);
+        HASH_DEL(v->vips, vip);
         v->n_sorted--;
         memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
 }
 
-static int add_vip(struct view *v, struct view_vip *p)
+static int add_vip(struct view *v, struct view_vip *vip)
 {
-        size_t at = sorted_index_of(v, &p->ip);
+        size_t at = sorted_index_of(v, &vip->ip);
 
         if (v->n_sorted == v->cap_sorted) {
                 size_t cap = MAX(2 * v->cap_sorted, (size_t)16);
@@ -78,39 +78,39 @@ static int add_vip(struct view *v, struct view_vip *p)
                 v->sorted = more;
                 v->cap_sorted = cap;
         }
-        HASH_ADD(hh, v->vips, ip, sizeof(p->ip), p);
-        if (!p->hh.tbl)
+        HASH_ADD(hh, v->vips, ip, sizeof(vip->ip), vip);
+        if (!vip->hh.tbl)
                 return -ENOMEM;
         memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct view_vip *));
-        v->sorted[at] = p;
+        v->sorted[at] = vip;
         v->n_sorted++;
         return 0;
 }
 
 struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
 {
-        struct view_vip *p;
+        struct view_vip *vip;
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
-        if (p)
-                return p;
-        p = calloc(1, sizeof(*p));
-        if (!p)
+        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
+        if (vip)
+                return vip;
+        vip = calloc(1, sizeof(*vip));
+        if (!vip)
                 return NULL;
-        p->ip = *ip;
-        p->chosen = p->n_candidates = SIZE_MAX;
-        if (add_vip(v, p) < 0) {
-                free(p);
+        vip->ip = *ip;
+        vip->chosen = vip->n_candidates = SIZE_MAX;
+        if (add_vip(v, vip) < 0) {
+                free(vip);
                 return NULL;
         }
-        return p;
+        return vip;
 }
 
-static void attach(struct view_claim *c, struct view_vip *p)
+static void attach(struct view_claim *c, struct view_vip *vip)
 {
-        c->vip = p;
-        c->next_in_vip = p->claims;
-        p->claims = c;
+        c->vip = vip;
+        c->next_in_vip = vip->claims;
+        vip->claims = c;
 }
 
 static void detach(struct view *v, struct view_claim *c)
@@ -142,12 +142,12 @@ static struct view_claim *take_claim(struct view_claim **list, const struct ip *
 static struct view_claim *claim_for(struct view *v, struct view_service *s, const struct ip *ip)
 {
         struct view_claim *c = take_claim(&s->claims, ip);
-        struct view_vip *p = c ? c->vip : view_get_vip(v, ip);
+        struct view_vip *vip = c ? c->vip : view_get_vip(v, ip);
 
-        if (c || !p)
+        if (c || !vip)
                 return c;
         /* Marking also ensures that the VIP is freed again if the claim cannot be allocated. */
-        view_mark_vip(v, p);
+        view_mark_vip(v, vip);
         c = take_claim(&s->dropped, ip);
         if (!c) {
                 c = calloc(1, sizeof(*c));
@@ -157,7 +157,7 @@ static struct view_claim *claim_for(struct view *v, struct view_service *s, cons
                 c->ip = *ip;
                 c->counted = VIEW_UNCOUNTED;
         }
-        attach(c, p);
+        attach(c, vip);
         return c;
 }
 

@@ -6,17 +6,17 @@
 
 #include "speaker/view/internal.h"
 
-/* Builds the election input from all claims on @p, in the view's scratch buffers. MetalLB hashes a Service's
+/* Builds the election input from all claims on @vip, in the view's scratch buffers. MetalLB hashes a Service's
  * first IP address to elect a node for all of the Service's addresses. If several Services share the VIP,
  * every speaker uses the lowest of their first addresses as @key. */
-static int fill_input(struct view *v, const struct view_vip *p, const struct cluster_pool *pool,
+static int fill_input(struct view *v, const struct view_vip *vip, const struct cluster_pool *pool,
         struct elect_input *in, struct ip *key)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         size_t n = 0, bitmap_words = ELECT_BITMAP_WORDS(t->n_nodes);
         struct elect_claim *claims;
 
-        for (const struct view_claim *c = p->claims; c; c = c->next_in_vip)
+        for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 n++;
         if (view_scratch_reserve(&v->claims, n, sizeof(struct elect_claim)) < 0 ||
                 view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) <
@@ -28,14 +28,14 @@ static int fill_input(struct view *v, const struct view_vip *p, const struct clu
                 memset(v->local.p, 0, n * bitmap_words * sizeof(uint64_t));
         claims = v->claims.p;
         n = 0;
-        for (const struct view_claim *c = p->claims; c; c = c->next_in_vip, n++) {
+        for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip, n++) {
                 uint64_t *local = (uint64_t *)v->local.p + n * bitmap_words;
 
                 claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool,
                         (const struct elect_l2adv **)v->l2advs.p + n * pool->n_l2advs, local);
-                for (const struct view_endpointslice_ref *slot = c->s->endpointslices;
-                        slot && claims[n].local_policy; slot = slot->next)
-                        claim_mark_local_endpoints(v->cluster, slot->o, local);
+                for (const struct view_endpointslice_ref *ref = c->s->endpointslices;
+                        ref && claims[n].local_policy; ref = ref->next)
+                        claim_mark_local_endpoints(v->cluster, ref->o, local);
                 if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
                         *key = c->s->claims->ip;
         }
@@ -63,23 +63,23 @@ static enum elect_reason claim_outcome(const struct view *v, const struct elect_
 }
 
 static void store_result(
-        struct view *v, struct view_vip *p, const struct elect_result *res, struct ifset *interfaces)
+        struct view *v, struct view_vip *vip, const struct elect_result *res, struct ifset *interfaces)
 {
         const bool elected = res->chosen != SIZE_MAX && res->chosen == cluster_tables(v->cluster)->self_index;
 
         if (!v->use_candidate_lists) {
-                if (elected != p->elected || interfaces != p->interfaces)
-                        view_mark_changed(v, p);
-                ifset_unref(&v->interfaces, p->interfaces);
-                p->interfaces = interfaces;
+                if (elected != vip->elected || interfaces != vip->interfaces)
+                        view_mark_changed(v, vip);
+                ifset_unref(&v->interfaces, vip->interfaces);
+                vip->interfaces = interfaces;
         } else if (res->chosen == SIZE_MAX) { /* No node was elected, so no speaker publishes the VIP. */
-                view_set_candidates(v, p, NULL);
-                p->published = false;
+                view_set_candidates(v, vip, NULL);
+                vip->published = false;
         }
-        p->chosen = res->chosen;
-        p->elected = elected;
-        view_count_candidates(v, p, res->n_candidates);
-        for (struct view_claim *c = p->claims; c; c = c->next_in_vip)
+        vip->chosen = res->chosen;
+        vip->elected = elected;
+        view_count_candidates(v, vip, res->n_candidates);
+        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 view_mark_report(v, c->s);
 }
 
@@ -93,16 +93,16 @@ static const struct service *next_service(void *ctx)
         return s;
 }
 
-const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *p)
+const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *vip)
 {
-        const struct view_claim *at = p->claims;
+        const struct view_claim *at = vip->claims;
 
-        return claim_find_pool(v->cluster, &p->ip, next_service, &at);
+        return claim_find_pool(v->cluster, &vip->ip, next_service, &at);
 }
 
-int view_elect_vip(struct view *v, struct view_vip *p)
+int view_elect_vip(struct view *v, struct view_vip *vip)
 {
-        const struct cluster_pool *pool = view_pool_of(v, p);
+        const struct cluster_pool *pool = view_pool_of(v, vip);
         const size_t self = cluster_tables(v->cluster)->self_index;
         struct elect_result res = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
         struct ifset *interfaces = NULL;
@@ -113,7 +113,7 @@ int view_elect_vip(struct view *v, struct view_vip *p)
         int r;
 
         if (pool) {
-                r = fill_input(v, p, pool, &in, &key);
+                r = fill_input(v, vip, pool, &in, &key);
                 if (r < 0)
                         return r;
                 in.key = ip_format(&key, text);
@@ -121,10 +121,10 @@ int view_elect_vip(struct view *v, struct view_vip *p)
                 if (r < 0)
                         return r;
                 if (self != SIZE_MAX)
-                        p->local_reason = ((const struct elect_node_result *)v->ranks.p)[self].status;
+                        vip->local_reason = ((const struct elect_node_result *)v->ranks.p)[self].status;
         }
         if (res.chosen != SIZE_MAX && v->use_candidate_lists) {
-                r = view_build_candidates(v, p, &in, res.n_candidates);
+                r = view_build_candidates(v, vip, &in, res.n_candidates);
                 if (r < 0)
                         return r;
         } else if (res.chosen != SIZE_MAX && res.chosen == self) {
@@ -132,8 +132,8 @@ int view_elect_vip(struct view *v, struct view_vip *p)
                 if (r < 0)
                         return r;
         }
-        for (struct view_claim *c = p->claims; c; c = c->next_in_vip)
+        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
-        store_result(v, p, &res, interfaces);
+        store_result(v, vip, &res, interfaces);
         return 0;
 }

@@ -116,28 +116,28 @@ struct view {
 int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size) MUST_CHECK;
 void view_mark_service(struct view *v, struct view_service *s);
 void view_mark_report(struct view *v, struct view_service *s);
-void view_mark_vip(struct view *v, struct view_vip *p);
+void view_mark_vip(struct view *v, struct view_vip *vip);
 /* Moves one item from the counter for reason *at to the counter for @now, and stores @now in *at.
  * VIEW_UNCOUNTED has no counter. */
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now);
-void view_count_candidates(struct view *v, struct view_vip *p, size_t now);
+void view_count_candidates(struct view *v, struct view_vip *vip, size_t now);
 
 /* Defined in publish.c. Notes that the VIP's entry in the desired set may have changed. Never fails. */
-void view_mark_changed(struct view *v, const struct view_vip *p);
+void view_mark_changed(struct view *v, const struct view_vip *vip);
 
 /* Defined in candidates.c. Builds the VIP's candidate list, including the interfaces that each node may use.
  * Returns 0 or -ENOMEM. */
 int view_build_candidates(
-        struct view *v, struct view_vip *p, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
+        struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
 /* Takes over the reference to @list. NULL means that no node announces the VIP. */
-void view_set_candidates(struct view *v, struct view_vip *p, struct candidate_list *list);
+void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_list *list);
 /* Returns in *ret the union of the interfaces of all applicable L2Advertisements that select @node. A NULL
  * set means all interfaces. Returns 0 or -ENOMEM. */
 int view_interfaces_of(
         struct view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
 
 /* Defined in claims.c. Removes the VIP from the hash table and from the sorted array. */
-void view_drop_vip(struct view *v, struct view_vip *p);
+void view_drop_vip(struct view *v, struct view_vip *vip);
 /* Defined in claims.c. Returns the entry for @ip, creating the entry if needed. Returns NULL if allocation
  * fails. */
 struct view_vip *view_get_vip(struct view *v, const struct ip *ip);
@@ -145,7 +145,7 @@ struct view_vip *view_get_vip(struct view *v, const struct ip *ip);
 int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms) MUST_CHECK;
 
 /* Defined in elect.c. Returns the pool that the VIP belongs to; see claim_find_pool(). */
-const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *p);
+const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *vip);
 /* Step 2, in elect.c. Runs the election for a VIP, and marks the Services that claim the VIP for reporting.
  * Returns 0 or -ENOMEM. */
-int view_elect_vip(struct view *v, struct view_vip *p) MUST_CHECK;
+int view_elect_vip(struct view *v, struct view_vip *vip) MUST_CHECK;

@@ -17,17 +17,17 @@ struct link_health_entry {
                 forget_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
 };
 
-void link_health_fini(struct link_health *t)
+void link_health_fini(struct link_health *health)
 {
-        free(t->links);
-        *t = (struct link_health){ .n = 0 };
+        free(health->links);
+        *health = (struct link_health){ .n = 0 };
 }
 
-static const struct link_health_entry *find_by_name(const struct link_health *t, const char *name)
+static const struct link_health_entry *find_by_name(const struct link_health *health, const char *name)
 {
-        for (size_t i = 0; i < t->n; i++)
-                if (strcmp(t->links[i].link.name, name) == 0)
-                        return &t->links[i];
+        for (size_t i = 0; i < health->n; i++)
+                if (strcmp(health->links[i].link.name, name) == 0)
+                        return &health->links[i];
         return NULL;
 }
 
@@ -42,27 +42,27 @@ static void add_entry(struct link_health *to, const struct link_state_iface *l,
         const struct link_health_entry *was, struct ip_prefix **subnet_buf)
 {
         const struct link_state_iface *from = was && l->arp <= LINK_STATE_NO_CARRIER ? &was->link : l;
-        struct link_health_entry *k = &to->links[to->n++];
+        struct link_health_entry *entry = &to->links[to->n++];
         bool same = was && was->link.arp == l->arp && was->link.ndp == l->ndp;
 
-        k->link = *l;
-        k->link.subnets = *subnet_buf;
-        k->link.n_subnets = from->n_subnets;
+        entry->link = *l;
+        entry->link.subnets = *subnet_buf;
+        entry->link.n_subnets = from->n_subnets;
         if (from->n_subnets > 0)
                 memcpy(*subnet_buf, from->subnets, from->n_subnets * sizeof(**subnet_buf));
         *subnet_buf += from->n_subnets;
         if (is_failed(l))
-                k->confirm_ms = same ? was->confirm_ms : to->now_ms + LINK_HEALTH_DEBOUNCE_MS;
+                entry->confirm_ms = same ? was->confirm_ms : to->now_ms + LINK_HEALTH_DEBOUNCE_MS;
 }
 
-static void update_deadline(struct link_health *t)
+static void update_deadline(struct link_health *health)
 {
-        t->due_ms = UINT64_MAX;
-        for (size_t i = 0; i < t->n; i++) {
-                if (t->links[i].confirm_ms > t->now_ms)
-                        t->due_ms = MIN(t->due_ms, t->links[i].confirm_ms);
-                if (t->links[i].forget_ms > t->now_ms)
-                        t->due_ms = MIN(t->due_ms, t->links[i].forget_ms);
+        health->due_ms = UINT64_MAX;
+        for (size_t i = 0; i < health->n; i++) {
+                if (health->links[i].confirm_ms > health->now_ms)
+                        health->due_ms = MIN(health->due_ms, health->links[i].confirm_ms);
+                if (health->links[i].forget_ms > health->now_ms)
+                        health->due_ms = MIN(health->due_ms, health->links[i].forget_ms);
         }
 }
 
@@ -81,31 +81,32 @@ static bool has_ifindex(const struct link_state_iface *links, size_t n, unsigned
         return i < n;
 }
 
-int link_health_set(struct link_health *t, const struct link_state_iface *links, size_t n, uint64_t now_ms)
+int link_health_set(
+        struct link_health *health, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
-        size_t size = (n + t->n + 1) * sizeof(struct link_health_entry), subnets = 0, n_removed = 0;
+        size_t size = (n + health->n + 1) * sizeof(struct link_health_entry), subnets = 0, n_removed = 0;
         struct link_health now = { .now_ms = now_ms };
         struct ip_prefix *subnet_buf;
 
         /* Count inherited subnets once per interface: after lost netlink messages, several interfaces can
          * briefly have the same name. */
         for (size_t i = 0; i < n; i++) {
-                const struct link_health_entry *was = find_by_name(t, links[i].name);
+                const struct link_health_entry *was = find_by_name(health, links[i].name);
 
                 subnets += MAX(links[i].n_subnets, was ? was->link.n_subnets : 0);
         }
-        for (size_t i = 0; i < t->n; i++)
-                subnets += t->links[i].link.n_subnets;
+        for (size_t i = 0; i < health->n; i++)
+                subnets += health->links[i].link.n_subnets;
         now.links = calloc(1, size + subnets * sizeof(*subnet_buf));
         if (!now.links) {
-                link_health_fini(t);
+                link_health_fini(health);
                 return -ENOMEM;
         }
         subnet_buf = (struct ip_prefix *)(void *)((char *)now.links + size);
         for (size_t i = 0; i < n; i++)
-                add_entry(&now, &links[i], find_by_name(t, links[i].name), &subnet_buf);
-        for (size_t i = 0; i < t->n && n_removed < REMOVED_MAX; i++) {
-                struct link_health_entry *was = &t->links[i];
+                add_entry(&now, &links[i], find_by_name(health, links[i].name), &subnet_buf);
+        for (size_t i = 0; i < health->n && n_removed < REMOVED_MAX; i++) {
+                struct link_health_entry *was = &health->links[i];
                 struct link_state_iface removed = was->link;
 
                 if (find_by_name(&now, removed.name) || is_forgotten(was, now_ms))
@@ -118,24 +119,24 @@ int link_health_set(struct link_health *t, const struct link_state_iface *links,
                         was->forget_ms ? was->forget_ms : now_ms + LINK_HEALTH_RETAIN_MS;
                 n_removed++;
         }
-        free(t->links);
-        *t = now;
-        update_deadline(t);
+        free(health->links);
+        *health = now;
+        update_deadline(health);
         return 0;
 }
 
-bool link_health_tick(struct link_health *t, uint64_t now_ms)
+bool link_health_tick(struct link_health *health, uint64_t now_ms)
 {
-        if (!t->links || now_ms < t->due_ms)
+        if (!health->links || now_ms < health->due_ms)
                 return false;
-        t->now_ms = now_ms;
-        update_deadline(t);
+        health->now_ms = now_ms;
+        update_deadline(health);
         return true;
 }
 
-uint64_t link_health_deadline(const struct link_health *t)
+uint64_t link_health_deadline(const struct link_health *health)
 {
-        return t->links ? t->due_ms : UINT64_MAX;
+        return health->links ? health->due_ms : UINT64_MAX;
 }
 
 static bool is_allowed(const struct link_state_iface *l, const char *const *names, size_t n)
@@ -155,18 +156,18 @@ static bool is_on_subnet(const struct link_state_iface *l, const struct ip *ip)
 }
 
 enum link_state link_health_state(
-        const struct link_health *t, const struct ip *ip, const char *const *names, size_t n)
+        const struct link_health *health, const struct ip *ip, const char *const *names, size_t n)
 {
         enum link_state best = LINK_STATE_DOWN, best_on_subnet = LINK_STATE_DOWN;
         bool has_subnet = false;
 
-        for (size_t i = 0; i < t->n; i++) {
-                const struct link_state_iface *l = &t->links[i].link;
+        for (size_t i = 0; i < health->n; i++) {
+                const struct link_state_iface *l = &health->links[i].link;
                 enum link_state v = ip->family == IP_V6 ? l->ndp : l->arp;
 
-                if (!is_allowed(l, names, n) || is_forgotten(&t->links[i], t->now_ms))
+                if (!is_allowed(l, names, n) || is_forgotten(&health->links[i], health->now_ms))
                         continue;
-                if (v < LINK_STATE_UNKNOWN && t->now_ms < t->links[i].confirm_ms)
+                if (v < LINK_STATE_UNKNOWN && health->now_ms < health->links[i].confirm_ms)
                         v = LINK_STATE_UNKNOWN;
                 best = MAX(best, v);
                 if (!is_on_subnet(l, ip))
@@ -174,7 +175,7 @@ enum link_state link_health_state(
                 has_subnet = true;
                 best_on_subnet = MAX(best_on_subnet, v);
         }
-        if (!t->links)
+        if (!health->links)
                 return LINK_STATE_USABLE;
         return has_subnet ? best_on_subnet : best;
 }

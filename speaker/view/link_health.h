@@ -22,19 +22,19 @@ struct link_health {
         uint64_t now_ms, due_ms;
 };
 
-/* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @t to its initial
+/* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @health to its initial
  * state. */
-int link_health_set(
-        struct link_health *t, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
-void link_health_fini(struct link_health *t);
+int link_health_set(struct link_health *health, const struct link_state_iface *links, size_t n,
+        uint64_t now_ms) MUST_CHECK;
+void link_health_fini(struct link_health *health);
 /* Advances the time. Returns true if the results of link_health_state() may have changed. */
-bool link_health_tick(struct link_health *t, uint64_t now_ms);
+bool link_health_tick(struct link_health *health, uint64_t now_ms);
 /* Returns the next time at which link_health_tick() returns true, or UINT64_MAX. */
-uint64_t link_health_deadline(const struct link_health *t);
+uint64_t link_health_deadline(const struct link_health *health);
 /* Returns the best state among the interfaces that may announce @ip: the interfaces in @names or, if @n is 0,
  * all interfaces outside a VRF. */
 enum link_state link_health_state(
-        const struct link_health *t, const struct ip *ip, const char *const *names, size_t n);
+        const struct link_health *health, const struct ip *ip, const char *const *names, size_t n);
 
 /* True if a packet socket has failed to open and no packet socket is open on any interface. */
 bool link_health_no_sockets(const struct link_state_iface *links, size_t n);

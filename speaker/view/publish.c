@@ -10,13 +10,13 @@
 
 #define FULL_SET_DIVISOR 16 /* A full set is published after 1/16 of the VIPs have changed. */
 
-void view_mark_changed(struct view *v, const struct view_vip *p)
+void view_mark_changed(struct view *v, const struct view_vip *vip)
 {
         v->desired_changed = true;
         if (v->changes_left == 0)
                 return;
         v->changes_left--;
-        ((struct ip *)v->changed.p)[v->n_changed++] = p->ip;
+        ((struct ip *)v->changed.p)[v->n_changed++] = vip->ip;
 }
 
 bool view_desired_changed(struct view *v)
@@ -29,17 +29,17 @@ bool view_desired_changed(struct view *v)
 
 /* True if the VIP belongs in the desired set. Without candidate lists, this node must be elected. With
  * candidate lists, this node must be a candidate now or have been a candidate earlier. */
-static bool is_published(const struct view *v, const struct view_vip *p)
+static bool is_published(const struct view *v, const struct view_vip *vip)
 {
-        return v->use_candidate_lists ? p->published && p->candidates : p->elected;
+        return v->use_candidate_lists ? vip->published && vip->candidates : vip->elected;
 }
 
-static int add_vip(struct desired *d, const struct view_vip *p)
+static int add_vip(struct desired *d, const struct view_vip *vip)
 {
-        int r = desired_add(d, &p->ip, ifset_names(p->interfaces), ifset_count(p->interfaces));
+        int r = desired_add(d, &vip->ip, ifset_names(vip->interfaces), ifset_count(vip->interfaces));
 
         if (r == 0)
-                desired_set_candidates(d, &p->ip, candidate_list_ref(p->candidates));
+                desired_set_candidates(d, &vip->ip, candidate_list_ref(vip->candidates));
         return r;
 }
 
@@ -63,12 +63,12 @@ int view_desired(const struct view *v, struct desired **ret)
 
 static int add_change(const struct view *v, struct desired *d, const struct ip *ip)
 {
-        const struct view_vip *p;
+        const struct view_vip *vip;
         int at;
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
-        if (p && is_published(v, p))
-                return add_vip(d, p);
+        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
+        if (vip && is_published(v, vip))
+                return add_vip(d, vip);
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });
         if (at >= 0)
                 d->vips[at].removed = true;

@@ -53,13 +53,13 @@ void view_mark_report(struct view *v, struct view_service *s)
         v->report = s;
 }
 
-void view_mark_vip(struct view *v, struct view_vip *p)
+void view_mark_vip(struct view *v, struct view_vip *vip)
 {
-        if (p->dirty)
+        if (vip->dirty)
                 return;
-        p->dirty = true;
-        p->next_dirty = v->dirty_vips;
-        v->dirty_vips = p;
+        vip->dirty = true;
+        vip->next_dirty = v->dirty_vips;
+        v->dirty_vips = vip;
 }
 
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
@@ -71,11 +71,11 @@ void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason 
                 v->counts.reasons[now]++;
 }
 
-void view_count_candidates(struct view *v, struct view_vip *p, size_t now)
+void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
 {
-        if (p->n_candidates != SIZE_MAX)
-                v->counts.candidates[MIN(p->n_candidates, (size_t)3)]--;
-        p->n_candidates = now;
+        if (vip->n_candidates != SIZE_MAX)
+                v->counts.candidates[MIN(vip->n_candidates, (size_t)3)]--;
+        vip->n_candidates = now;
         if (now != SIZE_MAX)
                 v->counts.candidates[MIN(now, (size_t)3)]++;
 }
@@ -129,9 +129,9 @@ static void claims_free(struct view *v, struct view_claim *c)
 static void service_free(struct view *v, struct view_service *s)
 {
         HASH_DEL(v->services, s);
-        for (struct view_endpointslice_ref *slot = s->endpointslices, *next; slot; slot = next) {
-                next = slot->next;
-                free(slot);
+        for (struct view_endpointslice_ref *ref = s->endpointslices, *next; ref; ref = next) {
+                next = ref->next;
+                free(ref);
         }
         claims_free(v, s->claims);
         claims_free(v, s->dropped);
@@ -140,44 +140,44 @@ static void service_free(struct view *v, struct view_service *s)
 }
 
 /* Resets a VIP that no Service claims any longer. */
-static void vip_clear(struct view *v, struct view_vip *p)
+static void vip_clear(struct view *v, struct view_vip *vip)
 {
-        view_count_candidates(v, p, SIZE_MAX);
-        view_set_candidates(v, p, NULL);
-        ifset_unref(&v->interfaces, p->interfaces);
-        p->interfaces = NULL;
-        p->chosen = SIZE_MAX;
-        if (p->elected && !v->use_candidate_lists)
-                view_mark_changed(v, p);
-        p->elected = p->published = false;
+        view_count_candidates(v, vip, SIZE_MAX);
+        view_set_candidates(v, vip, NULL);
+        ifset_unref(&v->interfaces, vip->interfaces);
+        vip->interfaces = NULL;
+        vip->chosen = SIZE_MAX;
+        if (vip->elected && !v->use_candidate_lists)
+                view_mark_changed(v, vip);
+        vip->elected = vip->published = false;
 }
 
-static void clear_owner(struct view *v, struct view_vip *p)
+static void clear_owner(struct view *v, struct view_vip *vip)
 {
-        ifset_unref(&v->owner_names, p->owner_name);
-        p->owner_name = NULL;
-        p->foreign_owner = false;
+        ifset_unref(&v->owner_names, vip->owner_name);
+        vip->owner_name = NULL;
+        vip->foreign_owner = false;
 }
 
-static void vip_free(struct view *v, struct view_vip *p)
+static void vip_free(struct view *v, struct view_vip *vip)
 {
-        view_drop_vip(v, p);
-        vip_clear(v, p);
-        clear_owner(v, p);
-        free(p);
+        view_drop_vip(v, vip);
+        vip_clear(v, vip);
+        clear_owner(v, vip);
+        free(vip);
 }
 
 struct view *view_free(struct view *v)
 {
         struct view_service *s, *next;
-        struct view_vip *p, *after;
+        struct view_vip *vip, *after;
 
         if (!v)
                 return NULL;
         HASH_ITER (hh, v->services, s, next)
                 service_free(v, s);
-        HASH_ITER (hh, v->vips, p, after)
-                vip_free(v, p);
+        HASH_ITER (hh, v->vips, vip, after)
+                vip_free(v, vip);
         cluster_free(v->cluster);
         elect_free(v->elect);
         link_health_fini(&v->link_health);
@@ -272,23 +272,23 @@ int view_update_endpointslice(struct view *v, const struct object *old, const st
         struct view_service *to =
                 wanted ? get_service(v, now->ns, endpointslice_of(now)->service, true) : NULL;
         struct view_endpointslice_ref **at = from ? find_endpointslice_ref(from, old) : NULL;
-        struct view_endpointslice_ref *slot = at ? *at : NULL;
+        struct view_endpointslice_ref *ref = at ? *at : NULL;
 
-        if (slot)
-                *at = slot->next;
+        if (ref)
+                *at = ref->next;
         if (from)
                 view_mark_service(v, from);
         if (!to) {
-                free(slot);
+                free(ref);
                 return wanted ? -ENOMEM : 0;
         }
-        if (!slot)
-                slot = malloc(sizeof(*slot));
+        if (!ref)
+                ref = malloc(sizeof(*ref));
         view_mark_service(v, to);
-        if (!slot)
+        if (!ref)
                 return -ENOMEM;
-        *slot = (struct view_endpointslice_ref){ .next = to->endpointslices, .o = endpointslice_of(now) };
-        to->endpointslices = slot;
+        *ref = (struct view_endpointslice_ref){ .next = to->endpointslices, .o = endpointslice_of(now) };
+        to->endpointslices = ref;
         return 0;
 }
 
@@ -316,8 +316,9 @@ void view_members_changed(struct view *v)
  * or active. */
 static void mark_local_vips_for_report(struct view *v)
 {
-        for (struct view_vip *p = v->vips; p; p = p->hh.next)
-                for (struct view_claim *c = p->claims; c && (p->elected || p->active); c = c->next_in_vip)
+        for (struct view_vip *vip = v->vips; vip; vip = vip->hh.next)
+                for (struct view_claim *c = vip->claims; c && (vip->elected || vip->active);
+                        c = c->next_in_vip)
                         view_mark_report(v, c->s);
 }
 
@@ -335,11 +336,11 @@ int view_update_links(struct view *v, const struct link_state_iface *links, size
  * cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
  * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
  * name. */
-static bool cannot_become_active(const struct view *v, const struct view_vip *p, enum link_state link_state)
+static bool cannot_become_active(const struct view *v, const struct view_vip *vip, enum link_state link_state)
 {
         return link_state < LINK_STATE_UNKNOWN &&
-                (!v->use_candidate_lists || p->n_candidates == 1 ||
-                        (link_state == LINK_STATE_DOWN && p->interfaces));
+                (!v->use_candidate_lists || vip->n_candidates == 1 ||
+                        (link_state == LINK_STATE_DOWN && vip->interfaces));
 }
 
 /* Sets the state of an address that this node should announce, according to the state of its interfaces. */
@@ -500,19 +501,19 @@ static int run_vips(struct view *v, size_t budget)
 {
         size_t cost = cluster_tables(v->cluster)->n_nodes + 1, spent = 0;
 
-        for (struct view_vip *p; (p = v->dirty_vips) != NULL;) {
+        for (struct view_vip *vip; (vip = v->dirty_vips) != NULL;) {
                 if (spent >= budget)
                         return 1;
                 spent += cost;
-                if (p->claims && view_elect_vip(v, p) < 0)
+                if (vip->claims && view_elect_vip(v, vip) < 0)
                         return -ENOMEM;
-                v->dirty_vips = p->next_dirty;
-                p->dirty = false;
+                v->dirty_vips = vip->next_dirty;
+                vip->dirty = false;
                 /* Keep an active VIP, so that the next Service to claim it is reported as announced. */
-                if (!p->claims && p->active)
-                        vip_clear(v, p);
-                else if (!p->claims)
-                        vip_free(v, p);
+                if (!vip->claims && vip->active)
+                        vip_clear(v, vip);
+                else if (!vip->claims)
+                        vip_free(v, vip);
         }
         return 0;
 }
@@ -570,8 +571,8 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
                 if (r < 0)
                         return r;
                 update_node_eligibility(v);
-                for (struct view_vip *p = v->vips; p; p = p->hh.next)
-                        view_mark_vip(v, p);
+                for (struct view_vip *vip = v->vips; vip; vip = vip->hh.next)
+                        view_mark_vip(v, vip);
         }
         r = run_services(v, now_ms);
         if (r < 0)
@@ -599,74 +600,74 @@ size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
 {
         size_t n = 0;
 
-        for (const struct view_vip *p = v->vips; p && n < max; p = p->hh.next)
-                if (p->claims && !p->active && p->ip.family == IP_V4)
-                        ips[n++] = p->ip;
+        for (const struct view_vip *vip = v->vips; vip && n < max; vip = vip->hh.next)
+                if (vip->claims && !vip->active && vip->ip.family == IP_V4)
+                        ips[n++] = vip->ip;
         return n;
 }
 
 void view_each_service_of(struct view *v, const struct ip *ip,
-        void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx)
+        void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx)
 {
-        struct view_vip *p;
+        struct view_vip *vip;
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
-        for (const struct view_claim *c = p ? p->claims : NULL; c; c = c->next_in_vip)
+        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
+        for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
                         fn(ctx, &(struct view_service_ref){ c->s->key, c->s->name, c->s->o->meta.uid });
 }
 
-static void set_active(struct view *v, struct view_vip *p, bool active)
+static void set_active(struct view *v, struct view_vip *vip, bool active)
 {
-        p->active = active;
-        if (!p->claims) /* The entry may now be unused and due to be freed. */
-                view_mark_vip(v, p);
-        for (struct view_claim *c = p->claims; c; c = c->next_in_vip)
+        vip->active = active;
+        if (!vip->claims) /* The entry may now be unused and due to be freed. */
+                view_mark_vip(v, vip);
+        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 view_mark_report(v, c->s);
 }
 
 int view_set_active(struct view *v, const struct ip *ip)
 {
-        struct view_vip *p = view_get_vip(v, ip);
+        struct view_vip *vip = view_get_vip(v, ip);
 
-        if (!p)
+        if (!vip)
                 return -ENOMEM;
-        clear_owner(v, p);
-        set_active(v, p, true);
+        clear_owner(v, vip);
+        set_active(v, vip, true);
         return 0;
 }
 
 void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign)
 {
-        struct view_vip *p;
+        struct view_vip *vip;
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
-        if (!p)
+        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
+        if (!vip)
                 return;
-        clear_owner(v, p);
-        if (new_owner && ifset_get(&p->owner_name, &v->owner_names, &new_owner, 1) < 0)
-                p->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
-        p->foreign_owner = foreign;
-        set_active(v, p, false);
+        clear_owner(v, vip);
+        if (new_owner && ifset_get(&vip->owner_name, &v->owner_names, &new_owner, 1) < 0)
+                vip->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
+        vip->foreign_owner = foreign;
+        set_active(v, vip, false);
 }
 
 void view_each_active_vip(
-        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx)
+        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *active), void *ctx)
 {
         for (size_t i = 0; i < v->n_sorted; i++) {
-                const struct view_vip *p = v->sorted[i];
-                struct view_active_vip m = { .ip = p->ip };
+                const struct view_vip *vip = v->sorted[i];
+                struct view_active_vip active = { .ip = vip->ip };
 
-                if (!p->active)
+                if (!vip->active)
                         continue;
-                m.interfaces = ifset_names(p->interfaces);
-                m.n_interfaces = ifset_count(p->interfaces);
-                for (const struct view_claim *c = p->claims; c; c = c->next_in_vip) {
-                        m.ns = c->s->key;
-                        m.name = c->s->name;
+                active.interfaces = ifset_names(vip->interfaces);
+                active.n_interfaces = ifset_count(vip->interfaces);
+                for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip) {
+                        active.ns = c->s->key;
+                        active.name = c->s->name;
                         if (c->reason == ELECT_ANNOUNCED ||
                                 (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
-                                fn(ctx, &m);
+                                fn(ctx, &active);
                 }
         }
 }

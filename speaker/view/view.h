@@ -147,7 +147,7 @@ struct view_active_vip { /* One VIP that this node answers for, and one Service 
 /* Calls @fn for each active VIP and each of its Services. The Services of one VIP are consecutive. @fn must
  * not update the view. */
 void view_each_active_vip(
-        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx);
+        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *active), void *ctx);
 /* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip);
 
@@ -159,7 +159,7 @@ struct view_service_ref { /* A Service that claims an address. Valid only during
         const char *ns, *name, *uid;
 };
 void view_each_service_of(struct view *v, const struct ip *ip,
-        void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx);
+        void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx);
 
 struct view_counts {
         /* Number of Service addresses for each reason. A Service without an address counts once. */

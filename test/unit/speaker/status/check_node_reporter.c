@@ -40,7 +40,7 @@ static void fixture_init(struct fixture *r, bool memberlist)
 {
         const struct node_reporter_conf conf = { .loop = &r->loop,
                 .memberlist = memberlist,
-                .all_nodes = !memberlist,
+                .ignore_exclude_lb = !memberlist,
                 .debounce_ms = 20,
                 .write = on_write,
                 .ctx = r };
