@@ -80,7 +80,7 @@ void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
                 v->counts.candidates[MIN(now, (size_t)3)]++;
 }
 
-static void set_state(struct view *v, struct view_claim *c, enum view_state now)
+static void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)
 {
         v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
         c->state = now;
@@ -115,12 +115,12 @@ int view_new(struct view **ret, const struct view_conf *conf)
         return 0;
 }
 
-static void claims_free(struct view *v, struct view_claim *c)
+static void view_free_claims(struct view *v, struct view_claim *c)
 {
         for (struct view_claim *next; c; c = next) {
                 next = c->next;
                 ifset_unref(&v->interfaces, c->reported_interfaces);
-                set_state(v, c, VIEW_NOT_ANNOUNCED);
+                view_set_claim_state(v, c, VIEW_NOT_ANNOUNCED);
                 view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
                 free(c);
         }
@@ -133,14 +133,14 @@ static void service_free(struct view *v, struct view_service *s)
                 next = ref->next;
                 free(ref);
         }
-        claims_free(v, s->claims);
-        claims_free(v, s->dropped);
+        view_free_claims(v, s->claims);
+        view_free_claims(v, s->dropped);
         view_count_reason(v, &s->counted, VIEW_UNCOUNTED);
         free(s);
 }
 
 /* Resets a VIP that no Service claims any longer. */
-static void vip_clear(struct view *v, struct view_vip *vip)
+static void view_clear_vip(struct view *v, struct view_vip *vip)
 {
         view_count_candidates(v, vip, SIZE_MAX);
         view_set_candidates(v, vip, NULL);
@@ -152,18 +152,18 @@ static void vip_clear(struct view *v, struct view_vip *vip)
         vip->elected = vip->published = false;
 }
 
-static void clear_owner(struct view *v, struct view_vip *vip)
+static void view_clear_owner(struct view *v, struct view_vip *vip)
 {
         ifset_unref(&v->owner_names, vip->owner_name);
         vip->owner_name = NULL;
         vip->foreign_owner = false;
 }
 
-static void vip_free(struct view *v, struct view_vip *vip)
+static void view_free_vip(struct view *v, struct view_vip *vip)
 {
         view_drop_vip(v, vip);
-        vip_clear(v, vip);
-        clear_owner(v, vip);
+        view_clear_vip(v, vip);
+        view_clear_owner(v, vip);
         free(vip);
 }
 
@@ -177,7 +177,7 @@ struct view *view_free(struct view *v)
         HASH_ITER (hh, v->services, s, next)
                 service_free(v, s);
         HASH_ITER (hh, v->vips, vip, after)
-                vip_free(v, vip);
+                view_free_vip(v, vip);
         cluster_free(v->cluster);
         elect_free(v->elect);
         link_health_fini(&v->link_health);
@@ -411,13 +411,13 @@ static void record_reported(struct view *v, struct view_claim *c, const struct v
         ifset_ref(interfaces);
         ifset_unref(&v->interfaces, c->reported_interfaces);
         c->reported_interfaces = interfaces;
-        set_state(v, c, a->now);
+        view_set_claim_state(v, c, a->now);
         c->local_reason = a->local_reason;
         if (c->vip)
                 view_count_reason(v, &c->counted, a->reason);
 }
 
-static int report_service(struct view *v, struct view_service *s,
+static int view_report_service(struct view *v, struct view_service *s,
         void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
 {
         struct view_change change = { .ns = s->key, .name = s->name, .service = s->o };
@@ -445,7 +445,7 @@ static int report_service(struct view *v, struct view_service *s,
                         change.n++;
                 }
         }
-        claims_free(v, TAKE(s->dropped));
+        view_free_claims(v, TAKE(s->dropped));
         s->reported_reason = s->counted;
         change.addresses = addresses;
         change.no_address_reason = s->counted == VIEW_UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
@@ -511,9 +511,9 @@ static int run_vips(struct view *v, size_t budget)
                 vip->dirty = false;
                 /* Keep an active VIP, so that the next Service to claim it is reported as announced. */
                 if (!vip->claims && vip->active)
-                        vip_clear(v, vip);
+                        view_clear_vip(v, vip);
                 else if (!vip->claims)
-                        vip_free(v, vip);
+                        view_free_vip(v, vip);
         }
         return 0;
 }
@@ -530,7 +530,7 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
                         waiting = s;
                         continue;
                 }
-                r = report_service(v, s, on_change, ctx);
+                r = view_report_service(v, s, on_change, ctx);
                 if (r < 0)
                         break;
                 v->report = s->next_report;
@@ -632,7 +632,7 @@ int view_set_active(struct view *v, const struct ip *ip)
 
         if (!vip)
                 return -ENOMEM;
-        clear_owner(v, vip);
+        view_clear_owner(v, vip);
         set_active(v, vip, true);
         return 0;
 }
@@ -644,7 +644,7 @@ void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owne
         HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
         if (!vip)
                 return;
-        clear_owner(v, vip);
+        view_clear_owner(v, vip);
         if (new_owner && ifset_get(&vip->owner_name, &v->owner_names, &new_owner, 1) < 0)
                 vip->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
         vip->foreign_owner = foreign;
