@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 static bool has_usable_endpoint(const struct view_service *s)
 {
@@ -38,72 +37,6 @@ static void update_endpoint_state(struct view *v, struct view_service *s, uint64
                 s->had_endpoint = false;
                 s->grace_until_ms = 0;
         }
-}
-
-/* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
-static size_t sorted_index_of(const struct view *v, const struct ip *ip)
-{
-        size_t lo = 0, hi = v->n_sorted;
-
-        while (lo < hi) {
-                size_t mid = lo + (hi - lo) / 2;
-
-                if (ip_cmp(&v->sorted[mid]->ip, ip) < 0)
-                        lo = mid + 1;
-                else
-                        hi = mid;
-        }
-        return lo;
-}
-
-void view_drop_vip(struct view *v, struct view_vip *vip)
-{
-        size_t at = sorted_index_of(v, &vip->ip);
-
-        HASH_DEL(v->vips, vip);
-        v->n_sorted--;
-        memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
-}
-
-static int add_vip(struct view *v, struct view_vip *vip)
-{
-        size_t at = sorted_index_of(v, &vip->ip);
-
-        if (v->n_sorted == v->cap_sorted) {
-                size_t cap = MAX(2 * v->cap_sorted, (size_t)16);
-                struct view_vip **more = realloc(v->sorted, cap * sizeof(struct view_vip *));
-
-                if (!more)
-                        return -ENOMEM;
-                v->sorted = more;
-                v->cap_sorted = cap;
-        }
-        HASH_ADD(hh, v->vips, ip, sizeof(vip->ip), vip);
-        if (!vip->hh.tbl)
-                return -ENOMEM;
-        memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct view_vip *));
-        v->sorted[at] = vip;
-        v->n_sorted++;
-        return 0;
-}
-
-struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
-{
-        struct view_vip *vip;
-
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
-        if (vip)
-                return vip;
-        vip = calloc(1, sizeof(*vip));
-        if (!vip)
-                return NULL;
-        vip->ip = *ip;
-        vip->chosen = vip->n_candidates = SIZE_MAX;
-        if (add_vip(v, vip) < 0) {
-                free(vip);
-                return NULL;
-        }
-        return vip;
 }
 
 static void attach(struct view_claim *c, struct view_vip *vip)
@@ -209,4 +142,15 @@ int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms
                 reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : VIEW_UNCOUNTED);
         view_mark_report(v, s);
         return 0;
+}
+
+void view_free_claims(struct view *v, struct view_claim *c)
+{
+        for (struct view_claim *next; c; c = next) {
+                next = c->next;
+                ifset_unref(&v->interfaces, c->reported_interfaces);
+                view_set_claim_state(v, c, VIEW_NOT_ANNOUNCED);
+                view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
+                free(c);
+        }
 }

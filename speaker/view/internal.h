@@ -1,7 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* internal - types and functions shared by the files in speaker/view. No other code may include this header.
- * Pure: no I/O, clock or logging. */
+ * Pure: no I/O, clock or logging.
+ *
+ * The files form layers, and each file calls only files that are listed above it:
+ *
+ *   state.c       work lists, counters and scratch buffers
+ *   publish.c     the desired sets for the dataplane thread
+ *   candidates.c  the candidate list of a VIP
+ *   vips.c        the table of VIPs
+ *   claims.c      step 1: the addresses that a Service claims
+ *   elect.c       step 2: the election for a VIP
+ *   report.c      step 3: the changes to report for a Service
+ *   view.c        updates, queries, and the loop that runs the three steps
+ *
+ * link_health.c has its own header and calls none of these files. */
 #include "common/base/table.h"
 #include "common/election/claim.h"
 #include "speaker/failover/ifset.h"
@@ -111,22 +124,31 @@ struct view {
         struct view_counts counts;
 };
 
-/* Defined in view.c. The view_mark functions never fail, and add an item to its work list at most once. */
+/* ---- state.c ---- */
+
 /* Grows @s to hold @n items of @size bytes. Returns 0 or -ENOMEM. */
 int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size) MUST_CHECK;
+/* These functions add an item to the work list of step 1, 2 and 3 respectively, unless the item is already on
+ * that list. They never fail. */
 void view_mark_service(struct view *v, struct view_service *s);
-void view_mark_report(struct view *v, struct view_service *s);
 void view_mark_vip(struct view *v, struct view_vip *vip);
+void view_mark_report(struct view *v, struct view_service *s);
 /* Moves one item from the counter for reason *at to the counter for @now, and stores @now in *at.
  * VIEW_UNCOUNTED has no counter. */
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now);
+/* Sets the VIP's number of eligible nodes and updates view_counts.candidates. SIZE_MAX is not counted. */
 void view_count_candidates(struct view *v, struct view_vip *vip, size_t now);
+/* Sets the claim's reported state and updates view_counts.announced. */
+void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now);
 
-/* Defined in publish.c. Notes that the VIP's entry in the desired set may have changed. Never fails. */
+/* ---- publish.c ---- */
+
+/* Notes that the VIP's entry in the desired set may have changed. Never fails. */
 void view_mark_changed(struct view *v, const struct view_vip *vip);
 
-/* Defined in candidates.c. Builds the VIP's candidate list, including the interfaces that each node may use.
- * Returns 0 or -ENOMEM. */
+/* ---- candidates.c ---- */
+
+/* Builds the VIP's candidate list, including the interfaces that each node may use. Returns 0 or -ENOMEM. */
 int view_build_candidates(
         struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
 /* Takes over the reference to @list. NULL means that no node announces the VIP. */
@@ -136,16 +158,34 @@ void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_
 int view_interfaces_of(
         struct view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
 
-/* Defined in claims.c. Removes the VIP from the hash table and from the sorted array. */
-void view_drop_vip(struct view *v, struct view_vip *vip);
-/* Defined in claims.c. Returns the entry for @ip, creating the entry if needed. Returns NULL if allocation
- * fails. */
-struct view_vip *view_get_vip(struct view *v, const struct ip *ip);
-/* Step 1, in claims.c. Updates the claims of a Service to match its status. Returns 0 or -ENOMEM. */
-int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms) MUST_CHECK;
+/* ---- vips.c ---- */
 
-/* Defined in elect.c. Returns the pool that the VIP belongs to; see claim_find_pool(). */
+/* Returns the entry for @ip, creating the entry if needed. Returns NULL if allocation fails. */
+struct view_vip *view_get_vip(struct view *v, const struct ip *ip);
+/* Discards the election result of a VIP that no Service claims any longer. The entry stays in the table. */
+void view_clear_vip(struct view *v, struct view_vip *vip);
+/* Forgets the owner that view_set_inactive() recorded. */
+void view_clear_owner(struct view *v, struct view_vip *vip);
+void view_free_vip(struct view *v, struct view_vip *vip);
+
+/* ---- claims.c ---- */
+
+/* Updates the claims of a Service to match its status. Returns 0 or -ENOMEM. */
+int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms) MUST_CHECK;
+/* Frees the list of claims that starts at @c. Does not unlink the claims from their VIPs. */
+void view_free_claims(struct view *v, struct view_claim *c);
+
+/* ---- elect.c ---- */
+
+/* Returns the pool that the VIP belongs to; see claim_find_pool(). */
 const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *vip);
-/* Step 2, in elect.c. Runs the election for a VIP, and marks the Services that claim the VIP for reporting.
- * Returns 0 or -ENOMEM. */
+/* Runs the election for a VIP, and marks the Services that claim the VIP for reporting. Returns 0 or
+ * -ENOMEM. */
 int view_elect_vip(struct view *v, struct view_vip *vip) MUST_CHECK;
+
+/* ---- report.c ---- */
+
+/* Calls @on_change if the Service's addresses differ from the last report, and frees the dropped claims. All
+ * VIPs of the Service must have been through the election. Returns 0, or -ENOMEM with nothing changed. */
+int view_report_service(struct view *v, struct view_service *s,
+        void (*on_change)(void *ctx, const struct view_change *c), void *ctx) MUST_CHECK;

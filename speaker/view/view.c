@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements view.h. Pure: no I/O, clock or logging.
+/* Implements view.h: applies updates, runs the pending work and answers queries. Pure: no I/O, clock or logging.
  *
  * view_run() works in three steps, each with its own list of marked items:
  *   1. Services: determine which addresses each Service claims (claims.c).
  *   2. VIPs: elect the node that announces each VIP (elect.c).
- *   3. Services again: report each Service's changes to the caller.
+ *   3. Services again: report each Service's changes to the caller (report.c).
  *
  * A change to any node, pool or L2Advertisement marks all VIPs. The lists are intrusive, so marking never
  * allocates. A step that runs out of memory leaves its item on the list. */
@@ -15,76 +15,6 @@
 #include <string.h>
 
 #define KEY_MAX 1024 /* Size of a namespace plus a name. The API server allows 63 and 253 characters. */
-
-/* ---- helpers ---- */
-
-int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
-{
-        size_t need = n * size;
-        void *p;
-
-        if (s->p && need <= s->cap)
-                return 0;
-        /* Always allocate, so that pointer arithmetic on the buffer is valid. */
-        need = MAX(2 * need, (size_t)64);
-        p = realloc(s->p, need);
-        if (!p)
-                return -ENOMEM;
-        s->p = p;
-        s->cap = need;
-        return 0;
-}
-
-void view_mark_service(struct view *v, struct view_service *s)
-{
-        if (s->dirty)
-                return;
-        s->dirty = true;
-        s->next_dirty = v->dirty;
-        v->dirty = s;
-}
-
-void view_mark_report(struct view *v, struct view_service *s)
-{
-        if (s->needs_report)
-                return;
-        s->needs_report = true;
-        s->next_report = v->report;
-        v->report = s;
-}
-
-void view_mark_vip(struct view *v, struct view_vip *vip)
-{
-        if (vip->dirty)
-                return;
-        vip->dirty = true;
-        vip->next_dirty = v->dirty_vips;
-        v->dirty_vips = vip;
-}
-
-void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
-{
-        if (*at != VIEW_UNCOUNTED)
-                v->counts.reasons[*at]--;
-        *at = now;
-        if (now != VIEW_UNCOUNTED)
-                v->counts.reasons[now]++;
-}
-
-void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
-{
-        if (vip->n_candidates != SIZE_MAX)
-                v->counts.candidates[MIN(vip->n_candidates, (size_t)3)]--;
-        vip->n_candidates = now;
-        if (now != SIZE_MAX)
-                v->counts.candidates[MIN(now, (size_t)3)]++;
-}
-
-static void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)
-{
-        v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
-        c->state = now;
-}
 
 /* ---- setup and teardown ---- */
 
@@ -115,17 +45,6 @@ int view_new(struct view **ret, const struct view_conf *conf)
         return 0;
 }
 
-static void view_free_claims(struct view *v, struct view_claim *c)
-{
-        for (struct view_claim *next; c; c = next) {
-                next = c->next;
-                ifset_unref(&v->interfaces, c->reported_interfaces);
-                view_set_claim_state(v, c, VIEW_NOT_ANNOUNCED);
-                view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
-                free(c);
-        }
-}
-
 static void service_free(struct view *v, struct view_service *s)
 {
         HASH_DEL(v->services, s);
@@ -137,34 +56,6 @@ static void service_free(struct view *v, struct view_service *s)
         view_free_claims(v, s->dropped);
         view_count_reason(v, &s->counted, VIEW_UNCOUNTED);
         free(s);
-}
-
-/* Resets a VIP that no Service claims any longer. */
-static void view_clear_vip(struct view *v, struct view_vip *vip)
-{
-        view_count_candidates(v, vip, SIZE_MAX);
-        view_set_candidates(v, vip, NULL);
-        ifset_unref(&v->interfaces, vip->interfaces);
-        vip->interfaces = NULL;
-        vip->chosen = SIZE_MAX;
-        if (vip->elected && !v->use_candidate_lists)
-                view_mark_changed(v, vip);
-        vip->elected = vip->published = false;
-}
-
-static void view_clear_owner(struct view *v, struct view_vip *vip)
-{
-        ifset_unref(&v->owner_names, vip->owner_name);
-        vip->owner_name = NULL;
-        vip->foreign_owner = false;
-}
-
-static void view_free_vip(struct view *v, struct view_vip *vip)
-{
-        view_drop_vip(v, vip);
-        view_clear_vip(v, vip);
-        view_clear_owner(v, vip);
-        free(vip);
 }
 
 struct view *view_free(struct view *v)
@@ -198,7 +89,7 @@ struct view *view_free(struct view *v)
         return NULL;
 }
 
-/* ---- object updates ---- */
+/* ---- updates ---- */
 
 /* True if the name fits in a hash key. The API server stores no longer names; an object with such a name
  * would be ignored. */
@@ -330,144 +221,38 @@ int view_update_links(struct view *v, const struct link_state_iface *links, size
         return r;
 }
 
-/* ---- step 3: reporting changes per Service ---- */
-
-/* True if a link failure should be reported for a VIP that this node is not active for. The dataplane thread
- * cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
- * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
- * name. */
-static bool cannot_become_active(const struct view *v, const struct view_vip *vip, enum link_state link_state)
+static void set_active(struct view *v, struct view_vip *vip, bool active)
 {
-        return link_state < LINK_STATE_UNKNOWN &&
-                (!v->use_candidate_lists || vip->n_candidates == 1 ||
-                        (link_state == LINK_STATE_DOWN && vip->interfaces));
+        vip->active = active;
+        if (!vip->claims) /* The entry may now be unused and due to be freed. */
+                view_mark_vip(v, vip);
+        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
+                view_mark_report(v, c->s);
 }
 
-/* Sets the state of an address that this node should announce, according to the state of its interfaces. */
-static void apply_link_state(const struct view_claim *c, enum link_state link_state, struct view_address *a)
+int view_set_active(struct view *v, const struct ip *ip)
 {
-        static const enum elect_reason why[] = { [LINK_STATE_DOWN] = ELECT_NO_INTERFACE,
-                [LINK_STATE_NO_CARRIER] = ELECT_NO_CARRIER,
-                [LINK_STATE_NO_SOCKET] = ELECT_NO_SOCKET };
+        struct view_vip *vip = view_get_vip(v, ip);
 
-        if (link_state < LINK_STATE_UNKNOWN) {
-                a->now = VIEW_FAILED;
-                a->reason = why[link_state];
-                a->winner = c->vip->owner_name ? a->winner : NULL;
-        } else if (link_state == LINK_STATE_USABLE || c->state == VIEW_ANNOUNCED) {
-                a->now = VIEW_ANNOUNCED;
-        } else { /* The link state is not known yet, so repeat the last report. */
-                a->now = c->state;
-                a->reason = c->counted;
-                a->local_reason = c->local_reason;
-        }
-}
-
-static struct view_address address_of(const struct view *v, const struct view_claim *c)
-{
-        const struct cluster_tables *t = cluster_tables(v->cluster);
-        const struct cluster_pool *pool =
-                c->vip ? view_pool_of(v, c->vip) : cluster_pool_of(v->cluster, &c->ip);
-        struct view_address a = { .ip = c->ip, .was = c->state, .reason = c->reason };
-        enum link_state link_state;
-
-        a.pool = pool ? (*pool->object)->name : "";
-        if (!c->vip)
-                return a;
-        if (c->vip->chosen != SIZE_MAX)
-                a.winner = t->nodes[c->vip->chosen].name;
-        if (c->vip->owner_name)
-                a.winner = ifset_names(c->vip->owner_name)[0];
-        a.foreign_owner = c->vip->foreign_owner;
-        if (a.reason == ELECT_NO_CANDIDATE)
-                a.local_reason = c->vip->local_reason;
-        /* Higher-ranked nodes could not take the VIP, so this node did. */
-        if (v->use_candidate_lists && c->vip->active && c->reason == ELECT_NOT_OWNER)
-                a.reason = ELECT_ANNOUNCED;
-        if (a.reason != ELECT_ANNOUNCED)
-                return a;
-        a.interfaces = ifset_names(c->vip->interfaces);
-        a.n_interfaces = ifset_count(c->vip->interfaces);
-        link_state = link_health_state(&v->link_health, &c->ip, a.interfaces, a.n_interfaces);
-        if (!c->vip->owner_name)
-                a.winner = c->vip->active ? v->node : NULL;
-        if (!c->vip->active && !cannot_become_active(v, c->vip, link_state))
-                a.reason = a.foreign_owner ? ELECT_CONFLICT : ELECT_NOT_OWNER;
-        else
-                apply_link_state(c, link_state, &a);
-        return a;
-}
-
-static bool is_different(const struct view_claim *c, const struct view_address *a)
-{
-        return a->was != a->now ||
-                (a->now != VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
-}
-
-static void record_reported(struct view *v, struct view_claim *c, const struct view_address *a)
-{
-        struct ifset *interfaces = c->vip && a->now != VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
-
-        ifset_ref(interfaces);
-        ifset_unref(&v->interfaces, c->reported_interfaces);
-        c->reported_interfaces = interfaces;
-        view_set_claim_state(v, c, a->now);
-        c->local_reason = a->local_reason;
-        if (c->vip)
-                view_count_reason(v, &c->counted, a->reason);
-}
-
-static int view_report_service(struct view *v, struct view_service *s,
-        void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
-{
-        struct view_change change = { .ns = s->key, .name = s->name, .service = s->o };
-        struct view_address *addresses;
-        bool different = false, reasons = s->counted != s->reported_reason;
-        size_t n = 0;
-
-        for (const struct view_claim *c = s->claims; c; c = c->next)
-                n++;
-        for (const struct view_claim *c = s->dropped; c; c = c->next)
-                n++;
-        if (view_scratch_reserve(&v->addresses, n, sizeof(*addresses)) < 0)
+        if (!vip)
                 return -ENOMEM;
-        addresses = v->addresses.p;
-        for (struct view_claim *list = s->claims, *next = s->dropped; list || next;
-                list = next, next = NULL) {
-                for (struct view_claim *c = list; c; c = c->next) {
-                        addresses[change.n] = address_of(v, c);
-                        addresses[change.n].reason_changed = c->vip &&
-                                (c->counted != addresses[change.n].reason ||
-                                        c->local_reason != addresses[change.n].local_reason);
-                        different |= is_different(c, &addresses[change.n]);
-                        reasons |= addresses[change.n].reason_changed;
-                        record_reported(v, c, &addresses[change.n]);
-                        change.n++;
-                }
-        }
-        view_free_claims(v, TAKE(s->dropped));
-        s->reported_reason = s->counted;
-        change.addresses = addresses;
-        change.no_address_reason = s->counted == VIEW_UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
-        change.reasons_only = !different;
-        if (different || reasons)
-                on_change(ctx, &change);
+        view_clear_owner(v, vip);
+        set_active(v, vip, true);
         return 0;
 }
 
-/* True if nothing refers to the entry any longer and the entry is on no work list. */
-static bool service_is_unused(const struct view_service *s)
+void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign)
 {
-        return !s->o && !s->endpointslices && !s->claims && !s->dropped && !s->dirty && !s->needs_report &&
-                !s->in_grace;
-}
+        struct view_vip *vip;
 
-static bool awaits_election(const struct view_service *s)
-{
-        for (const struct view_claim *c = s->claims; c; c = c->next)
-                if (c->vip->dirty)
-                        return true;
-        return false;
+        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
+        if (!vip)
+                return;
+        view_clear_owner(v, vip);
+        if (new_owner && ifset_get(&vip->owner_name, &v->owner_names, &new_owner, 1) < 0)
+                vip->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
+        vip->foreign_owner = foreign;
+        set_active(v, vip, false);
 }
 
 /* ---- running the three steps ---- */
@@ -516,6 +301,21 @@ static int run_vips(struct view *v, size_t budget)
                         view_free_vip(v, vip);
         }
         return 0;
+}
+
+/* True if nothing refers to the entry any longer and the entry is on no work list. */
+static bool service_is_unused(const struct view_service *s)
+{
+        return !s->o && !s->endpointslices && !s->claims && !s->dropped && !s->dirty && !s->needs_report &&
+                !s->in_grace;
+}
+
+static bool awaits_election(const struct view_service *s)
+{
+        for (const struct view_claim *c = s->claims; c; c = c->next)
+                if (c->vip->dirty)
+                        return true;
+        return false;
 }
 
 static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
@@ -596,6 +396,8 @@ uint64_t view_deadline(const struct view *v)
         return v->grace_head ? MIN(due, v->grace_head->grace_until_ms) : due;
 }
 
+/* ---- queries ---- */
+
 size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
 {
         size_t n = 0;
@@ -615,40 +417,6 @@ void view_each_service_of(struct view *v, const struct ip *ip,
         for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
                         fn(ctx, &(struct view_service_ref){ c->s->key, c->s->name, c->s->o->meta.uid });
-}
-
-static void set_active(struct view *v, struct view_vip *vip, bool active)
-{
-        vip->active = active;
-        if (!vip->claims) /* The entry may now be unused and due to be freed. */
-                view_mark_vip(v, vip);
-        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
-                view_mark_report(v, c->s);
-}
-
-int view_set_active(struct view *v, const struct ip *ip)
-{
-        struct view_vip *vip = view_get_vip(v, ip);
-
-        if (!vip)
-                return -ENOMEM;
-        view_clear_owner(v, vip);
-        set_active(v, vip, true);
-        return 0;
-}
-
-void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign)
-{
-        struct view_vip *vip;
-
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
-        if (!vip)
-                return;
-        view_clear_owner(v, vip);
-        if (new_owner && ifset_get(&vip->owner_name, &v->owner_names, &new_owner, 1) < 0)
-                vip->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
-        vip->foreign_owner = foreign;
-        set_active(v, vip, false);
 }
 
 void view_each_active_vip(

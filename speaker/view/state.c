@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The bookkeeping that all steps of the view share: work lists, counters and scratch buffers.
+ * Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "speaker/view/internal.h"
+
+int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
+{
+        size_t need = n * size;
+        void *p;
+
+        if (s->p && need <= s->cap)
+                return 0;
+        /* Always allocate, so that pointer arithmetic on the buffer is valid. */
+        need = MAX(2 * need, (size_t)64);
+        p = realloc(s->p, need);
+        if (!p)
+                return -ENOMEM;
+        s->p = p;
+        s->cap = need;
+        return 0;
+}
+
+void view_mark_service(struct view *v, struct view_service *s)
+{
+        if (s->dirty)
+                return;
+        s->dirty = true;
+        s->next_dirty = v->dirty;
+        v->dirty = s;
+}
+
+void view_mark_report(struct view *v, struct view_service *s)
+{
+        if (s->needs_report)
+                return;
+        s->needs_report = true;
+        s->next_report = v->report;
+        v->report = s;
+}
+
+void view_mark_vip(struct view *v, struct view_vip *vip)
+{
+        if (vip->dirty)
+                return;
+        vip->dirty = true;
+        vip->next_dirty = v->dirty_vips;
+        v->dirty_vips = vip;
+}
+
+void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
+{
+        if (*at != VIEW_UNCOUNTED)
+                v->counts.reasons[*at]--;
+        *at = now;
+        if (now != VIEW_UNCOUNTED)
+                v->counts.reasons[now]++;
+}
+
+void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
+{
+        if (vip->n_candidates != SIZE_MAX)
+                v->counts.candidates[MIN(vip->n_candidates, (size_t)3)]--;
+        vip->n_candidates = now;
+        if (now != SIZE_MAX)
+                v->counts.candidates[MIN(now, (size_t)3)]++;
+}
+
+void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)
+{
+        v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
+        c->state = now;
+}
