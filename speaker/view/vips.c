@@ -23,7 +23,7 @@ static size_t sorted_index_of(const struct view *v, const struct ip *ip)
         return lo;
 }
 
-static void view_drop_vip(struct view *v, struct view_vip *vip)
+static void remove_vip(struct view *v, struct view_vip *vip)
 {
         size_t at = sorted_index_of(v, &vip->ip);
 
@@ -94,7 +94,7 @@ void view_clear_owner(struct view *v, struct view_vip *vip)
 
 void view_free_vip(struct view *v, struct view_vip *vip)
 {
-        view_drop_vip(v, vip);
+        remove_vip(v, vip);
         view_clear_vip(v, vip);
         view_clear_owner(v, vip);
         free(vip);
