@@ -269,7 +269,7 @@ static bool kernel_would_reply(const struct node_reporter *nr, const bool *not_s
         return has_subnet ? replies_on_subnet : any;
 }
 
-static int check_kernel(const struct node_reporter *nr, struct strictarp *found)
+static int kernel_arp_check(const struct node_reporter *nr, struct strictarp *found)
 {
         unsigned indexes[STRICTARP_MAX], all = read_arp_ignore("all");
         bool not_strict[NODEREPORT_LINKS_MAX] = { false }, any = false;
@@ -292,7 +292,7 @@ static int check_kernel(const struct node_reporter *nr, struct strictarp *found)
         return r;
 }
 
-static void log_kernel_change(const struct strictarp *previous, const struct strictarp *current)
+static void kernel_arp_log_change(const struct strictarp *previous, const struct strictarp *current)
 {
         char ip[IP_TEXT_MAX];
 
@@ -310,12 +310,12 @@ static void on_kernel_timer(uv_timer_t *t)
         struct node_reporter *nr = container_of(t, struct node_reporter, kernel_timer);
         struct strictarp current = { .n = 0 };
 
-        if (nr->closing || check_kernel(nr, &current) < 0) /* After a failure, wait for the next check. */
+        if (nr->closing || kernel_arp_check(nr, &current) < 0) /* After a failure, wait for the next check. */
                 return;
         series_set(nr->kernel_replies, (double)current.n);
         if (strictarp_equal(&nr->kernel, &current))
                 return;
-        log_kernel_change(&nr->kernel, &current);
+        kernel_arp_log_change(&nr->kernel, &current);
         nr->kernel = current;
         section_changed(nr, SECTION_KERNEL, NULL);
 }
