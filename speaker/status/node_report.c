@@ -248,15 +248,16 @@ static unsigned read_arp_ignore(const char *name)
         return (unsigned)strtoul(text, NULL, 10);
 }
 
-/* True if the kernel would reply to an ARP request for @ip on one of the report's interfaces. @not_strict has
+/* True if the kernel would reply to an ARP request for @ip on one of @links. @not_strict has
  * one flag per interface. If any interface is on the subnet of @ip, only such interfaces count, because hosts
  * on other subnets send no ARP requests for @ip. */
-static bool kernel_would_reply(const struct node_reporter *nr, const bool *not_strict, const struct ip *ip)
+static bool kernel_would_reply(
+        const struct nodereport_link *links, size_t n_links, const bool *not_strict, const struct ip *ip)
 {
         bool has_subnet = false, replies_on_subnet = false, any = false;
 
-        for (size_t i = 0; i < nr->report.n_links; i++) {
-                const struct nodereport_link *l = &nr->report.links[i];
+        for (size_t i = 0; i < n_links; i++) {
+                const struct nodereport_link *l = &links[i];
 
                 for (size_t k = 0; l->up && k < l->n_subnets; k++) {
                         if (!ip_prefix_has(&l->subnets[k], ip))
@@ -269,24 +270,23 @@ static bool kernel_would_reply(const struct node_reporter *nr, const bool *not_s
         return has_subnet ? replies_on_subnet : any;
 }
 
-static int kernel_arp_check(const struct node_reporter *nr, struct strictarp *found)
+static int kernel_arp_check(const struct nodereport_link *links, size_t n_links, const struct ip *ips,
+        size_t n, struct strictarp *found)
 {
         unsigned indexes[STRICTARP_MAX], all = read_arp_ignore("all");
         bool not_strict[NODEREPORT_LINKS_MAX] = { false }, any = false;
-        struct ip ips[STRICTARP_MAX];
         char link[IF_NAMESIZE];
-        size_t n;
         int r;
 
-        for (size_t i = 0; i < nr->report.n_links; i++) {
-                not_strict[i] = nr->report.links[i].up &&
-                        strictarp_is_off(all, read_arp_ignore(nr->report.links[i].name));
+        for (size_t i = 0; i < n_links; i++) {
+                not_strict[i] = links[i].up && strictarp_is_off(all, read_arp_ignore(links[i].name));
                 any |= not_strict[i];
         }
-        n = any ? nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX) : 0;
-        r = n > 0 ? netlink_find_local(indexes, ips, n) : 0;
+        if (!any || n == 0)
+                return 0;
+        r = netlink_find_local(indexes, ips, n);
         for (size_t i = 0; i < n && r == 0; i++)
-                if (indexes[i] != 0 && kernel_would_reply(nr, not_strict, &ips[i]) &&
+                if (indexes[i] != 0 && kernel_would_reply(links, n_links, not_strict, &ips[i]) &&
                         if_indextoname(indexes[i], link))
                         strictarp_add(found, link, &ips[i]);
         return r;
@@ -309,9 +309,14 @@ static void on_kernel_timer(uv_timer_t *t)
 {
         struct node_reporter *nr = container_of(t, struct node_reporter, kernel_timer);
         struct strictarp current = { .n = 0 };
+        struct ip ips[STRICTARP_MAX];
+        size_t n;
 
-        if (nr->closing || kernel_arp_check(nr, &current) < 0) /* After a failure, wait for the next check. */
+        if (nr->closing)
                 return;
+        n = nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX);
+        if (kernel_arp_check(nr->report.links, nr->report.n_links, ips, n, &current) < 0)
+                return; /* Wait for the next check. */
         series_set(nr->kernel_replies, (double)current.n);
         if (strictarp_equal(&nr->kernel, &current))
                 return;
