@@ -23,7 +23,7 @@ struct node_reporter_conf { /* The struct is copied. */
         void (*write)(void *ctx, const char *text);
         /* Stores up to @max IPv4 addresses of Services that this node does not announce, and returns their
          * number. The reporter checks whether the kernel replies to ARP for these addresses anyway
-         * (strictarp.h), and logs a warning if so. NULL disables the check. */
+         * (kernel_arp.h), and logs a warning if so. NULL disables the check. */
         size_t (*unannounced_ips)(void *ctx, struct ip *ips, size_t max);
         struct metrics *reg; /* May be NULL. */
         void *ctx;
