@@ -36,9 +36,26 @@
 /* Longest wait for pending Kubernetes events to be written, counted from the signal. */
 #define EVENT_FLUSH_TIMEOUT_MS 4000
 #define DRAIN_POLL_MS          10
-#define SECRET_POLL_MS         5000 /* Interval at which the memberlist secret file is checked for changes. */
+#define SECRET_POLL_MS         5000
 #define NO_NET_RAW_MESSAGE \
         "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
+
+struct key_rotation_conf { /* The struct is copied. All pointers are borrowed. */
+        const char *dir; /* The directory that contains the file "secretkey". */
+        struct keyring *keys; /* The keys in use. The rotation modifies them. */
+        struct dataplane *dataplane; /* Receives a copy of the keys after each change. */
+        uint64_t delay_ms; /* Time from accepting a new key to encrypting with that key. */
+        unsigned poll_ms; /* Interval at which the file is checked for changes; 0 means 5 s. */
+};
+
+struct key_rotation { /* Zero-initialize before use. */
+        struct key_rotation_conf conf;
+        uv_fs_poll_t secret_poll;
+        uv_timer_t rekey_timer;
+        /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
+        struct keyring_key pending_key;
+        bool open; /* The two handles need to be closed. */
+};
 
 struct speaker {
         struct speaker_options opt;
@@ -48,13 +65,10 @@ struct speaker {
         struct members members;
         bool use_memberlist;
         struct memberlist_conf memberlist;
-        struct buf secret_path;
-        uv_fs_poll_t secret_poll;
-        /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
-        struct keyring_key pending_key;
-        uv_timer_t leave_timer, rekey_timer;
+        struct key_rotation key_rotation;
+        uv_timer_t leave_timer;
         struct memtrim trim;
-        bool leaving, left, has_secret_poll;
+        bool leaving, left;
         uint64_t leaving_ms;
         uv_loop_t loop;
         struct signals signals;
@@ -70,6 +84,84 @@ struct speaker {
         bool lacks_net_raw;
 };
 
+/* ---- key rotation ---- */
+
+static void publish_keys(struct key_rotation *kr, const char *message)
+{
+        if (dataplane_set_keys(kr->conf.dataplane, kr->conf.keys) < 0)
+                log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
+        else
+                log_info("the memberlist secret has changed", F_STR("now", message),
+                        F_UINT("keys", kr->conf.keys->n));
+}
+
+static void on_rekey(uv_timer_t *t)
+{
+        struct key_rotation *kr = container_of(t, struct key_rotation, rekey_timer);
+
+        if (keyring_use(kr->conf.keys, &kr->pending_key) < 0)
+                /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
+                return;
+        publish_keys(kr, "the new key sends, the one before is still accepted");
+}
+
+/* Handles a change of the memberlist secret. The kubelets of different nodes deliver a new secret up to a
+ * minute or two apart, and a node that lacks the new key drops messages encrypted with that key. The new key
+ * is therefore accepted for decryption at once, but used for encryption only after --ml-key-delay. */
+static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
+{
+        struct key_rotation *kr = container_of(h, struct key_rotation, secret_poll);
+        struct keyring fresh = { .n = 0 };
+        struct err e = { "" };
+        int r;
+
+        (void)prev;
+        (void)curr;
+        if (status < 0)
+                return;
+        r = config_files_load_key(&fresh, kr->conf.dir, &e);
+        if (r == 0 && fresh.n == 0)
+                r = err_set(&e, -EINVAL, "it is empty");
+        if (r == 0)
+                r = keyring_stage(kr->conf.keys, &fresh.keys[0]);
+        if (r < 0) {
+                log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
+        } else if (r == 0) {
+                (void)uv_timer_stop(
+                        &kr->rekey_timer); /* The secret was reverted to the current primary key. */
+        } else {
+                kr->pending_key = fresh.keys[0];
+                publish_keys(kr, "the new key is accepted");
+                (void)uv_timer_start(&kr->rekey_timer, on_rekey, kr->conf.delay_ms, 0);
+        }
+        keyring_wipe(&fresh);
+}
+
+static int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct key_rotation_conf *conf)
+{
+        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+
+        buf_addf(&path, "%s/secretkey", conf->dir);
+        if (!buf_ok(&path))
+                return -ENOMEM;
+        kr->conf = *conf;
+        (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
+        (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */
+        kr->open = true;
+        return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path),
+                conf->poll_ms ? conf->poll_ms : SECRET_POLL_MS);
+}
+
+static void key_rotation_close(struct key_rotation *kr)
+{
+        if (!kr->open)
+                return;
+        kr->open = false;
+        uv_close((uv_handle_t *)&kr->rekey_timer, NULL);
+        uv_close((uv_handle_t *)&kr->secret_poll, NULL);
+        OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));
+}
+
 /* ---- shutdown ---- */
 
 static void on_kube_closed(void *ctx)
@@ -79,11 +171,7 @@ static void on_kube_closed(void *ctx)
         s->kube = NULL;
         signals_close(&s->signals);
         uv_close((uv_handle_t *)&s->leave_timer, NULL);
-        uv_close((uv_handle_t *)&s->rekey_timer, NULL);
         memtrim_close(&s->trim);
-        OPENSSL_cleanse(&s->pending_key, sizeof(s->pending_key));
-        if (s->has_secret_poll)
-                uv_close((uv_handle_t *)&s->secret_poll, NULL);
 }
 
 static void on_child_closed(void *ctx)
@@ -103,6 +191,7 @@ static void close_all(struct speaker *s)
         if (s->closing)
                 return;
         s->closing = true;
+        key_rotation_close(&s->key_rotation);
         s->n_open = 1u + (s->dataplane ? 1 : 0) + (s->telemetry ? 1 : 0) + (s->control ? 1 : 0);
         if (s->control)
                 control_close(TAKE(s->control), on_child_closed, s);
@@ -191,57 +280,6 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
 
         if (s->dataplane && dataplane_set_peers(s->dataplane, ips, n) < 0)
                 log_error("no memory for the addresses of other speakers");
-}
-
-static void publish_keys(struct speaker *s, const char *message)
-{
-        if (dataplane_set_keys(s->dataplane, &s->memberlist.keys) < 0)
-                log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
-        else
-                log_info("the memberlist secret has changed", F_STR("now", message),
-                        F_UINT("keys", s->memberlist.keys.n));
-}
-
-static void on_rekey(uv_timer_t *t)
-{
-        struct speaker *s = container_of(t, struct speaker, rekey_timer);
-
-        if (s->closing || !s->dataplane || keyring_use(&s->memberlist.keys, &s->pending_key) < 0)
-                /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
-                return;
-        publish_keys(s, "the new key sends, the one before is still accepted");
-}
-
-/* Handles a change of the memberlist secret. The kubelets of different nodes deliver a new secret up to a
- * minute or two apart, and a node that lacks the new key drops messages encrypted with that key. The new key
- * is therefore accepted for decryption at once, but used for encryption only after --ml-key-delay. */
-static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
-{
-        struct speaker *s = container_of(h, struct speaker, secret_poll);
-        struct keyring fresh = { .n = 0 };
-        struct err e = { "" };
-        int r;
-
-        (void)prev;
-        (void)curr;
-        if (status < 0 || s->closing || !s->dataplane)
-                return;
-        r = config_files_load_key(&fresh, s->opt.ml_secret_key_path, &e);
-        if (r == 0 && fresh.n == 0)
-                r = err_set(&e, -EINVAL, "it is empty");
-        if (r == 0)
-                r = keyring_stage(&s->memberlist.keys, &fresh.keys[0]);
-        if (r < 0) {
-                log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
-        } else if (r == 0) {
-                (void)uv_timer_stop(
-                        &s->rekey_timer); /* The secret was reverted to the current primary key. */
-        } else {
-                s->pending_key = fresh.keys[0];
-                publish_keys(s, "the new key is accepted");
-                (void)uv_timer_start(&s->rekey_timer, on_rekey, (uint64_t)s->opt.ml_key_delay_s * 1000, 0);
-        }
-        keyring_wipe(&fresh);
 }
 
 static void publish_desired(void *ctx, struct desired *d)
@@ -377,7 +415,6 @@ static int open_all(struct speaker *s, struct err *e)
         int r = signals_start(&s->signals, &s->loop, on_stop, s);
 
         (void)uv_timer_init(&s->loop, &s->leave_timer); /* Never fails. */
-        (void)uv_timer_init(&s->loop, &s->rekey_timer);
         memtrim_start(&s->trim, &s->loop, on_trim, s);
         if (r == 0)
                 r = open_dataplane(s, e);
@@ -389,11 +426,12 @@ static int open_all(struct speaker *s, struct err *e)
         }
         if (r == 0)
                 r = open_control(s);
-        if (r == 0 && s->memberlist.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret_poll) == 0) {
-                s->has_secret_poll = true;
-                r = uv_fs_poll_start(
-                        &s->secret_poll, on_secret_changed, buf_str(&s->secret_path), SECRET_POLL_MS);
-        }
+        if (r == 0 && s->memberlist.keys.n > 0)
+                r = key_rotation_start(&s->key_rotation, &s->loop,
+                        &(struct key_rotation_conf){ .dir = s->opt.ml_secret_key_path,
+                                .keys = &s->memberlist.keys,
+                                .dataplane = s->dataplane,
+                                .delay_ms = (uint64_t)s->opt.ml_key_delay_s * 1000 });
         return r;
 }
 
@@ -426,7 +464,6 @@ static int configure_memberlist(struct speaker *s, struct err *e)
         if (r == 0 && s->memberlist.keys.n == 0)
                 log_warn("no ml-secret-key set, memberlist traffic will not be encrypted",
                         F_STR("op", "startup"));
-        buf_addf(&s->secret_path, "%s/secretkey", s->opt.ml_secret_key_path);
         return r;
 }
 
@@ -541,7 +578,6 @@ int main(int argc, char **argv)
         status = run(&s);
         (void)metrics_free(s.metrics);
         keyring_wipe(&s.memberlist.keys);
-        buf_fini(&s.secret_path);
         tlsopt_fini(&s.tls);
         kube_conf_fini(&s.kube_conf);
         log_info("done", F_INT("code", status));
