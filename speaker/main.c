@@ -18,14 +18,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include <openssl/crypto.h>
-
 #include "common/http/telemetry.h"
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
 #include "speaker/control/loop.h"
 #include "speaker/control/restart_count.h"
+#include "speaker/key_rotation.h"
 #include "speaker/memberlist/config_files.h"
 #include "speaker/net/packet_socket.h"
 #include "speaker/options.h"
@@ -36,26 +35,8 @@
 /* Longest wait for pending Kubernetes events to be written, counted from the signal. */
 #define EVENT_FLUSH_TIMEOUT_MS 4000
 #define DRAIN_POLL_MS          10
-#define SECRET_POLL_MS         5000
 #define NO_NET_RAW_MESSAGE \
         "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
-
-struct key_rotation_conf { /* The struct is copied. All pointers are borrowed. */
-        const char *dir; /* The directory that contains the file "secretkey". */
-        struct keyring *keys; /* The keys in use. The rotation modifies them. */
-        struct dataplane *dataplane; /* Receives a copy of the keys after each change. */
-        uint64_t delay_ms; /* Time from accepting a new key to encrypting with that key. */
-        unsigned poll_ms; /* Interval at which the file is checked for changes; 0 means 5 s. */
-};
-
-struct key_rotation { /* Zero-initialize before use. */
-        struct key_rotation_conf conf;
-        uv_fs_poll_t secret_poll;
-        uv_timer_t rekey_timer;
-        /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
-        struct keyring_key pending_key;
-        bool open; /* The two handles need to be closed. */
-};
 
 struct speaker {
         struct speaker_options opt;
@@ -83,84 +64,6 @@ struct speaker {
          * with the first VIP. */
         bool lacks_net_raw;
 };
-
-/* ---- key rotation ---- */
-
-static void publish_keys(struct key_rotation *kr, const char *message)
-{
-        if (dataplane_set_keys(kr->conf.dataplane, kr->conf.keys) < 0)
-                log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
-        else
-                log_info("the memberlist secret has changed", F_STR("now", message),
-                        F_UINT("keys", kr->conf.keys->n));
-}
-
-static void on_rekey(uv_timer_t *t)
-{
-        struct key_rotation *kr = container_of(t, struct key_rotation, rekey_timer);
-
-        if (keyring_use(kr->conf.keys, &kr->pending_key) < 0)
-                /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
-                return;
-        publish_keys(kr, "the new key sends, the one before is still accepted");
-}
-
-/* Handles a change of the memberlist secret. The kubelets of different nodes deliver a new secret up to a
- * minute or two apart, and a node that lacks the new key drops messages encrypted with that key. The new key
- * is therefore accepted for decryption at once, but used for encryption only after --ml-key-delay. */
-static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
-{
-        struct key_rotation *kr = container_of(h, struct key_rotation, secret_poll);
-        struct keyring fresh = { .n = 0 };
-        struct err e = { "" };
-        int r;
-
-        (void)prev;
-        (void)curr;
-        if (status < 0)
-                return;
-        r = config_files_load_key(&fresh, kr->conf.dir, &e);
-        if (r == 0 && fresh.n == 0)
-                r = err_set(&e, -EINVAL, "it is empty");
-        if (r == 0)
-                r = keyring_stage(kr->conf.keys, &fresh.keys[0]);
-        if (r < 0) {
-                log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
-        } else if (r == 0) {
-                (void)uv_timer_stop(
-                        &kr->rekey_timer); /* The secret was reverted to the current primary key. */
-        } else {
-                kr->pending_key = fresh.keys[0];
-                publish_keys(kr, "the new key is accepted");
-                (void)uv_timer_start(&kr->rekey_timer, on_rekey, kr->conf.delay_ms, 0);
-        }
-        keyring_wipe(&fresh);
-}
-
-static int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct key_rotation_conf *conf)
-{
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-
-        buf_addf(&path, "%s/secretkey", conf->dir);
-        if (!buf_ok(&path))
-                return -ENOMEM;
-        kr->conf = *conf;
-        (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
-        (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */
-        kr->open = true;
-        return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path),
-                conf->poll_ms ? conf->poll_ms : SECRET_POLL_MS);
-}
-
-static void key_rotation_close(struct key_rotation *kr)
-{
-        if (!kr->open)
-                return;
-        kr->open = false;
-        uv_close((uv_handle_t *)&kr->rekey_timer, NULL);
-        uv_close((uv_handle_t *)&kr->secret_poll, NULL);
-        OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));
-}
 
 /* ---- shutdown ---- */
 
