@@ -50,8 +50,8 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
-                (void)uv_timer_stop(
-                        &kr->rekey_timer); /* The secret was reverted to the current primary key. */
+                /* The secret was reverted to the current primary key. */
+                (void)uv_timer_stop(&kr->rekey_timer);
         } else {
                 kr->pending_key = fresh.keys[0];
                 publish_keys(kr, "the new key is accepted");

@@ -49,8 +49,9 @@ struct speaker {
         struct key_rotation key_rotation;
         uv_timer_t leave_timer;
         struct memtrim trim;
-        bool leaving, left;
-        uint64_t leaving_ms;
+        bool leaving; /* The first signal has arrived. */
+        bool left; /* The handover has finished or timed out, or was not needed. */
+        uint64_t leaving_ms; /* When the first signal arrived. */
         uv_loop_t loop;
         struct signals signals;
         struct metrics *metrics;
@@ -152,8 +153,8 @@ static void on_stop(void *ctx, int number)
                 return;
         }
         log_info("leaving memberlist cluster", F_STR("op", "shutdown"));
-        (void)uv_timer_start(
-                &s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0); /* Fails only for a closing handle. */
+        /* Starting the timer fails only for a closing handle. */
+        (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0);
         dataplane_leave(s->dataplane);
 }
 

@@ -47,7 +47,8 @@ struct control_informer { /* One informer and its error state. */
         enum control_resource resource;
         struct informer *informer; /* NULL until the informer has been opened. */
         bool failing;
-        bool unreachable; /* The informer is failing for a reason other than a denial of this particular resource. */
+        /* The informer is failing for a reason other than a denial of this particular resource. */
+        bool unreachable;
 };
 
 struct control {
@@ -76,8 +77,9 @@ struct control {
 
         uv_timer_t timer;
         uint64_t retry_ms; /* When to resume after an allocation failure; 0 if no retry is pending. */
-        bool synced; /* All informers have synced. */
-        bool no_packet_socket; /* The dataplane thread cannot open any packet socket, so nothing is announced. */
+        bool synced; /* All informers have synced, and the memberlist members are known. */
+        /* The dataplane thread cannot open any packet socket, so nothing is announced. */
+        bool no_packet_socket;
         bool converged; /* Every VIP has been through the election at least once. */
         bool missing_node_logged; /* No Node has this speaker's node name, and the error has been logged. */
         bool needs_replay; /* The view failed to store an object, so all objects must be replayed. */
@@ -87,8 +89,8 @@ struct control {
         bool config_dirty; /* Pools or L2Advertisements have changed since they were last validated. */
         bool publish_needed;
         uint64_t next_publish_ms; /* Earliest time at which the next desired set may be published. */
-        uint64_t
-                publish_gap_ms; /* Current minimum interval between published sets; 0 before the first set. */
+        /* Current minimum interval between published sets; 0 before the first set. */
+        uint64_t publish_gap_ms;
         /* Digest of the last published set; 0 if there was none or if that set was partial. */
         uint64_t published_digest;
 
@@ -97,7 +99,7 @@ struct control {
 
         uv_timer_t outage_log_timer;
         struct log_limit oom_log_limit;
-        unsigned n_failing;
+        unsigned n_failing; /* Number of informers that are failing. */
         uint64_t failing_since_ms, started_ms;
 
         bool closing;

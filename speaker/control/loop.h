@@ -31,8 +31,8 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         const char *state_file_path; /* See warm_start_conf.path. */
         /* The nodes that count as alive. Borrowed; unused when memberlist is enabled. */
         const struct members *members;
-        /* Memberlist is enabled: the dataplane thread reports which nodes are alive (DATAPLANE_MEMBERS) and
-         * which VIPs this node answers for (DATAPLANE_FAILOVER). */
+        /* Memberlist is enabled: the dataplane thread reports which nodes are alive (DATAPLANE_MEMBERS), and
+         * each desired VIP has a candidate list. */
         bool use_memberlist;
         const char *ml_labels; /* Label selector of the speaker Pods; used only with memberlist. */
         enum ip_family memberlist_family;
@@ -59,6 +59,6 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx);
 /* Handles an event from the dataplane thread. */
 void control_on_dataplane_event(struct control *c, const struct dataplane_event *ev);
 
-/* True once decisions are based on a complete view of the cluster. Always appends a description of the
- * current state to @message. */
+/* True once decisions are based on a complete view of the cluster, unless no packet socket can be opened.
+ * Always appends a description of the current state to @message. */
 bool control_is_ready(const struct control *c, struct buf *message);

@@ -11,7 +11,8 @@
  * start. If the file is missing, invalid or not writable, the configured failback delay applies unchanged. */
 #include "common/base/base.h"
 
-#define RESTART_COUNT_RESET_S      600 /* The count is reset after this many seconds without a restart. */
+/* After this many seconds without a restart, the next start counts as the first restart. */
+#define RESTART_COUNT_RESET_S      600
 #define RESTART_COUNT_MAX_DELAY_MS 300000u
 
 /* Returns the number of consecutive starts, including a start at @now_s (Unix time). @text is the content of

@@ -20,7 +20,12 @@
 #define BYTES_PER_DELAY_MS 100
 #define PROTOCOL           "layer2"
 
-enum warm_start_phase { WAITING, ACTIVE, CONVERGED };
+enum warm_start_phase {
+        WAITING, /* Nothing has been published yet. */
+        ACTIVE, /* The saved VIPs are in effect. Skipped if the API server responds in time. */
+        CONVERGED, /* The view decides, and the state file is kept up to date. */
+};
+/* The outcome for one saved VIP. ELSEWHERE means that another host answered the probe. */
 enum { PROBING, ANNOUNCED, ELSEWHERE, N_OUTCOMES };
 
 struct warm_start {
@@ -39,7 +44,10 @@ struct warm_start {
         struct state_file_writer writer; /* Owned by the thread pool while busy is set. */
         int write_result; /* Result of the last write. Owned by the thread pool while busy is set. */
         uint64_t next_write_ms; /* Earliest time for the next write. */
-        bool busy, changed, failed, closing;
+        bool busy; /* A write is in progress. */
+        bool changed; /* The file is out of date. */
+        bool failed; /* The last write failed. */
+        bool closing;
         unsigned n_open; /* Counts the timer and any write in progress. */
         void (*closed)(void *ctx);
         void *closed_ctx;

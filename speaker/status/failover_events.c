@@ -27,7 +27,7 @@ void failover_events_init(struct failover_events *fe, const char *node, struct m
                 cause, NULL, 0);
         for (int c = 0; c < FAILOVER_N_CAUSES; c++) {
                 /* Create every series with the value 0. Otherwise Prometheus would not see the first
-                         * increment as an increase. */
+                 * increment as an increase. */
                 (void)metrics_with(fe->acquired, failover_cause_name((enum failover_cause)c));
                 (void)metrics_with(fe->lost, failover_cause_name((enum failover_cause)c));
                 (void)metrics_with(fe->blocked, failover_cause_name((enum failover_cause)c));

@@ -14,7 +14,8 @@ struct failover_events {
         /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
         struct events *events;
         struct metrics_family *acquired, *lost, *blocked; /* Counters labeled by cause. */
-        struct series *conflicts, *detection, *probing, *handover, *selftest_failures;
+        struct series *conflicts, *selftest_failures;
+        struct series *detection, *probing, *handover; /* Histograms of durations. */
         struct ip *failed_ips; /* The VIPs that failed the self-test at the last report; owned. */
         size_t n_failed;
 };

@@ -45,7 +45,9 @@
 struct l2status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
         struct l2status_writer *w;
-        const struct object *cached; /* The Service's object in the informer's store; NULL if none. */
+        /* The Service's object in the informer's store; NULL if none. Must not be dereferenced after
+         * l2status_close(), because the store may be freed before the cancelled requests complete. */
+        const struct object *cached;
         TAILQ_ENTRY(l2status_entry) link; /* Link in either the queue or the expecting list. */
         struct kube_request *request;
         /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
@@ -53,7 +55,8 @@ struct l2status_entry { /* The state of one Service. Keep it small: there may be
         uint64_t expected_until_ms;
         char **interfaces; /* A single allocation; NULL means all interfaces. */
         unsigned n_interfaces;
-        bool announced, queued, busy;
+        bool announced, queued;
+        bool busy; /* A request is in flight. */
         /* The last write was rejected or had no effect. No write is sent until the entry changes or
          * retry_rejected_ms is reached. While busy is set, this flag instead means that the entry has not
          * changed since the request was sent. */
@@ -96,8 +99,8 @@ struct l2status_writer {
         uint64_t retain_until_ms;
         uint64_t pause_until_ms;
         uint64_t retry_rejected_ms; /* When rejected entries are retried; 0 if there are none. */
-        struct permission_state permissions[ACTION_DELETE +
-                1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
+        /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
+        struct permission_state permissions[ACTION_DELETE + 1];
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
@@ -246,6 +249,7 @@ static void enqueue_all(struct l2status_writer *w, bool retry_rejected)
         }
 }
 
+/* Makes the entry wait for the watch to deliver @expected; 0 ends the wait. */
 static void set_expectation(struct l2status_entry *e, uint64_t expected)
 {
         if (e->expected)
@@ -424,8 +428,8 @@ static void on_written(void *ctx, const struct kube_response *res)
         int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_SET_STATUS], res);
 
         if (code == ERR_MISSING && e->cached)
-                finish_write(e, 0, EXPECT_DELETED,
-                        res); /* The object was deleted; wait for the watch to confirm that. */
+                /* The object was deleted; wait for the watch to confirm that. */
+                finish_write(e, 0, EXPECT_DELETED, res);
         else
                 finish_write(e, code, parse_response(res, NULL), res);
 }
@@ -537,6 +541,7 @@ static void process_queue(struct l2status_writer *w)
                         action = next_action(e);
                 }
                 if (action != ACTION_NONE) {
+                        /* Any change to the entry clears rejected; see expect_write(). */
                         e->busy = e->rejected = true;
                         if (start_action(e, action) < 0) {
                                 e->busy = e->rejected = false;

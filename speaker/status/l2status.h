@@ -34,23 +34,24 @@ struct l2status_conf { /* The struct and its strings are copied. */
 };
 
 int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf) MUST_CHECK;
-/* Closes asynchronously. Call this before kube_close(). */
+/* Closes asynchronously. Call this before kube_close(), and call no other function on @w afterwards. */
 void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *ctx);
 
 /* Sets the speaker's Pod as the owner of all new and existing objects. Until this is called, objects are
  * created without an owner. */
 void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *uid);
 /* Declares that this node announces the Service on @interfaces, which must be sorted; an empty list means all
- * interfaces. Repeating the call causes no extra write. l2status_withdraw() ends the announcement. Returns 0,
- * or -ENOMEM, in which case the caller should try again. */
+ * interfaces. Repeating the call causes no extra write. Returns 0, or -ENOMEM, in which case the caller
+ * should try again. */
 int l2status_announce(struct l2status_writer *w, const char *ns, const char *name,
         const char *const *interfaces, size_t n) MUST_CHECK;
+/* Declares that this node no longer announces the Service. */
+void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name);
 /* False until the initial list has completed or failed permanently. Until then l2status_exists() is not
  * reliable, and on_new_announcement() reports the new Services later. */
 bool l2status_is_synced(const struct l2status_writer *w);
 /* True if the API has an object from this node with a status for the Service. This means that the node
  * announced the Service earlier and has not withdrawn it. */
 bool l2status_exists(const struct l2status_writer *w, const char *ns, const char *name);
-void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name);
 /* Enables writes and deletions. Call this once all currently announced Services have been declared. */
 void l2status_start(struct l2status_writer *w);

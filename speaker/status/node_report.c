@@ -14,8 +14,8 @@
 #include "speaker/status/kernel_arp.h"
 
 #define DEBOUNCE_MS 2000
-#define KERNEL_CHECK_MS \
-        30000 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
+/* arp_ignore is polled, because the kernel sends no notification when it changes. */
+#define KERNEL_CHECK_MS      30000
 #define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
 #define SUBNETS_MAX          16
 
@@ -86,10 +86,11 @@ static void on_timer(uv_timer_t *t)
         nr->conf.write(nr->conf.ctx, nr->last_text);
 }
 
+/* Takes ownership of @a, which holds the new data of the section, and schedules a report. */
 static void section_changed(struct node_reporter *nr, enum node_reporter_section section, struct arena *a)
 {
-        bool is_cluster_wide = section == SECTION_MEMBERS ||
-                section == SECTION_KERNEL; /* All nodes see these changes at the same time. */
+        /* All nodes see these changes at the same time. */
+        bool is_cluster_wide = section == SECTION_MEMBERS || section == SECTION_KERNEL;
         uint64_t jitter_ms =
                 is_cluster_wide ? rng_below(&nr->rng, nr->report.n_members * JITTER_PER_MEMBER_MS) : 0;
 

@@ -22,8 +22,8 @@ void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip)
         if (strcmp(iface, "lo") == 0 || s->n == STRICTARP_MAX)
                 return;
         s->v[s->n].ip = *ip;
-        (void)snprintf(
-                s->v[s->n++].iface, sizeof(s->v[0].iface), "%s", iface); /* Every interface name fits. */
+        /* Every interface name fits. */
+        (void)snprintf(s->v[s->n++].iface, sizeof(s->v[0].iface), "%s", iface);
 }
 
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b)

@@ -22,7 +22,7 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
                 if (elect_claim_reason(&in->claims[c]) != ELECT_ANNOUNCED)
                         continue;
                 for (size_t a = 0; a < in->claims[c].n_l2advs; a++) {
-                        /* The elect_l2adv is the first member of its cluster_ad. */
+                        /* The elect_l2adv is the first member of its cluster_l2adv. */
                         const struct cluster_l2adv *l2adv = (const void *)in->claims[c].l2advs[a];
                         const struct str_list *names = &l2adv_of(*l2adv->object)->interfaces;
 

@@ -20,7 +20,7 @@
 #include "speaker/failover/ifset.h"
 #include "speaker/view/view.h"
 
-#define VIEW_UNCOUNTED ELECT_N_REASONS
+#define VIEW_UNCOUNTED ELECT_N_REASONS /* In place of a reason: not counted in view_counts.reasons. */
 
 struct view_endpointslice_ref { /* One EndpointSlice of a Service. */
         struct view_endpointslice_ref *next;
@@ -35,9 +35,11 @@ struct view_claim { /* A claim: one IP address in the status of one Service. */
         struct ip ip;
         struct ifset *reported_interfaces; /* The interfaces last reported to on_change. */
         enum view_state state; /* The state last reported to on_change. */
-        enum elect_reason reason, counted;
-        enum elect_node_status
-                local_reason; /* The value of view_address.local_reason last reported to on_change. */
+        enum elect_reason reason; /* The result of the election, or the reason why the claim was dropped. */
+        /* The reason last reported to on_change, under which view_counts.reasons counts this claim. */
+        enum elect_reason counted;
+        /* The value of view_address.local_reason last reported to on_change. */
+        enum elect_node_status local_reason;
 };
 
 struct view_service { /* A Service, or a placeholder for a Service that only EndpointSlices refer to. */
@@ -47,7 +49,7 @@ struct view_service { /* A Service, or a placeholder for a Service that only End
         struct view_claim *claims;
         struct view_claim *dropped; /* Claims that were dropped but have not been reported yet. */
         struct view_service *next_dirty, *next_report, *next_in_grace;
-        bool dirty, needs_report, in_grace;
+        bool dirty, needs_report, in_grace; /* The Service is on the corresponding list. */
         bool any_endpoint; /* Election input: the Service has a usable endpoint, or is in its grace period. */
         bool had_endpoint; /* The value of any_endpoint at the last evaluation. */
         uint64_t grace_until_ms; /* End of the endpoint grace period; 0 if no grace period is running. */
@@ -63,7 +65,7 @@ struct view_service { /* A Service, or a placeholder for a Service that only End
  * come first. */
 struct view_vip {
         struct ip ip;
-        bool elected;
+        bool elected; /* This node won the election. */
         /* This node is, or has been, in the VIP's candidate list, so the VIP is part of the desired set. */
         bool published;
         bool dirty;
@@ -108,15 +110,17 @@ struct view {
         struct ifset_table interfaces, owner_names;
         struct view_service *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
         /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
-         * length. */
+         * length. A Service whose grace period restarts keeps its position, which delays the Services behind it
+         * by less than one grace period. */
         struct view_service *grace_head, **grace_tail;
-        struct view_vip *dirty_vips;
+        struct view_vip *dirty_vips; /* Stack of the VIPs that await step 2. */
         /* IP addresses of the VIPs that changed since the last view_next_desired(). */
         struct view_scratch changed;
         size_t n_changed;
         /* Number of further changes before a full set is due. `changed` has room for that many. */
         size_t changes_left;
         struct link_health link_health;
+        /* Temporary arrays, kept here to avoid an allocation for each Service and each election. */
         struct view_scratch ips, ranks, claims, l2advs, local, names, addresses, order;
         enum node_meta_reach (*reachability)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

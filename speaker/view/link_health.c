@@ -13,8 +13,8 @@
 struct link_health_entry {
         struct link_state_iface link; /* A copy whose subnets point into this module's own allocation. */
         uint64_t confirm_ms; /* Time from which a failure of the interface counts. */
-        uint64_t
-                forget_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
+        /* Time at which a removed interface is forgotten; 0 while the interface exists. */
+        uint64_t forget_ms;
 };
 
 void link_health_fini(struct link_health *health)

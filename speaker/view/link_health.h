@@ -7,7 +7,7 @@
  * some interfaces are on the VIP's subnet, only these interfaces count, because clients' requests do not
  * arrive over a working container network. A removed interface still counts, as down, for
  * LINK_HEALTH_RETAIN_MS; the interface may come back or may have been replaced. When an interface is renamed,
- * its subnets move to the new name. */
+ * the old name counts as removed and keeps no subnets. */
 #include "common/base/ip.h"
 #include "speaker/failover/link_state.h"
 
@@ -19,7 +19,8 @@ struct link_health {
         /* The existing interfaces, followed by recently removed interfaces (most recently removed first). */
         struct link_health_entry *links;
         size_t n;
-        uint64_t now_ms, due_ms;
+        uint64_t now_ms; /* The time for which link_health_state() answers. */
+        uint64_t due_ms; /* See link_health_deadline(). */
 };
 
 /* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @health to its initial

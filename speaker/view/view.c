@@ -91,8 +91,8 @@ struct view *view_free(struct view *v)
 
 /* ---- updates ---- */
 
-/* True if the name fits in a hash key. The API server stores no longer names; an object with such a name
- * would be ignored. */
+/* True if the name fits in a hash key. The API server rejects names that do not fit; the view would
+ * ignore an object with such a name. */
 static bool key_fits(const char *ns, const char *name)
 {
         return strlen(ns) + strlen(name) + 2 <= KEY_MAX;

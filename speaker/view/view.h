@@ -69,7 +69,7 @@ int view_update_node(
  * first call, all interfaces are assumed to be usable. */
 int view_update_links(
         struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
-/* Tells the view that the results of view_conf.members have changed. */
+/* Notifies the view that the results of view_conf.members have changed. */
 void view_members_changed(struct view *v);
 /* Records that this node now answers for @ip. The call may precede the Service that claims the address, and
  * the state persists while the address passes from one Service to another. Returns 0, or -ENOMEM if the state
@@ -88,11 +88,11 @@ enum view_state {
 
 struct view_address { /* The state of one IP address of a Service. */
         struct ip ip;
-        enum view_state was, now;
+        enum view_state was, now; /* The state in the previous report, and the current state. */
         /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
         enum elect_reason reason;
-        enum elect_node_status
-                local_reason; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
+        /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
+        enum elect_node_status local_reason;
         bool reason_changed; /* reason or local_reason differs from the last report. */
         /* The elected node, or the node that owns the address instead; NULL if there is none. */
         const char *winner;
@@ -158,6 +158,7 @@ size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max);
 struct view_service_ref { /* A Service that claims an address. Valid only during the callback. */
         const char *ns, *name, *uid;
 };
+/* Calls @fn for each Service that claims @ip. @fn must not update the view. */
 void view_each_service_of(struct view *v, const struct ip *ip,
         void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx);
 
