@@ -82,6 +82,7 @@ static void on_child_closed(void *ctx)
 {
         struct speaker *s = ctx;
 
+        assert(s->closing && s->n_open > 0);
         if (--s->n_open > 0)
                 return;
         if (s->kube)

@@ -211,6 +211,8 @@ static void publish_desired(struct control *c)
         struct desired *d = NULL;
         uint64_t digest, now = uv_now(c->loop);
 
+        /* A set built from an incomplete view would withdraw VIPs that should stay. */
+        assert(c->synced && !warm_start_is_active(c->warm_start));
         if (view_next_desired(c->view, &d) < 0) {
                 retry_after_oom(c);
                 c->next_publish_ms = c->retry_ms;
@@ -347,6 +349,7 @@ static void run_batch(struct control *c)
 {
         int r;
 
+        assert(c->synced && !c->closing); /* The view points into the stores of the informers. */
         if (c->needs_replay)
                 replay_all_objects(c);
         if (c->config_dirty)
@@ -422,6 +425,7 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
 
         if (c->closing)
                 return;
+        assert(!inf->failing || before > 0);
         c->n_failing = before - inf->failing + !ok;
         inf->failing = !ok;
         inf->unreachable = !ok && !resource_specific && code != -EAGAIN;
@@ -594,6 +598,7 @@ static void release_ref(struct control *c)
         void (*closed)(void *ctx) = c->closed;
         void *ctx = c->closed_ctx;
 
+        assert(c->n_open > 0);
         if (--c->n_open > 0 || !c->closing)
                 return;
         control_free(c);

@@ -111,6 +111,7 @@ static void release_ref(struct peers *p)
         void (*closed)(void *ctx) = p->closed;
         void *ctx = p->closed_ctx;
 
+        assert(p->closing && p->n_open > 0);
         if (--p->n_open > 0)
                 return;
         free(p);

@@ -103,6 +103,7 @@ static void activate_saved_vips(struct warm_start *ws)
 {
         struct desired *d = NULL;
 
+        assert(ws->phase == WAITING && !ws->outcome);
         ws->outcome = calloc(ws->saved->n, sizeof(*ws->outcome)); /* Zero means PROBING. */
         if (!ws->outcome || build_desired(ws->saved, &d) < 0) {
                 log_error("out of memory: nothing is announced before the API server can be used");
@@ -177,6 +178,7 @@ void warm_start_on_probe_results(struct warm_start *ws, const struct dataplane_p
 
                 if (!outcome)
                         continue;
+                assert(ws->n_outcomes[*outcome] > 0);
                 ws->n_outcomes[*outcome]--;
                 *outcome = v[i].answered ? ELSEWHERE : ANNOUNCED;
                 ws->n_outcomes[*outcome]++;
@@ -274,6 +276,7 @@ static void after_write(uv_work_t *w, int status)
         struct warm_start *ws = container_of(w, struct warm_start, work);
 
         (void)status; /* The work is never cancelled. */
+        assert(ws->busy);
         ws->busy = false;
         ws->next_write_ms = uv_now(ws->conf.loop) + ws->writer.out.len / BYTES_PER_DELAY_MS;
         /* Free the buffer, which may be large, rather than keep it for the next write. */
@@ -296,6 +299,8 @@ static void after_write(uv_work_t *w, int status)
 
 static void save(struct warm_start *ws)
 {
+        /* Before convergence, the file would be overwritten with an incomplete list of VIPs. */
+        assert(ws->phase == CONVERGED && !ws->busy);
         ws->changed = false;
         state_file_begin(&ws->writer, ws->node);
         ws->conf.write(ws->conf.ctx, &ws->writer);
@@ -410,6 +415,7 @@ static void read_saved(struct warm_start *ws)
 
 static void warm_start_free(struct warm_start *ws)
 {
+        assert(!ws->busy); /* The thread pool would still use the writer and the paths. */
         buf_fini(&ws->writer.out);
         forget_saved(ws);
         free(ws->path);
@@ -461,6 +467,7 @@ static void release_ref(struct warm_start *ws)
         void (*closed)(void *ctx) = ws->closed;
         void *ctx = ws->closed_ctx;
 
+        assert(ws->closing && ws->n_open > 0);
         if (--ws->n_open > 0)
                 return;
         warm_start_free(ws);

@@ -59,6 +59,7 @@ int kernel_arp_check(const struct nodereport_link *links, size_t n_links, const 
         char link[IF_NAMESIZE];
         int r;
 
+        assert(n_links <= ARRAY_LEN(not_strict) && n <= ARRAY_LEN(indexes));
         for (size_t i = 0; i < n_links; i++) {
                 not_strict[i] = links[i].up && strictarp_is_off(all, read_arp_ignore(links[i].name));
                 any |= not_strict[i];

@@ -177,6 +177,7 @@ static struct l2status_entry *entry_get_or_create(struct l2status_writer *w, con
 
 static void entry_free(struct l2status_entry *e)
 {
+        assert(!e->busy); /* The callback of the request still needs the entry. */
         tree_remove(&e->w->entries, &e->node);
         if (e->queued)
                 TAILQ_REMOVE(&e->w->queue, e, link);
@@ -191,6 +192,7 @@ static enum l2status_action next_action(const struct l2status_entry *e)
         const struct l2object *cached = l2object_of(e->cached);
         const struct l2status_writer *w = e->w;
 
+        assert(!w->closing); /* The informer's store, and with it `cached`, may be gone. */
         if (e->rejected || e->busy || e->expected)
                 return ACTION_NONE;
         if (!e->announced && !e->was_announced && w->retain_until_ms)
@@ -257,6 +259,7 @@ static void set_expectation(struct l2status_entry *e, uint64_t expected)
         e->expected = expected;
         if (!expected)
                 return;
+        assert(!e->queued); /* Both lists use the same link. */
         e->expected_until_ms = uv_now(e->w->timer.loop) + OBSERVE_TIMEOUT_MS;
         /* All entries have the same timeout, so appending keeps the list sorted by deadline. */
         TAILQ_INSERT_TAIL(&e->w->expecting, e, link);
@@ -320,8 +323,10 @@ static void release_ref(struct l2status_writer *w)
         void (*closed)(void *ctx) = w->closed;
         void *ctx = w->closed_ctx;
 
+        assert(w->n_open > 0);
         if (--w->n_open > 0 || !w->closing)
                 return;
+        assert(w->in_flight == 0 && TAILQ_EMPTY(&w->stale_in_flight) && !w->sweep);
         while (w->entries.root)
                 entry_free(entry_at(w->entries.root));
         for (struct l2status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
@@ -401,6 +406,7 @@ static void finish_write(
 {
         struct l2status_writer *w = e->w;
 
+        assert(e->busy && w->in_flight > 0);
         e->request = NULL;
         e->busy = false;
         w->in_flight--;
@@ -476,6 +482,7 @@ static int start_action(struct l2status_entry *e, enum l2status_action action)
         struct l2status_writer *w = e->w;
         const char *name = e->cached ? e->cached->name : NULL;
 
+        assert(!e->request && !e->expected); /* One write at a time for each Service. */
         switch (action) {
         case ACTION_CREATE:
                 l2object_create_body(&body, &desired, w->pod, w->uid);
@@ -511,6 +518,7 @@ static void on_stale_deleted(void *ctx, const struct kube_response *res)
         struct l2status_writer *w = s->w;
         int code = denied_classify_write(w->kube, &w->permissions[ACTION_DELETE], res);
 
+        assert(s->request && w->in_flight > 0);
         TAILQ_REMOVE(&w->stale_in_flight, s, link);
         w->in_flight--;
         s->request = NULL;
@@ -638,6 +646,7 @@ static void start_sweep(struct l2status_writer *w)
         size_t n = collect_unswept(w, names);
         bool full = n > SWEEP_NAMES_MAX || w->needs_full_sweep;
 
+        assert(!w->sweep);
         w->sweep_at_ms = 0;
         if (n == 0 && !full)
                 return;

@@ -52,6 +52,7 @@ static size_t collect_problems(const struct node_reporter *nr, struct nodereport
 {
         size_t n = nr->n_selftest_failures;
 
+        assert(n <= SELFTEST_FAILURES_MAX && nr->kernel.n <= STRICTARP_MAX); /* The capacity of @v. */
         if (n > 0)
                 memcpy(v, nr->selftest_failures, n * sizeof(*v));
         for (size_t i = 0; i < nr->kernel.n; i++)
@@ -283,6 +284,7 @@ static void on_closed(uv_handle_t *h)
         void (*closed)(void *ctx) = nr->closed;
         void *ctx = nr->closed_ctx;
 
+        assert(nr->n_open > 0);
         if (--nr->n_open > 0)
                 return;
         for (size_t i = 0; i < N_SECTIONS; i++)

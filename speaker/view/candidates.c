@@ -116,6 +116,7 @@ static int prefer_reachable(struct view *v, const struct view_vip *vip, const st
         for (int a = NODE_META_REACHABLE; a >= NODE_META_UNREACHABLE; a--)
                 for (size_t i = 0; i < count[a] && at < n; i++)
                         chosen[at++] = found[a][i];
+        assert(at == n); /* There are more candidates than positions to fill. */
         qsort(chosen + N_BY_RANK, n - N_BY_RANK, sizeof(*chosen), by_number);
         for (size_t i = N_BY_RANK; i < n; i++)
                 chosen[i] = ((const size_t *)v->order.p)[chosen[i]];

@@ -41,6 +41,7 @@ static void update_endpoint_state(struct view *v, struct view_service *s, uint64
 
 static void attach(struct view_claim *c, struct view_vip *vip)
 {
+        assert(!c->vip);
         c->vip = vip;
         c->next_in_vip = vip->claims;
         vip->claims = c;

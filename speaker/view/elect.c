@@ -112,6 +112,8 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
         struct ip key;
         int r;
 
+        /* Step 1 is complete, so every claim belongs to a Service that still exists. */
+        assert(!v->dirty && vip->claims);
         if (pool) {
                 r = fill_input(v, vip, pool, &in, &key);
                 if (r < 0)

@@ -15,6 +15,7 @@ void view_mark_changed(struct view *v, const struct view_vip *vip)
         v->desired_changed = true;
         if (v->changes_left == 0)
                 return;
+        assert((v->n_changed + v->changes_left) * sizeof(struct ip) <= v->changed.cap);
         v->changes_left--;
         ((struct ip *)v->changed.p)[v->n_changed++] = vip->ip;
 }

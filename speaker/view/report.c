@@ -47,6 +47,7 @@ static struct view_address address_of(const struct view *v, const struct view_cl
         a.pool = pool ? (*pool->object)->name : "";
         if (!c->vip)
                 return a;
+        assert(!c->vip->dirty); /* Otherwise `chosen` may be an index into an older node table. */
         if (c->vip->chosen != SIZE_MAX)
                 a.winner = t->nodes[c->vip->chosen].name;
         if (c->vip->owner_name)
@@ -98,6 +99,8 @@ int view_report_service(struct view *v, struct view_service *s,
         bool different = false, reasons = s->counted != s->reported_reason;
         size_t n = 0;
 
+        /* After a change, the tables may point to deleted objects until they are rebuilt. */
+        assert(!cluster_is_changed(v->cluster));
         for (const struct view_claim *c = s->claims; c; c = c->next)
                 n++;
         for (const struct view_claim *c = s->dropped; c; c = c->next)

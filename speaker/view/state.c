@@ -52,6 +52,7 @@ void view_mark_vip(struct view *v, struct view_vip *vip)
 
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
 {
+        assert(*at == VIEW_UNCOUNTED || v->counts.reasons[*at] > 0);
         if (*at != VIEW_UNCOUNTED)
                 v->counts.reasons[*at]--;
         *at = now;
@@ -61,6 +62,7 @@ void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason 
 
 void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
 {
+        assert(vip->n_candidates == SIZE_MAX || v->counts.candidates[MIN(vip->n_candidates, (size_t)3)] > 0);
         if (vip->n_candidates != SIZE_MAX)
                 v->counts.candidates[MIN(vip->n_candidates, (size_t)3)]--;
         vip->n_candidates = now;
@@ -70,6 +72,7 @@ void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
 
 void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)
 {
+        assert(c->state != VIEW_ANNOUNCED || v->counts.announced > 0);
         v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
         c->state = now;
 }

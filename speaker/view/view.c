@@ -106,6 +106,7 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
         struct view_service *s;
         char key[KEY_MAX];
 
+        assert(len <= sizeof(key)); /* Callers check key_fits(). */
         memcpy(key, ns, ns_len + 1);
         memcpy(key + ns_len + 1, name, len - ns_len - 1);
         HASH_FIND(hh, v->services, key, len, s);
@@ -263,6 +264,7 @@ static void expire_grace_periods(struct view *v, uint64_t now_ms)
         struct view_service *s;
 
         while ((s = v->grace_head) != NULL && s->grace_until_ms <= now_ms) {
+                assert(s->in_grace);
                 v->grace_head = s->next_in_grace;
                 if (!v->grace_head)
                         v->grace_tail = &v->grace_head;
@@ -292,6 +294,7 @@ static int run_vips(struct view *v, size_t budget)
                 spent += cost;
                 if (vip->claims && view_elect_vip(v, vip) < 0)
                         return -ENOMEM;
+                assert(v->dirty_vips == vip); /* An election marks no VIP. */
                 v->dirty_vips = vip->next_dirty;
                 vip->dirty = false;
                 /* Keep an active VIP, so that the next Service to claim it is reported as announced. */
@@ -333,6 +336,7 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
                 r = view_report_service(v, s, on_change, ctx);
                 if (r < 0)
                         break;
+                assert(v->report == s); /* on_change must not update the view. */
                 v->report = s->next_report;
                 s->needs_report = false;
                 if (service_is_unused(s))

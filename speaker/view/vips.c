@@ -27,6 +27,7 @@ static void remove_vip(struct view *v, struct view_vip *vip)
 {
         size_t at = sorted_index_of(v, &vip->ip);
 
+        assert(at < v->n_sorted && v->sorted[at] == vip);
         HASH_DEL(v->vips, vip);
         v->n_sorted--;
         memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
