@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests how a change of the secret file affects the memberlist keys. The dataplane thread runs without
+ * memberlist, in a private network namespace. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "speaker/key_rotation.h"
+#include "speaker/memberlist/config_files.h"
+#include "test/lib/speaker/lan.h"
+#include "test/lib/unit.h"
+
+struct fixture {
+        uv_loop_t loop;
+        char dir[64], path[80];
+        struct keyring keys;
+        struct dataplane *dataplane;
+        struct key_rotation rotation;
+};
+
+/* Replaces the file atomically, as the kubelet does. */
+static void write_secret(const struct fixture *f, const char *secret)
+{
+        char tmp[96];
+        FILE *file;
+
+        (void)snprintf(tmp, sizeof(tmp), "%s.new", f->path);
+        file = fopen(tmp, "w");
+        ck_assert(file && fputs(secret, file) >= 0 && fclose(file) == 0);
+        ck_assert_int_eq(rename(tmp, f->path), 0);
+}
+
+static bool has_key(const struct fixture *f, size_t at, const char *secret)
+{
+        return at < f->keys.n && memcmp(f->keys.keys[at].bytes, secret, strlen(secret)) == 0;
+}
+
+/* Writes the secret until the rotation reacts, because the first poll only records the state of the file. */
+static void change_secret(struct fixture *f, const char *secret, bool starts_rotation)
+{
+        while ((bool)uv_is_active((uv_handle_t *)&f->rotation.rekey_timer) != starts_rotation) {
+                write_secret(f, secret);
+                (void)uv_run(&f->loop, UV_RUN_ONCE);
+        }
+}
+
+static void on_event(void *ctx UNUSED, const struct dataplane_event *ev UNUSED)
+{
+}
+
+static void on_closed(void *ctx)
+{
+        ((struct fixture *)ctx)->dataplane = NULL;
+}
+
+static void fixture_init(struct fixture *f, uint64_t delay_ms)
+{
+        const struct dataplane_conf conf = { .exclude_file = "", .node = "n1", .on_event = on_event };
+        struct err e = { "" };
+
+        *f = (struct fixture){ .dir = "/tmp/check_key_rotation.XXXXXX" };
+        ck_assert(lan_new());
+        ck_assert_ptr_nonnull(mkdtemp(f->dir));
+        (void)snprintf(f->path, sizeof(f->path), "%s/secretkey", f->dir);
+        write_secret(f, "first");
+        ck_assert_int_eq(config_files_load_key(&f->keys, f->dir, &e), 0);
+        ck_assert_int_eq(uv_loop_init(&f->loop), 0);
+        ck_assert_msg(dataplane_new(&f->dataplane, &f->loop, &conf, &e) == 0, "%s", e.text);
+        ck_assert_int_eq(key_rotation_start(&f->rotation, &f->loop,
+                                 &(struct key_rotation_conf){ .dir = f->dir,
+                                         .keys = &f->keys,
+                                         .dataplane = f->dataplane,
+                                         .delay_ms = delay_ms,
+                                         .poll_ms = 5 }),
+                0);
+}
+
+static void fixture_fini(struct fixture *f)
+{
+        key_rotation_close(&f->rotation);
+        dataplane_close(f->dataplane, on_closed, f);
+        (void)uv_run(&f->loop, UV_RUN_DEFAULT);
+        ck_assert_ptr_null(f->dataplane);
+        ck_assert_int_eq(uv_loop_close(&f->loop), 0);
+        ck_assert(unlink(f->path) == 0 && rmdir(f->dir) == 0);
+}
+
+START_TEST(new_key_is_accepted_first_and_encrypts_later)
+{
+        struct fixture f;
+
+        fixture_init(&f, 200);
+        change_secret(&f, "second", true);
+        ck_assert(has_key(&f, 0, "first") && has_key(&f, 1, "second"));
+        while (!has_key(&f, 0, "second"))
+                (void)uv_run(&f.loop, UV_RUN_ONCE);
+        ck_assert(has_key(&f, 1, "first"));
+        fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(reverted_secret_cancels_the_rotation)
+{
+        struct fixture f;
+
+        fixture_init(&f, 3600000);
+        change_secret(&f, "second", true);
+        change_secret(&f, "first", false);
+        ck_assert(has_key(&f, 0, "first"));
+        fixture_fini(&f);
+}
+END_TEST
+
+START_TEST(closes_during_a_rotation)
+{
+        struct fixture f;
+
+        fixture_init(&f, 3600000);
+        change_secret(&f, "second", true);
+        fixture_fini(&f);
+        ck_assert(has_key(&f, 0, "first"));
+        ck_assert_uint_eq(f.rotation.pending_key.n, 0);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("key_rotation");
+        TCase *tc = tcase_create("key_rotation");
+
+        tcase_add_test(tc, new_key_is_accepted_first_and_encrypts_later);
+        tcase_add_test(tc, reverted_secret_cancels_the_rotation);
+        tcase_add_test(tc, closes_during_a_rotation);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
