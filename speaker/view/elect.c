@@ -6,9 +6,9 @@
 
 #include "speaker/view/internal.h"
 
-/* Builds the election input from all claims on @vip, in the view's scratch buffers. MetalLB hashes a Service's
- * first IP address to elect a node for all of the Service's addresses. If several Services share the VIP,
- * every speaker uses the lowest of their first addresses as @key. */
+/* Builds the election input from all claims on @vip, in the view's scratch buffers. MetalLB hashes a
+ * Service's first IP address to elect a node for all of the Service's addresses. If several Services share
+ * the VIP, every speaker uses the lowest of their first addresses as @key. */
 static int fill_input(struct view *v, const struct view_vip *vip, const struct cluster_pool *pool,
         struct elect_input *in, struct ip *key)
 {

@@ -110,8 +110,8 @@ struct view {
         struct ifset_table interfaces, owner_names;
         struct view_service *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
         /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
-         * length. A Service whose grace period restarts keeps its position, which delays the Services behind it
-         * by less than one grace period. */
+         * length. A Service whose grace period restarts keeps its position, which delays the Services behind
+         * it by less than one grace period. */
         struct view_service *grace_head, **grace_tail;
         struct view_vip *dirty_vips; /* Stack of the VIPs that await step 2. */
         /* IP addresses of the VIPs that changed since the last view_next_desired(). */

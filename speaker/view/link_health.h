@@ -23,8 +23,8 @@ struct link_health {
         uint64_t due_ms; /* See link_health_deadline(). */
 };
 
-/* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @health to its initial
- * state. */
+/* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @health to its
+ * initial state. */
 int link_health_set(struct link_health *health, const struct link_state_iface *links, size_t n,
         uint64_t now_ms) MUST_CHECK;
 void link_health_fini(struct link_health *health);

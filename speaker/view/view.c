@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements view.h: applies updates, runs the pending work and answers queries. Pure: no I/O, clock or logging.
+/* Implements view.h: applies updates, runs the pending work and answers queries. Pure: no I/O, clock or
+ * logging.
  *
  * view_run() works in three steps, each with its own list of marked items:
  *   1. Services: determine which addresses each Service claims (claims.c).
