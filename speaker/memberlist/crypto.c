@@ -26,18 +26,18 @@ static struct aes_key select_variant(const struct keyring_key *key, bool use_sha
                                              : (struct aes_key){ key->bytes, key->n };
 }
 
-static const EVP_CIPHER *cipher_of(struct aes_key f)
+static const EVP_CIPHER *cipher_of(struct aes_key aes)
 {
-        return f.n == 16 ? EVP_aes_128_gcm() : f.n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
+        return aes.n == 16 ? EVP_aes_128_gcm() : aes.n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
 }
 
 /* Initialises the cipher and passes it the additional authenticated data. */
-static bool init_cipher(EVP_CIPHER_CTX *ctx, struct aes_key f, const uint8_t *nonce,
+static bool init_cipher(EVP_CIPHER_CTX *ctx, struct aes_key aes, const uint8_t *nonce,
         const struct memberlist_aad *aad, int encrypt)
 {
         int n;
 
-        return EVP_CipherInit_ex(ctx, cipher_of(f), NULL, f.bytes, nonce, encrypt) == 1 &&
+        return EVP_CipherInit_ex(ctx, cipher_of(aes), NULL, aes.bytes, nonce, encrypt) == 1 &&
                 (aad->n_head == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->head, (int)aad->n_head) == 1) &&
                 (aad->n_label == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->label, (int)aad->n_label) == 1);
 }
@@ -94,7 +94,7 @@ int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_
 
 /* Decrypts @n bytes of ciphertext into @dst, which has room for all of them. Returns 0, -EBADMSG if the key
  * does not match, or -EIO. */
-static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_key f,
+static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_key aes,
         const struct memberlist_aad *aad, const uint8_t *bytes, size_t n)
 {
         const uint8_t *text = bytes + 1 + MEMBERLIST_NONCE_LEN;
@@ -102,7 +102,8 @@ static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_ke
         int done, final_len;
 
         memcpy(tag, text + n, sizeof(tag));
-        if (!init_cipher(ctx, f, bytes + 1, aad, 0) || EVP_CipherUpdate(ctx, dst, &done, text, (int)n) != 1 ||
+        if (!init_cipher(ctx, aes, bytes + 1, aad, 0) ||
+                EVP_CipherUpdate(ctx, dst, &done, text, (int)n) != 1 ||
                 EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) != 1)
                 return -EIO;
         return EVP_CipherFinal_ex(ctx, dst + done, &final_len) == 1 ? 0 : -EBADMSG;

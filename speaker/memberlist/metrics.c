@@ -29,35 +29,35 @@ static const char *const by_reason[] = { "reason", NULL };
 static const char *const by_state[] = { "state", NULL };
 static const char *const by_result[] = { "result", NULL };
 
-static struct metrics_family *family(struct memberlist *g, enum metric_type type, const char *name,
+static struct metrics_family *family(struct memberlist *ml, enum metric_type type, const char *name,
         const char *help, const char *const *labels)
 {
-        return metrics_family(g->metrics.reg, type, name, help, labels, NULL, 0);
+        return metrics_family(ml->metrics.reg, type, name, help, labels, NULL, 0);
 }
 
 static struct series *unlabeled_series(
-        struct memberlist *g, enum metric_type type, const char *name, const char *help)
+        struct memberlist *ml, enum metric_type type, const char *name, const char *help)
 {
-        return metrics_series(family(g, type, name, help, NULL), (const char *const[]){ NULL });
+        return metrics_series(family(ml, type, name, help, NULL), (const char *const[]){ NULL });
 }
 
-static void init_traffic(struct memberlist *g)
+static void init_traffic(struct memberlist *ml)
 {
         static const char *const directions[] = { "in", "out" }, *const transports[] = { "udp", "tcp" };
-        struct memberlist_metrics *s = &g->metrics;
-        struct metrics_family *f = family(g, METRIC_COUNTER, "metallb_memberlist_messages_total",
+        struct memberlist_metrics *s = &ml->metrics;
+        struct metrics_family *f = family(ml, METRIC_COUNTER, "metallb_memberlist_messages_total",
                 "Messages of the ring, those inside compounds one by one", by_type);
 
         for (int d = 0; d < 2; d++)
                 for (int t = 0; t < MEMBERLIST_N_MSG_TYPES; t++)
                         if (type_names[t])
                                 s->messages[d][t] = metrics_with(f, directions[d], type_names[t]);
-        f = family(g, METRIC_COUNTER, "metallb_memberlist_bytes_total",
+        f = family(ml, METRIC_COUNTER, "metallb_memberlist_bytes_total",
                 "Bytes of the ring as they are on the wire", by_transport);
         for (int d = 0; d < 2; d++)
                 for (int t = 0; t < 2; t++)
                         s->bytes[d][t] = metrics_with(f, directions[d], transports[t]);
-        f = family(g, METRIC_COUNTER, "metallb_memberlist_dropped_total", "What was not taken, or not sent",
+        f = family(ml, METRIC_COUNTER, "metallb_memberlist_dropped_total", "What was not taken, or not sent",
                 by_reason);
         for (int d = PACKET_OK + 1; d < PACKET_N_DROPS; d++)
                 s->drops[d] = metrics_with(f, packet_drop_reason_name((enum packet_drop_reason)d));
@@ -67,34 +67,35 @@ static void init_traffic(struct memberlist *g)
         s->rejected_members = metrics_with(f, "member");
 }
 
-void memberlist_metrics_init(struct memberlist *g)
+void memberlist_metrics_init(struct memberlist *ml)
 {
         static const char *const states[] = { "alive", "suspect", "dead", "left" };
-        struct memberlist_metrics *s = &g->metrics;
+        struct memberlist_metrics *s = &ml->metrics;
         struct metrics_family *f;
 
-        s->reg = g->conf.reg;
+        s->reg = ml->conf.reg;
         if (!s->reg)
                 return;
-        f = family(g, METRIC_GAUGE, "metallb_memberlist_members", "Members of the ring, this one included",
+        f = family(ml, METRIC_GAUGE, "metallb_memberlist_members", "Members of the ring, this one included",
                 by_state);
         for (int i = 0; i < 4; i++)
                 s->members[i] = metrics_with(f, states[i]);
-        init_traffic(g);
-        f = family(g, METRIC_COUNTER, "metallb_memberlist_joins_total", "Attempts to join a peer", by_result);
+        init_traffic(ml);
+        f = family(
+                ml, METRIC_COUNTER, "metallb_memberlist_joins_total", "Attempts to join a peer", by_result);
         s->joins[MEMBERLIST_JOIN_OK] = metrics_with(f, "ok");
         s->joins[MEMBERLIST_JOIN_FAILED] = metrics_with(f, "failed");
         s->suspicions = unlabeled_series(
-                g, METRIC_COUNTER, "metallb_memberlist_suspicions_total", "Members that became suspected");
-        s->refutations = unlabeled_series(g, METRIC_COUNTER, "metallb_memberlist_refutations_total",
+                ml, METRIC_COUNTER, "metallb_memberlist_suspicions_total", "Members that became suspected");
+        s->refutations = unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_refutations_total",
                 "Claims about this member that it contradicted");
-        s->conflicts = unlabeled_series(g, METRIC_COUNTER, "metallb_memberlist_conflicts_total",
+        s->conflicts = unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_conflicts_total",
                 "Messages by which another address claimed a name that is taken");
         s->probes =
-                unlabeled_series(g, METRIC_COUNTER, "metallb_memberlist_probes_total", "Probes of members");
+                unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_probes_total", "Probes of members");
         s->probe_failures = unlabeled_series(
-                g, METRIC_COUNTER, "metallb_memberlist_probe_failures_total", "Probes that nobody answered");
-        s->health = unlabeled_series(g, METRIC_GAUGE, "metallb_memberlist_health_score",
+                ml, METRIC_COUNTER, "metallb_memberlist_probe_failures_total", "Probes that nobody answered");
+        s->health = unlabeled_series(ml, METRIC_GAUGE, "metallb_memberlist_health_score",
                 "How badly this member fares itself; 0 is well");
 }
 
@@ -104,18 +105,18 @@ static void add_delta(struct series *s, uint64_t now, uint64_t before)
                 series_add(s, (double)(now - before));
 }
 
-void memberlist_metrics_sync(struct memberlist *g)
+void memberlist_metrics_sync(struct memberlist *ml)
 {
-        struct memberlist_metrics *s = &g->metrics;
-        uint64_t now = uv_now(g->loop), n[4] = { 0 };
+        struct memberlist_metrics *s = &ml->metrics;
+        uint64_t now = uv_now(ml->loop), n[4] = { 0 };
         struct swim_stats c;
         struct swim_member m;
 
         if (!s->reg || now < s->next_sync_ms)
                 return;
         s->next_sync_ms = now + SYNC_INTERVAL_MS;
-        swim_get_stats(g->swim, &c);
-        for (size_t i = 0; swim_member_at(g->swim, i, &m); i++)
+        swim_get_stats(ml->swim, &c);
+        for (size_t i = 0; swim_member_at(ml->swim, i, &m); i++)
                 n[m.status]++;
         for (int i = 0; i < 4; i++)
                 series_set(s->members[i], (double)n[i]);
@@ -131,33 +132,33 @@ void memberlist_metrics_sync(struct memberlist *g)
 }
 
 void memberlist_metrics_count_message(
-        struct memberlist *g, unsigned direction, const uint8_t *bytes, size_t n)
+        struct memberlist *ml, unsigned direction, const uint8_t *bytes, size_t n)
 {
         if (n > 0 && bytes[0] < MEMBERLIST_N_MSG_TYPES)
-                series_add(g->metrics.messages[direction][bytes[0]], 1);
+                series_add(ml->metrics.messages[direction][bytes[0]], 1);
 }
 
-void memberlist_warn(struct memberlist *g, enum memberlist_warning kind, const char *fmt, ...)
+void memberlist_warn(struct memberlist *ml, enum memberlist_warning kind, const char *fmt, ...)
 {
-        struct memberlist_metrics *s = &g->metrics;
+        struct memberlist_metrics *s = &ml->metrics;
         va_list ap;
 
-        if (s->pending_warning[0] || uv_now(g->loop) < s->next_warning_ms[kind])
+        if (s->pending_warning[0] || uv_now(ml->loop) < s->next_warning_ms[kind])
                 return;
-        s->next_warning_ms[kind] = uv_now(g->loop) + WARN_INTERVAL_MS;
+        s->next_warning_ms[kind] = uv_now(ml->loop) + WARN_INTERVAL_MS;
         va_start(ap, fmt);
         (void)vsnprintf(s->pending_warning, sizeof(s->pending_warning), fmt, ap);
         va_end(ap);
 }
 
-void memberlist_flush_warning(struct memberlist *g)
+void memberlist_flush_warning(struct memberlist *ml)
 {
-        char message[sizeof(g->metrics.pending_warning)];
+        char message[sizeof(ml->metrics.pending_warning)];
 
-        if (!g->metrics.pending_warning[0])
+        if (!ml->metrics.pending_warning[0])
                 return;
-        memcpy(message, g->metrics.pending_warning, sizeof(message));
-        g->metrics.pending_warning[0] = '\0';
-        if (g->conf.warning)
-                g->conf.warning(g->conf.ctx, message);
+        memcpy(message, ml->metrics.pending_warning, sizeof(message));
+        ml->metrics.pending_warning[0] = '\0';
+        if (ml->conf.warning)
+                ml->conf.warning(ml->conf.ctx, message);
 }

@@ -11,7 +11,7 @@
 #include <msgpack/unpack_define.h>
 
 /* One parsed msgpack value. */
-struct value {
+struct unpack_value {
         enum { VALUE_NIL, VALUE_BOOL, VALUE_INT, VALUE_HUGE, VALUE_RAW, VALUE_OUTER, VALUE_OTHER } kind;
         /* The value of an integer or boolean. Integers above INT64_MAX have kind VALUE_HUGE instead. */
         int64_t i;
@@ -19,7 +19,7 @@ struct value {
 };
 
 /* The parser's state while it fills one struct. */
-struct reading {
+struct unpack_state {
         const struct memberlist_field *fields;
         size_t n_fields;
         uint8_t *ret;
@@ -31,35 +31,35 @@ struct reading {
 
 /* ---- Callbacks for msgpack-c's parser ---- */
 
-static inline int on_value(struct reading *r, struct value *ret, struct value v)
+static inline int on_value(struct unpack_state *r, struct unpack_value *ret, struct unpack_value v)
 {
         *ret = v;
         return ++r->n_values <= MEMBERLIST_UNPACK_VALUES_MAX ? 0 : -1;
 }
 
-static inline int on_int(struct reading *r, struct value *ret, int64_t i)
+static inline int on_int(struct unpack_state *r, struct unpack_value *ret, int64_t i)
 {
-        return on_value(r, ret, (struct value){ .kind = VALUE_INT, .i = i });
+        return on_value(r, ret, (struct unpack_value){ .kind = VALUE_INT, .i = i });
 }
 
-static inline int on_raw(struct reading *r, struct value *ret, const char *p, unsigned n)
+static inline int on_raw(struct unpack_state *r, struct unpack_value *ret, const char *p, unsigned n)
 {
         /* The parser's pointer is undefined for an empty string. Use a non-NULL pointer, because NULL means
          * nil. */
         const void *at = n > 0 ? p : "";
 
-        return on_value(r, ret, (struct value){ .kind = VALUE_RAW, .raw = { at, n } });
+        return on_value(r, ret, (struct unpack_value){ .kind = VALUE_RAW, .raw = { at, n } });
 }
 
-static inline int on_container(struct reading *r, struct value *ret)
+static inline int on_container(struct unpack_state *r, struct unpack_value *ret)
 {
         bool outer = !r->inside;
 
         r->inside = true;
-        return on_value(r, ret, (struct value){ .kind = outer ? VALUE_OUTER : VALUE_OTHER });
+        return on_value(r, ret, (struct unpack_value){ .kind = outer ? VALUE_OUTER : VALUE_OTHER });
 }
 
-static inline int store_number(const struct value *v, uint64_t max, uint64_t *ret)
+static inline int store_number(const struct unpack_value *v, uint64_t max, uint64_t *ret)
 {
         if (v->kind != VALUE_INT || v->i < 0 || (uint64_t)v->i > max)
                 return -1;
@@ -67,7 +67,7 @@ static inline int store_number(const struct value *v, uint64_t max, uint64_t *re
         return 0;
 }
 
-static int store_uint(uint8_t *at, enum memberlist_field_type type, const struct value *v)
+static int store_uint(uint8_t *at, enum memberlist_field_type type, const struct unpack_value *v)
 {
         uint64_t n = 0;
 
@@ -86,7 +86,7 @@ static int store_uint(uint8_t *at, enum memberlist_field_type type, const struct
         return 0;
 }
 
-static int store(struct reading *r, const struct memberlist_field *f, const struct value *v)
+static int store(struct unpack_state *r, const struct memberlist_field *f, const struct unpack_value *v)
 {
         static const size_t sizes[] = {
                 [MEMBERLIST_FIELD_BYTES] = sizeof(struct memberlist_bytes),
@@ -129,8 +129,8 @@ static int store(struct reading *r, const struct memberlist_field *f, const stru
         return -1;
 }
 
-static inline int on_map_item(
-        struct reading *r, const struct value *map, const struct value *key, const struct value *v)
+static inline int on_map_item(struct unpack_state *r, const struct unpack_value *map,
+        const struct unpack_value *key, const struct unpack_value *v)
 {
         if (map->kind != VALUE_OUTER)
                 return 0;
@@ -145,7 +145,8 @@ static inline int on_map_item(
         return 0;
 }
 
-static inline int on_array_item(struct reading *r, const struct value *array, const struct value *v)
+static inline int on_array_item(
+        struct unpack_state *r, const struct unpack_value *array, const struct unpack_value *v)
 {
         size_t i;
 
@@ -162,11 +163,11 @@ static inline int on_array_item(struct reading *r, const struct value *array, co
 #define read_int16(r, d, o)        on_int(r, o, d)
 #define read_int32(r, d, o)        on_int(r, o, d)
 #define read_int64(r, d, o)        on_int(r, o, d)
-#define read_float(r, d, o)        ((void)(d), on_value(r, o, (struct value){ .kind = VALUE_OTHER }))
-#define read_double(r, d, o)       ((void)(d), on_value(r, o, (struct value){ .kind = VALUE_OTHER }))
-#define read_nil(r, o)             on_value(r, o, (struct value){ .kind = VALUE_NIL })
-#define read_true(r, o)            on_value(r, o, (struct value){ .kind = VALUE_BOOL, .i = 1 })
-#define read_false(r, o)           on_value(r, o, (struct value){ .kind = VALUE_BOOL })
+#define read_float(r, d, o)        ((void)(d), on_value(r, o, (struct unpack_value){ .kind = VALUE_OTHER }))
+#define read_double(r, d, o)       ((void)(d), on_value(r, o, (struct unpack_value){ .kind = VALUE_OTHER }))
+#define read_nil(r, o)             on_value(r, o, (struct unpack_value){ .kind = VALUE_NIL })
+#define read_true(r, o)            on_value(r, o, (struct unpack_value){ .kind = VALUE_BOOL, .i = 1 })
+#define read_false(r, o)           on_value(r, o, (struct unpack_value){ .kind = VALUE_BOOL })
 #define read_array(r, n, o)        ((void)(n), on_container(r, o))
 #define read_map(r, n, o)          ((void)(n), on_container(r, o))
 #define read_array_item(r, c, v)   on_array_item(r, c, &(v))
@@ -174,26 +175,26 @@ static inline int on_array_item(struct reading *r, const struct value *array, co
 #define read_str(r, base, p, n, o) ((void)(base), on_raw(r, o, p, n))
 #define read_bin(r, base, p, n, o) ((void)(base), on_raw(r, o, p, n))
 #define read_ext(r, base, p, n, o) \
-        ((void)(base), (void)(p), (void)(n), on_value(r, o, (struct value){ .kind = VALUE_OTHER }))
+        ((void)(base), (void)(p), (void)(n), on_value(r, o, (struct unpack_value){ .kind = VALUE_OTHER }))
 
-static inline int read_uint64(struct reading *r, uint64_t d, struct value *ret)
+static inline int read_uint64(struct unpack_state *r, uint64_t d, struct unpack_value *ret)
 {
         if (d > INT64_MAX)
-                return on_value(r, ret, (struct value){ .kind = VALUE_HUGE });
+                return on_value(r, ret, (struct unpack_value){ .kind = VALUE_HUGE });
         return on_int(r, ret, (int64_t)d);
 }
 
-static inline struct value read_root(const struct reading *r)
+static inline struct unpack_value read_root(const struct unpack_state *r)
 {
         (void)r; /* unused, but required by the parser's callback signature */
-        return (struct value){ .kind = VALUE_NIL };
+        return (struct unpack_value){ .kind = VALUE_NIL };
 }
 
 #define msgpack_unpack_struct(name)    struct parser##name
 #define msgpack_unpack_func(ret, name) static inline UNUSED ret parser##name
 #define msgpack_unpack_callback(name)  read##name
-#define msgpack_unpack_object          struct value
-#define msgpack_unpack_user            struct reading
+#define msgpack_unpack_object          struct unpack_value
+#define msgpack_unpack_user            struct unpack_state
 #include <msgpack/unpack_template.h>
 
 int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes,
@@ -201,10 +202,10 @@ int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n
 {
         struct parser_context p;
         size_t used = 0;
-        struct value top;
+        struct unpack_value top;
         int r;
 
-        p.user = (struct reading){ .fields = fields, .n_fields = n_fields, .ret = ret };
+        p.user = (struct unpack_state){ .fields = fields, .n_fields = n_fields, .ret = ret };
         parser_init(&p);
         r = n > 0 ? parser_execute(&p, (const char *)bytes, n, &used) : 0;
         if (r < 0)

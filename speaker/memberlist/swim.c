@@ -26,14 +26,14 @@
 
 /* ---- Timers ---- */
 
-static struct swim_timer *timer_of(struct tree_node *node)
+static struct swim_timer *swim_timer_of(struct tree_node *node)
 {
         return container_of(node, struct swim_timer, node);
 }
 
 static int timer_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct swim_timer *x = timer_of(a), *y = timer_of(b);
+        const struct swim_timer *x = swim_timer_of(a), *y = swim_timer_of(b);
 
         if (x->due_ms != y->due_ms)
                 return x->due_ms < y->due_ms ? -1 : 1;
@@ -61,7 +61,7 @@ uint64_t swim_deadline(const struct swim *s)
 {
         struct tree_node *first = tree_first(&s->timers);
 
-        return first ? timer_of(first)->due_ms : UINT64_MAX;
+        return first ? swim_timer_of(first)->due_ms : UINT64_MAX;
 }
 
 static void fire(struct swim *s, struct swim_timer *t)
@@ -85,8 +85,8 @@ void swim_tick(struct swim *s, uint64_t now_ms)
         struct tree_node *first;
 
         s->now_ms = MAX(s->now_ms, now_ms);
-        while ((first = tree_first(&s->timers)) && timer_of(first)->due_ms <= s->now_ms) {
-                struct swim_timer *t = timer_of(first);
+        while ((first = tree_first(&s->timers)) && swim_timer_of(first)->due_ms <= s->now_ms) {
+                struct swim_timer *t = swim_timer_of(first);
                 uint64_t late = s->now_ms - t->due_ms;
 
                 if (t->kind >= SWIM_TIMER_FIRST_TIMEOUT && late > STALL_THRESHOLD_MS && !t->extended) {
@@ -182,7 +182,7 @@ struct swim *swim_free(struct swim *s)
 {
         if (!s)
                 return NULL;
-        swim_fast_ping_fini(s);
+        swim_targets_fini(s);
         for (size_t i = 0; i < SWIM_PINGS_SLOTS; i++)
                 while (s->pings[i])
                         swim_ping_drop(s, s->pings[i]);

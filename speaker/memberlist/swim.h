@@ -152,7 +152,7 @@ struct swim_fast_ping_conf {
         size_t n;
         uint32_t interval_ms, timeout_ms, max_per_s;
 };
-int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *w, uint64_t now_ms) MUST_CHECK;
+int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, uint64_t now_ms) MUST_CHECK;
 
 /* ---- Queries ---- */
 

@@ -38,7 +38,7 @@
  * latency. */
 #define RTT_INCREASE_DIVISOR 64
 
-static bool believed_dead(const struct swim_fast_ping_target *target)
+static bool swim_target_is_dead(const struct swim_fast_ping_target *target)
 {
         return !target->node || target->node->state == SWIM_DEAD;
 }
@@ -46,14 +46,14 @@ static bool believed_dead(const struct swim_fast_ping_target *target)
 static uint32_t timeout_of(const struct swim *s, const struct swim_fast_ping_target *target)
 {
         /* Allow for the round-trip time, so that a distant target does not look unresponsive. */
-        uint32_t rtt_based = 2 * (target->rtt_ms >> RTT_SHIFT) + 20;
+        uint32_t rtt_based = 2 * (target->rtt_scaled >> RTT_SHIFT) + 20;
 
         return MAX(s->fast_ping_timeout_ms, MIN(rtt_based, s->tuning->probe_timeout));
 }
 
-static uint32_t period_of(const struct swim *s, const struct swim_fast_ping_target *target)
+static uint32_t swim_target_period(const struct swim *s, const struct swim_fast_ping_target *target)
 {
-        if (believed_dead(target))
+        if (swim_target_is_dead(target))
                 return MAX(s->fast_ping_stretched_ms, DEAD_INTERVAL_MIN_MS);
         if (target->unresponsive && s->n_unresponsive <= UNRESPONSIVE_FEW)
                 return target->n_missed < QUICK_RETRIES
@@ -62,7 +62,8 @@ static uint32_t period_of(const struct swim *s, const struct swim_fast_ping_targ
         return s->fast_ping_stretched_ms;
 }
 
-static void set_unresponsive(struct swim *s, struct swim_fast_ping_target *target, bool unresponsive)
+static void swim_target_set_unresponsive(
+        struct swim *s, struct swim_fast_ping_target *target, bool unresponsive)
 {
         if (target->unresponsive == unresponsive)
                 return;
@@ -91,7 +92,7 @@ static struct swim_ping *ping_new(
         return p;
 }
 
-static void ping_drop(struct swim *s, struct swim_ping *p)
+static void swim_target_drop_ping(struct swim *s, struct swim_ping *p)
 {
         s->n_fast_pings--;
         swim_ping_drop(s, p);
@@ -118,7 +119,7 @@ void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
 
         if (!target->has_addr || (target->node && target->node->state == SWIM_LEFT))
                 return;
-        swim_timer_arm(s, &target->timer, s->now_ms + period_of(s, target));
+        swim_timer_arm(s, &target->timer, s->now_ms + swim_target_period(s, target));
         target->round++;
         p = ping_new(s, target, SWIM_PING_FAST, timeout_of(s, target));
         if (!p)
@@ -128,14 +129,14 @@ void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
         suspect = swim_suspect_msg(s, name, target->node ? target->node->incarnation : target->incarnation);
         /* The dead target has acked before. Put the suspect message first, so that the ack carries the
          * refutation. */
-        if (believed_dead(target) && target->n_acks_while_dead > 0)
+        if (swim_target_is_dead(target) && target->n_acks_while_dead > 0)
                 swim_send_pair(s, &target->addr, &suspect, &ping,
                         target->node && target->node->vsn[VSN_PMAX] >= PMAX_CRC);
         else if (target->node && target->node->state == SWIM_SUSPECT)
                 swim_send_pair(s, &target->addr, &suspect, &ping, target->node->vsn[VSN_PMAX] >= PMAX_CRC);
         else
                 swim_send(s, &target->addr, &ping, true);
-        if (target->indirect_only && !believed_dead(target))
+        if (target->indirect_only && !swim_target_is_dead(target))
                 send_indirect_pings(s, target, target->round);
 }
 
@@ -145,10 +146,10 @@ void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
 {
         struct swim_fast_ping_target *target = p->target;
         uint64_t round = p->round;
-        bool dead = believed_dead(target), first = !target->unresponsive, few;
+        bool dead = swim_target_is_dead(target), first = !target->unresponsive, few;
 
         if (p->kind == SWIM_PING_FAST_INDIRECT || p->indirect_sent || round <= target->acked_round) {
-                ping_drop(s, p);
+                swim_target_drop_ping(s, p);
                 return;
         }
         /* Marks the ping as missed. It stays in flight so that a late ack still counts. */
@@ -156,7 +157,7 @@ void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
         swim_timer_arm(s, &p->timer, p->sent_ms + MAX(s->tuning->probe_timeout, timeout_of(s, target)));
         target->n_missed++;
         target->n_acks_while_dead = 0;
-        set_unresponsive(s, target, true);
+        swim_target_set_unresponsive(s, target, true);
         if (dead && !first)
                 return;
         s->stats.fast_ping_misses++;
@@ -197,12 +198,12 @@ void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
         bool recovered = target->unresponsive;
 
         if (p->kind == SWIM_PING_FAST) {
-                int64_t rtt = (int64_t)((s->now_ms - p->sent_ms) << RTT_SHIFT), was = target->rtt_ms;
+                int64_t rtt = (int64_t)((s->now_ms - p->sent_ms) << RTT_SHIFT), was = target->rtt_scaled;
 
-                target->rtt_ms = (uint32_t)(target->acked_round ? was +
+                target->rtt_scaled = (uint32_t)(target->acked_round ? was +
                                         (rtt - was) /
                                                 (rtt < was ? RTT_DECREASE_DIVISOR : RTT_INCREASE_DIVISOR)
-                                                                : rtt);
+                                                                    : rtt);
                 target->indirect_only = false;
                 target->direct_acked_round = MAX(target->direct_acked_round, p->round);
         } else if (p->round > target->direct_acked_round) {
@@ -210,11 +211,11 @@ void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
         }
         target->acked_round = MAX(target->acked_round, p->round);
         target->n_missed = 0;
-        set_unresponsive(s, target, false);
-        ping_drop(s, p);
+        swim_target_set_unresponsive(s, target, false);
+        swim_target_drop_ping(s, p);
         if (recovered && target->node)
                 swim_emit(s, SWIM_FAST_PING_RECOVERED, target->node, 0, NULL);
-        if (believed_dead(target))
+        if (swim_target_is_dead(target))
                 heal(s, target);
 }
 
@@ -224,13 +225,13 @@ void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
  * interval for dead targets. */
 static void schedule_ping(struct swim *s, struct swim_fast_ping_target *target)
 {
-        uint32_t period = period_of(s, target);
+        uint32_t period = swim_target_period(s, target);
 
         if (!target->timer.armed || target->timer.due_ms > s->now_ms + period)
                 swim_timer_arm(s, &target->timer, s->now_ms + rng_below(&s->rng, period));
 }
 
-void swim_fast_ping_node_changed(struct swim *s, struct swim_node *n, bool joined)
+void swim_target_node_changed(struct swim *s, struct swim_node *n, bool joined)
 {
         struct swim_fast_ping_target *target = n->fast_ping;
 
@@ -247,13 +248,13 @@ void swim_fast_ping_node_changed(struct swim *s, struct swim_node *n, bool joine
         if (joined) { /* Earlier misses belong to the time before the member rejoined. */
                 target->n_acks_while_dead = target->n_missed = 0;
                 target->indirect_only = false;
-                set_unresponsive(s, target, false);
+                swim_target_set_unresponsive(s, target, false);
                 target->acked_round = target->round;
         }
         schedule_ping(s, target);
 }
 
-static struct swim_tombstone *find_tombstone(struct swim *s, uint64_t hash)
+static struct swim_tombstone *swim_tombstone_find(struct swim *s, uint64_t hash)
 {
         for (size_t i = 0; i < SWIM_TOMBSTONES; i++)
                 if (s->tombstones[i].hash == hash)
@@ -267,32 +268,33 @@ static void save_tombstone(struct swim *s, const struct swim_node *n)
 {
         struct swim_tombstone tombstone = { .hash = swim_hash(s, n->name, n->hh.keylen),
                 .incarnation = n->incarnation };
-        struct swim_tombstone *g = find_tombstone(s, tombstone.hash);
+        struct swim_tombstone *entry = swim_tombstone_find(s, tombstone.hash);
 
         if (n->state == SWIM_LEFT ||
                 !swim_addr_of(&tombstone.addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port)) {
-                if (g)
-                        g->hash = 0;
+                if (entry)
+                        entry->hash = 0;
                 return;
         }
-        if (!g)
-                g = &s->tombstones[s->n_tombstones++ % SWIM_TOMBSTONES];
-        *g = tombstone;
+        if (!entry)
+                entry = &s->tombstones[s->n_tombstones++ % SWIM_TOMBSTONES];
+        *entry = tombstone;
 }
 
 static void restore_from_tombstone(struct swim *s, struct swim_fast_ping_target *target)
 {
-        const struct swim_tombstone *g = find_tombstone(s, swim_hash(s, target->name, target->hh.keylen));
+        const struct swim_tombstone *entry =
+                swim_tombstone_find(s, swim_hash(s, target->name, target->hh.keylen));
 
-        if (!g)
+        if (!entry)
                 return;
-        target->addr = g->addr;
+        target->addr = entry->addr;
         target->has_addr = true;
-        target->incarnation = g->incarnation;
+        target->incarnation = entry->incarnation;
         schedule_ping(s, target);
 }
 
-void swim_fast_ping_node_removed(struct swim *s, struct swim_node *n)
+void swim_node_detach_target(struct swim *s, struct swim_node *n)
 {
         save_tombstone(s, n);
         if (!n->fast_ping)
@@ -308,7 +310,7 @@ void swim_fast_ping_node_removed(struct swim *s, struct swim_node *n)
 
 static void target_drop(struct swim *s, struct swim_fast_ping_target *target)
 {
-        set_unresponsive(s, target, false);
+        swim_target_set_unresponsive(s, target, false);
         swim_timer_disarm(s, &target->timer);
         if (target->node)
                 target->node->fast_ping = NULL;
@@ -326,7 +328,7 @@ static void drop_unlisted_targets(struct swim *s)
                 for (struct swim_ping *p = s->pings[i], *after; p; p = after) {
                         after = p->next;
                         if (p->target && !p->target->listed)
-                                ping_drop(s, p);
+                                swim_target_drop_ping(s, p);
                 }
         HASH_ITER (hh, s->targets, target, next) {
                 if (!target->listed)
@@ -334,7 +336,7 @@ static void drop_unlisted_targets(struct swim *s)
         }
 }
 
-void swim_fast_ping_fini(struct swim *s)
+void swim_targets_fini(struct swim *s)
 {
         struct swim_fast_ping_target *target, *next;
 
@@ -405,7 +407,7 @@ int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, u
                         target->node ? NULL : swim_node_find(s, target->name, target->hh.keylen);
 
                 if (n)
-                        swim_fast_ping_node_changed(s, n, false);
+                        swim_target_node_changed(s, n, false);
                 else if (!target->node && !target->has_addr)
                         restore_from_tombstone(s, target);
         }

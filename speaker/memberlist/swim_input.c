@@ -71,8 +71,8 @@ static void on_suspect_or_dead(struct swim *s, const struct swim_addr *from, con
 
 static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 {
-        struct swim_receive_ctx *a = ctx;
-        struct swim *s = a->s;
+        struct swim_receive_ctx *rx = ctx;
+        struct swim *s = rx->s;
         struct memberlist_msg m;
 
         if (memberlist_msg_decode(&m, bytes, n) < 0) {
@@ -80,8 +80,8 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
                 return;
         }
         switch (m.type) {
-        case MEMBERLIST_MSG_PING: on_ping(s, a->from, &m); break;
-        case MEMBERLIST_MSG_INDIRECT_PING: swim_handle_indirect_ping(s, a->from, &m); break;
+        case MEMBERLIST_MSG_PING: on_ping(s, rx->from, &m); break;
+        case MEMBERLIST_MSG_INDIRECT_PING: swim_handle_indirect_ping(s, rx->from, &m); break;
         case MEMBERLIST_MSG_ACK: swim_handle_ack(s, m.seq); break;
         case MEMBERLIST_MSG_NACK: swim_handle_nack(s, m.seq); break;
         case MEMBERLIST_MSG_ALIVE:
@@ -90,7 +90,7 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
                 swim_handle_alive(s, &m);
                 break;
         case MEMBERLIST_MSG_SUSPECT:
-        case MEMBERLIST_MSG_DEAD: on_suspect_or_dead(s, a->from, &m); break;
+        case MEMBERLIST_MSG_DEAD: on_suspect_or_dead(s, rx->from, &m); break;
         default: s->stats.ignored++; break; /* for example user messages, which speakers do not use */
         }
 }
@@ -98,13 +98,13 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 void swim_handle_packet(
         struct swim *s, const struct swim_addr *from, const uint8_t *bytes, size_t n, uint64_t now_ms)
 {
-        struct swim_receive_ctx a = { s, from };
+        struct swim_receive_ctx rx = { s, from };
         unsigned bad = 0;
 
         s->now_ms = MAX(s->now_ms, now_ms);
         if (n == 0)
                 return;
-        if (packet_for_each_message(bytes, n, on_message, &a, &bad) < 0)
+        if (packet_for_each_message(bytes, n, on_message, &rx, &bad) < 0)
                 bad++;
         s->stats.bad_messages += bad;
 }

@@ -101,7 +101,7 @@ struct swim_fast_ping_target {
         bool has_addr, unresponsive, indirect_only, listed, is_new;
         uint32_t incarnation; /* last known incarnation */
         unsigned n_missed, n_acks_while_dead;
-        uint32_t rtt_ms; /* smoothed round-trip time, in eighths of a millisecond */
+        uint32_t rtt_scaled; /* smoothed round-trip time, in eighths of a millisecond */
         /* Round numbers of the last ping sent, the last ping acked, and the last ping acked directly. */
         uint64_t round, acked_round, direct_acked_round;
         uint64_t probed_ms, heal_push_pull_ms;
@@ -184,7 +184,7 @@ void swim_handle_alive(struct swim *s, const struct memberlist_msg *m);
 void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m);
 void swim_handle_dead(struct swim *s, const struct memberlist_msg *m);
 void swim_self_changed(struct swim *s); /* Broadcasts the local member's new incarnation. */
-void swim_suspicion_due(struct swim *s, struct swim_suspect_state *a);
+void swim_suspicion_due(struct swim *s, struct swim_suspect_state *suspect);
 void swim_adjust_health(struct swim *s, int delta);
 
 /* swim_send.c */
@@ -225,6 +225,6 @@ void swim_fast_ping_acked(struct swim *s, struct swim_ping *p);
 void swim_fast_ping_missed(struct swim *s, struct swim_ping *p);
 /* Called when @n was added, became alive again, moved to another address, died or left. @joined is true if @n
  * was unknown, dead or left and is now alive. */
-void swim_fast_ping_node_changed(struct swim *s, struct swim_node *n, bool joined);
-void swim_fast_ping_node_removed(struct swim *s, struct swim_node *n);
-void swim_fast_ping_fini(struct swim *s);
+void swim_target_node_changed(struct swim *s, struct swim_node *n, bool joined);
+void swim_node_detach_target(struct swim *s, struct swim_node *n);
+void swim_targets_fini(struct swim *s);

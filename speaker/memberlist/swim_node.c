@@ -183,7 +183,7 @@ struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *m)
 
 void swim_node_drop(struct swim *s, struct swim_node *n)
 {
-        swim_fast_ping_node_removed(s, n);
+        swim_node_detach_target(s, n);
         if (n->suspect)
                 swim_timer_disarm(s, &n->suspect->timer);
         free(n->suspect);

@@ -63,7 +63,7 @@ void swim_ping_drop(struct swim *s, struct swim_ping *p)
         free(p);
 }
 
-static bool node_addr(const struct swim_node *n, struct swim_addr *ret)
+static bool swim_node_addr(const struct swim_node *n, struct swim_addr *ret)
 {
         return swim_addr_of(ret, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
 }
@@ -87,7 +87,7 @@ void swim_probe(struct swim *s, struct swim_node *n, bool periodic)
         if (periodic)
                 s->periodic_probe = p;
         s->stats.probes++;
-        if (!node_addr(n, &addr))
+        if (!swim_node_addr(n, &addr))
                 return;
         ping = swim_ping_msg(s, p->seq, swim_name_of(n));
         if (n->state != SWIM_SUSPECT) {
@@ -106,7 +106,7 @@ void swim_ping_suspect(struct swim *s, const struct swim_node *n)
         struct memberlist_msg suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
         struct swim_addr addr;
 
-        if (node_addr(n, &addr))
+        if (swim_node_addr(n, &addr))
                 swim_send_pair(s, &addr, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
 }
 
@@ -143,7 +143,7 @@ void swim_probe_due(struct swim *s)
                 swim_probe(s, n, true);
 }
 
-static void probe_end(struct swim *s, struct swim_ping *p, int health_delta)
+static void swim_probe_end(struct swim *s, struct swim_ping *p, int health_delta)
 {
         bool periodic = p->periodic;
 
@@ -172,13 +172,13 @@ unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uin
                 indirect_ping.port = n->port;
                 indirect_ping.nack = via[i]->vsn[VSN_PMAX] >= PMAX_NACK;
                 nacks += indirect_ping.nack;
-                if (node_addr(via[i], &addr))
+                if (swim_node_addr(via[i], &addr))
                         swim_send(s, &addr, &indirect_ping, true);
         }
         return nacks;
 }
 
-static void probe_due(struct swim *s, struct swim_ping *p)
+static void swim_probe_timeout(struct swim *s, struct swim_ping *p)
 {
         struct swim_node *n = p->node;
         struct swim_addr addr;
@@ -187,13 +187,13 @@ static void probe_due(struct swim *s, struct swim_ping *p)
                 p->indirect_sent = true;
                 swim_timer_arm(s, &p->timer, p->ends_ms);
                 p->nacks_expected = swim_send_indirect_pings(s, n, p->seq);
-                if (!s->tuning->no_tcp_pings && n->vsn[VSN_PMAX] >= PMAX_STREAM && node_addr(n, &addr))
+                if (!s->tuning->no_tcp_pings && n->vsn[VSN_PMAX] >= PMAX_STREAM && swim_node_addr(n, &addr))
                         s->conf.stream_ping(
                                 s->conf.ctx, &addr, n->name, p->seq, (uint32_t)(p->ends_ms - s->now_ms));
                 return;
         }
         if (p->stream_acked) { /* The member is alive, although no datagram got through. */
-                probe_end(s, p, -1);
+                swim_probe_end(s, p, -1);
                 return;
         }
         s->stats.probe_failures++;
@@ -204,7 +204,7 @@ static void probe_due(struct swim *s, struct swim_ping *p)
                         .incarnation = n->incarnation,
                         .node = swim_name_of(n),
                         .from = swim_name_of(s->self) });
-        probe_end(s, p,
+        swim_probe_end(s, p,
                 p->nacks_expected > 0 ? (int)(p->nacks_expected - MIN(p->nacks, p->nacks_expected)) : 1);
 }
 
@@ -235,7 +235,7 @@ void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, con
         swim_send(s, &target, &ping, true);
 }
 
-static void relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type)
+static void swim_relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type)
 {
         struct memberlist_msg m = { .type = type, .seq = p->requester_seq };
         struct swim_addr requester = p->requester;
@@ -249,10 +249,10 @@ static void relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_t
 void swim_ping_due(struct swim *s, struct swim_ping *p)
 {
         switch ((enum swim_ping_kind)p->kind) {
-        case SWIM_PING_PROBE: probe_due(s, p); break;
+        case SWIM_PING_PROBE: swim_probe_timeout(s, p); break;
         case SWIM_PING_RELAY:
                 if (p->nack_requested)
-                        relay_end(s, p, MEMBERLIST_MSG_NACK);
+                        swim_relay_end(s, p, MEMBERLIST_MSG_NACK);
                 else
                         swim_ping_drop(s, p);
                 break;
@@ -271,8 +271,8 @@ void swim_handle_ack(struct swim *s, uint32_t seq)
         }
         s->stats.acks++;
         switch ((enum swim_ping_kind)p->kind) {
-        case SWIM_PING_PROBE: probe_end(s, p, -1); break;
-        case SWIM_PING_RELAY: relay_end(s, p, MEMBERLIST_MSG_ACK); break;
+        case SWIM_PING_PROBE: swim_probe_end(s, p, -1); break;
+        case SWIM_PING_RELAY: swim_relay_end(s, p, MEMBERLIST_MSG_ACK); break;
         case SWIM_PING_FAST:
         case SWIM_PING_FAST_INDIRECT: swim_fast_ping_acked(s, p); break;
         }

@@ -22,22 +22,22 @@ static struct swim_queue_item *item_of(struct tree_node *node)
 
 static int key_cmp(const void *key, struct tree_node *node)
 {
-        const struct swim_queue_key *p = key;
+        const struct swim_queue_key *k = key;
         const struct swim_queue_item *i = item_of(node);
 
-        if (p->rank != i->rank)
-                return p->rank < i->rank ? -1 : 1;
-        if (p->n != i->n)
-                return p->n > i->n ? -1 : 1;
-        return p->id == i->id ? 0 : p->id > i->id ? -1 : 1;
+        if (k->rank != i->rank)
+                return k->rank < i->rank ? -1 : 1;
+        if (k->n != i->n)
+                return k->n > i->n ? -1 : 1;
+        return k->id == i->id ? 0 : k->id > i->id ? -1 : 1;
 }
 
 static int item_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct swim_queue_item *i = item_of(a);
-        const struct swim_queue_key p = { i->rank, i->n, i->id };
+        const struct swim_queue_key key = { i->rank, i->n, i->id };
 
-        return key_cmp(&p, b);
+        return key_cmp(&key, b);
 }
 
 void swim_queue_fini(struct swim_queue *q)
@@ -89,24 +89,24 @@ int swim_queue_add(
 size_t swim_queue_take(
         struct swim_queue *q, size_t budget, size_t overhead, struct swim_queue_item **ret, size_t max)
 {
-        struct swim_queue_key p = { 0, 0, UINT64_MAX };
+        struct swim_queue_key key = { 0, 0, UINT64_MAX };
         size_t n = 0;
 
         while (n < max && budget > overhead) {
                 struct tree_node *node;
                 struct swim_queue_item *i;
 
-                p.n = budget - overhead;
-                node = tree_at_least(&q->order, &p, key_cmp);
+                key.n = budget - overhead;
+                node = tree_at_least(&q->order, &key, key_cmp);
                 if (!node)
                         break;
                 i = item_of(node);
-                if (i->n > p.n) {
+                if (i->n > key.n) {
                         /* Nothing more fits from the previous tier, so search the tier of this item. */
-                        p.rank = i->rank;
+                        key.rank = i->rank;
                         continue;
                 }
-                p.rank = i->rank;
+                key.rank = i->rank;
                 tree_remove(&q->order, node);
                 budget -= overhead + i->n;
                 ret[n++] = i;

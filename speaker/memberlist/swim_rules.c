@@ -24,9 +24,9 @@ static bool bytes_equal(struct memberlist_bytes a, const void *p, size_t n)
 void swim_adjust_health(struct swim *s, int delta)
 {
         int max = s->tuning->awareness_max > 0 ? (int)s->tuning->awareness_max - 1 : 0;
-        int now = (int)s->health + delta;
+        int score = (int)s->health + delta;
 
-        s->health = (unsigned)(now < 0 ? 0 : now > max ? max : now);
+        s->health = (unsigned)(score < 0 ? 0 : score > max ? max : score);
 }
 
 void swim_self_changed(struct swim *s)
@@ -96,7 +96,7 @@ static bool apply_alive(struct swim *s, struct swim_node *n, const struct member
                 bool joined = swim_is_dead_or_left(n);
 
                 swim_node_set_state(s, n, SWIM_ALIVE);
-                swim_fast_ping_node_changed(s, n, joined);
+                swim_target_node_changed(s, n, joined);
                 if (joined)
                         swim_emit(s, SWIM_JOIN, n, 0, NULL);
                 else if (!same_meta)
@@ -155,19 +155,19 @@ void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
 /* Arms the timer for the end of the suspicion or the next ping to the suspect, whichever comes first. A
  * confirmation can move the end into the past, which would leave the suspect no time to refute, so at least
  * one probe timeout is allowed after a confirmation. */
-static void suspicion_arm(struct swim *s, struct swim_suspect_state *a, bool confirmed)
+static void suspicion_arm(struct swim *s, struct swim_suspect_state *suspect, bool confirmed)
 {
-        uint64_t ends = swim_suspicion_deadline(&a->suspicion);
+        uint64_t ends = swim_suspicion_deadline(&suspect->suspicion);
 
         if (confirmed)
                 ends = MAX(ends, s->now_ms + s->tuning->probe_timeout);
-        swim_timer_arm(s, &a->timer, MIN(ends, a->next_ping_ms));
+        swim_timer_arm(s, &suspect->timer, MIN(ends, suspect->next_ping_ms));
 }
 
 void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
-        struct swim_suspect_state *a;
+        struct swim_suspect_state *suspect;
 
         if (!n || m->incarnation < n->incarnation) {
                 s->stats.ignored++;
@@ -188,22 +188,22 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
                 refute(s, m->incarnation);
                 return;
         }
-        a = calloc(1, sizeof(*a));
-        if (!a)
+        suspect = calloc(1, sizeof(*suspect));
+        if (!suspect)
                 return;
-        a->timer.kind = SWIM_TIMER_SUSPICION;
-        a->node = n;
+        suspect->timer.kind = SWIM_TIMER_SUSPICION;
+        suspect->node = n;
         swim_suspicion_init(
-                &a->suspicion, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
-        n->suspect = a;
-        a->ping_interval_ms = s->tuning->probe_interval;
+                &suspect->suspicion, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
+        n->suspect = suspect;
+        suspect->ping_interval_ms = s->tuning->probe_interval;
         /* For another member's suspicion, ping the suspect after a random delay, so that not all members ping
          * it at once. */
         if (!bytes_equal(m->from, s->self->name, s->self->hh.keylen))
-                a->ping_interval_ms =
-                        a->suspicion.min_ms / 4 + rng_below(&s->rng, a->suspicion.min_ms / 2 + 1);
-        a->next_ping_ms = s->now_ms + a->ping_interval_ms;
-        suspicion_arm(s, a, false);
+                suspect->ping_interval_ms =
+                        suspect->suspicion.min_ms / 4 + rng_below(&s->rng, suspect->suspicion.min_ms / 2 + 1);
+        suspect->next_ping_ms = s->now_ms + suspect->ping_interval_ms;
+        suspicion_arm(s, suspect, false);
         swim_broadcast(s, n, m);
         n->incarnation = m->incarnation;
         swim_node_set_state(s, n, SWIM_SUSPECT);
@@ -211,17 +211,18 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
         swim_emit(s, SWIM_SUSPECTED, n, 0, NULL);
 }
 
-void swim_suspicion_due(struct swim *s, struct swim_suspect_state *a)
+void swim_suspicion_due(struct swim *s, struct swim_suspect_state *suspect)
 {
-        struct swim_node *n = a->node;
+        struct swim_node *n = suspect->node;
 
-        if (s->now_ms < swim_suspicion_deadline(&a->suspicion)) {
+        if (s->now_ms < swim_suspicion_deadline(&suspect->suspicion)) {
                 /* The suspicion has not expired yet. Ping the suspect again, because the suspect message or
                  * its refutation may have been lost. */
                 swim_ping_suspect(s, n);
-                a->ping_interval_ms = MIN(a->ping_interval_ms * 2, MAX(a->suspicion.min_ms, 1u));
-                a->next_ping_ms = s->now_ms + a->ping_interval_ms;
-                suspicion_arm(s, a, false);
+                suspect->ping_interval_ms =
+                        MIN(suspect->ping_interval_ms * 2, MAX(suspect->suspicion.min_ms, 1u));
+                suspect->next_ping_ms = s->now_ms + suspect->ping_interval_ms;
+                suspicion_arm(s, suspect, false);
                 return;
         }
         swim_handle_dead(s,
@@ -247,7 +248,7 @@ void swim_handle_dead(struct swim *s, const struct memberlist_msg *m)
         swim_broadcast(s, n, m);
         n->incarnation = m->incarnation;
         swim_node_set_state(s, n, bytes_equal(m->from, n->name, n->hh.keylen) ? SWIM_LEFT : SWIM_DEAD);
-        swim_fast_ping_node_changed(s, n, false);
+        swim_target_node_changed(s, n, false);
         if (n != s->self)
                 swim_emit(s, SWIM_LEAVE, n, 0, NULL);
 }

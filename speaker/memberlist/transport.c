@@ -25,7 +25,7 @@ struct memberlist_queued_event {
 
 /* ---- Events ---- */
 
-static void queue_event(void *ctx, const struct swim_event *ev)
+static void memberlist_queue_event(void *ctx, const struct swim_event *ev)
 {
         struct memberlist *ml = ctx;
         size_t n_name = ev->member ? strlen(ev->member->name) + 1 : 0;
@@ -95,7 +95,7 @@ static void dispatch_events(struct memberlist *ml)
 
 static void on_timer(uv_timer_t *t);
 
-static void arm_timer(struct memberlist *ml)
+static void memberlist_arm_timer(struct memberlist *ml)
 {
         uint64_t now = uv_now(ml->loop), due = swim_deadline(ml->swim);
 
@@ -138,7 +138,7 @@ void memberlist_finish_callback(struct memberlist *ml)
         if (!ml->closing)
                 finish_leave(ml);
         if (!ml->closing)
-                arm_timer(ml);
+                memberlist_arm_timer(ml);
 }
 
 struct member_addresses {
@@ -230,7 +230,7 @@ static void on_stream_ping(
 
 /* ---- Lifecycle ---- */
 
-static void destroy(struct memberlist *ml)
+static void memberlist_destroy(struct memberlist *ml)
 {
         struct memberlist_queued_event *q;
 
@@ -255,7 +255,7 @@ void memberlist_on_handle_closed(struct memberlist *ml)
 
         if (--ml->n_open > 0 || !ml->closing)
                 return;
-        destroy(ml);
+        memberlist_destroy(ml);
         if (closed)
                 closed(ctx); /* Called last, because the callback may free ctx or stop the loop. */
 }
@@ -283,7 +283,7 @@ void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ct
 static void destroyp(struct memberlist **ml)
 {
         if (*ml)
-                destroy(*ml);
+                memberlist_destroy(*ml);
 }
 
 struct packet_conf memberlist_packet_conf_for(const struct memberlist *ml, const struct ip *to)
@@ -309,7 +309,7 @@ static int create_swim(struct memberlist *ml)
                 .send = on_send,
                 .push_pull = on_push_pull,
                 .stream_ping = on_stream_ping,
-                .event = queue_event,
+                .event = memberlist_queue_event,
                 .ctx = ml,
         };
 
@@ -381,7 +381,7 @@ int memberlist_new(
                 memberlist_close(owned, NULL, NULL);
                 return r;
         }
-        arm_timer(owned);
+        memberlist_arm_timer(owned);
 
         *ret = owned;
         return 0;
@@ -393,7 +393,7 @@ void memberlist_start(struct memberlist *ml)
 {
         ml->conf.paused = false;
         if (!ml->closing)
-                arm_timer(ml);
+                memberlist_arm_timer(ml);
 }
 
 int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n)
@@ -413,7 +413,7 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
         }
         r = join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
         if (r == 0 && !ml->closing)
-                arm_timer(ml);
+                memberlist_arm_timer(ml);
         return r;
 }
 
@@ -427,7 +427,7 @@ int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n)
         int r = swim_set_meta(ml->swim, meta, n, uv_now(ml->loop));
 
         if (!ml->closing)
-                arm_timer(ml);
+                memberlist_arm_timer(ml);
         return r;
 }
 
@@ -446,7 +446,7 @@ int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_
         int r = swim_fast_ping_set(ml->swim, conf, uv_now(ml->loop));
 
         if (!ml->closing)
-                arm_timer(ml);
+                memberlist_arm_timer(ml);
         return r;
 }
 
@@ -469,7 +469,7 @@ void memberlist_leave(struct memberlist *ml, uint32_t timeout_ms, void (*done)(v
         ml->on_left_ctx = ctx;
         ml->leave_due_ms = uv_now(ml->loop) + timeout_ms;
         swim_leave(ml->swim, uv_now(ml->loop));
-        arm_timer(ml);
+        memberlist_arm_timer(ml);
 }
 
 const struct swim *memberlist_swim(const struct memberlist *ml)

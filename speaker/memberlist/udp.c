@@ -62,16 +62,16 @@ struct udp_receive_ctx {
 
 static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 {
-        struct udp_receive_ctx *a = ctx;
+        struct udp_receive_ctx *rx = ctx;
 
-        memberlist_metrics_count_message(a->ml, 0, bytes, n);
-        swim_handle_packet(a->ml->swim, a->from, bytes, n, uv_now(a->ml->loop));
+        memberlist_metrics_count_message(rx->ml, 0, bytes, n);
+        swim_handle_packet(rx->ml->swim, rx->from, bytes, n, uv_now(rx->ml->loop));
 }
 
 static void handle_datagram(
         struct memberlist *ml, const struct swim_addr *from, const uint8_t *bytes, size_t n)
 {
-        struct udp_receive_ctx a = { ml, from };
+        struct udp_receive_ctx rx = { ml, from };
         struct memberlist_bytes plain;
         enum packet_drop_reason reason = PACKET_MALFORMED;
         unsigned n_malformed = 0;
@@ -89,7 +89,7 @@ static void handle_datagram(
                 return;
         }
         key_hints_record(&ml->key_hints, &from->ip, (unsigned)r);
-        if (packet_for_each_message(plain.p, plain.n, on_message, &a, &n_malformed) < 0)
+        if (packet_for_each_message(plain.p, plain.n, on_message, &rx, &n_malformed) < 0)
                 n_malformed++;
         series_add(ml->metrics.malformed, n_malformed);
 }

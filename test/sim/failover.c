@@ -24,7 +24,7 @@
 #define CONTROL_LOOP_MS      200 /* maximum delay of the control loop after it learns the membership */
 
 struct lan_frame {
-        enum { LAN_PROBE, LAN_CLAIM } what;
+        enum { LAN_PROBE, LAN_CLAIM } type;
         size_t vip;
 };
 
@@ -46,9 +46,9 @@ static void mac_of(uint8_t mac[static 6], unsigned k)
 
 /* ---- Callbacks from the failover state machine ---- */
 
-static void send_frame(struct sim_failover_member *m, int to, int what, size_t vip)
+static void send_frame(struct sim_failover_member *m, int to, int type, size_t vip)
 {
-        const struct lan_frame f = { what, vip };
+        const struct lan_frame f = { type, vip };
 
         sim_lan_send(m->cluster->s, m->k, to, &f, sizeof(f));
 }
@@ -62,7 +62,7 @@ static void on_announce(void *ctx, size_t vip)
         m->next_announce_ms[vip] = m->cluster->s->now_ms + ANNOUNCE_GAP_MS;
 }
 
-static void on_own(void *ctx, size_t vip, bool answers)
+static void on_set_answering(void *ctx, size_t vip, bool answers)
 {
         struct sim_failover_member *m = ctx;
 
@@ -207,7 +207,7 @@ static void on_frame(void *layer, unsigned from, const void *bytes, size_t n)
         check_stall(m, now);
         mac_of(mac, from);
         mac_of(own, m->k);
-        if (f.what == LAN_CLAIM) {
+        if (f.type == LAN_CLAIM) {
                 failover_on_announcement(m->failover, f.vip, mac, now);
                 m->tick_pending = true;
                 return;
@@ -352,7 +352,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .probe_gap_ms = FAILOVER_PROBE_GAP_MS,
                 .handover_ms = 1000,
                 .failback_ms = d->failback_ms,
-                .set_answering = on_own,
+                .set_answering = on_set_answering,
                 .announce = on_announce,
                 .probe = on_probe,
                 .event = on_failover_event,

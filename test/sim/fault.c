@@ -120,12 +120,12 @@ WRAP(void, swim_handle_suspect, struct swim *s, const struct memberlist_msg *m)
 }
 
 /* Dead members get no fast pings. */
-WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *w)
+WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *target)
 {
-        if (injected == NO_HEALING && (!w->node || swim_is_dead_or_left(w->node)))
-                swim_timer_arm(s, &w->timer, s->now_ms + 200);
+        if (injected == NO_HEALING && (!target->node || swim_is_dead_or_left(target->node)))
+                swim_timer_arm(s, &target->timer, s->now_ms + 200);
         else
-                __real_swim_fast_ping_due(s, w);
+                __real_swim_fast_ping_due(s, target);
 }
 
 /* ---- Bugs in the failover code ---- */
