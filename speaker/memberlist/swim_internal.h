@@ -123,7 +123,6 @@ struct swim {
         uint64_t hash_seed;
         struct swim_node *by_name, **nodes, *self, *oldest_dead, *newest_dead;
         size_t n_nodes, cap_nodes, n_dead_or_left;
-        char *name;
         uint32_t incarnation, seq; /* the last values used */
         unsigned health;
         bool leaving;
