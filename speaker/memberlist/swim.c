@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The lifecycle, timers, commands and queries of the SWIM state machine. Pure: no I/O, clock or logging.
+/* The lifecycle, commands and queries of the SWIM state machine, and the dispatch of its timers. Pure: no
+ * I/O, clock or logging.
  *
- * All timers are in one tree and are embedded in the objects they belong to, so arming a timer cannot fail.
  * If this process stalls, a ping or suspicion timeout can fire late while the peer's response is still unread
  * in the socket. Such a timeout is extended once, so that the peer is not blamed for the stall. */
 #include <errno.h>
@@ -25,44 +25,6 @@
 #define DIRECT_SEND_MEMBERS_MAX 99
 
 /* ---- Timers ---- */
-
-static struct swim_timer *swim_timer_of(struct tree_node *node)
-{
-        return container_of(node, struct swim_timer, node);
-}
-
-static int timer_cmp(struct tree_node *a, struct tree_node *b)
-{
-        const struct swim_timer *x = swim_timer_of(a), *y = swim_timer_of(b);
-
-        if (x->due_ms != y->due_ms)
-                return x->due_ms < y->due_ms ? -1 : 1;
-        return x->seq == y->seq ? 0 : x->seq < y->seq ? -1 : 1;
-}
-
-void swim_timer_disarm(struct swim *s, struct swim_timer *t)
-{
-        if (t->armed)
-                tree_remove(&s->timers, &t->node);
-        t->armed = false;
-}
-
-void swim_timer_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms)
-{
-        swim_timer_disarm(s, t);
-        t->due_ms = MAX(at_ms, s->now_ms);
-        t->seq = s->timer_seq++;
-        t->extended = false;
-        t->armed = true;
-        (void)tree_insert(&s->timers, &t->node, timer_cmp); /* cannot fail, because seq is unique */
-}
-
-uint64_t swim_deadline(const struct swim *s)
-{
-        struct tree_node *first = tree_first(&s->timers);
-
-        return first ? swim_timer_of(first)->due_ms : UINT64_MAX;
-}
 
 static void fire(struct swim *s, struct swim_timer *t)
 {
@@ -264,41 +226,7 @@ bool swim_leave_done(const struct swim *s)
         return s->leaving && (!s->self->broadcast || s->n_nodes == s->n_dead_or_left);
 }
 
-void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms)
-{
-        struct swim_ping *p = swim_ping_find(s, seq);
-
-        s->now_ms = MAX(s->now_ms, now_ms);
-        if (p && p->kind == SWIM_PING_PROBE)
-                p->stream_acked = true;
-}
-
-/* ---- Events and queries ---- */
-
-void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret)
-{
-        *ret = (struct swim_member){
-                .name = n->name,
-                .status = (enum swim_status)n->state,
-                .incarnation = n->incarnation,
-                .meta = n->meta,
-                .n_meta = n->n_meta,
-                .self = n == s->self,
-        };
-        /* Cannot fail: the address was validated when the member was added. */
-        (void)swim_addr_of(&ret->addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
-        memcpy(ret->vsn, n->vsn, sizeof(ret->vsn));
-}
-
-void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
-        const char *message)
-{
-        struct swim_member m;
-
-        swim_member_of(s, n, &m);
-        s->conf.event(s->conf.ctx,
-                &(struct swim_event){ .type = type, .member = &m, .n_missed = n_missed, .message = message });
-}
+/* ---- Queries ---- */
 
 size_t swim_member_count(const struct swim *s)
 {

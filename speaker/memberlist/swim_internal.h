@@ -3,13 +3,22 @@
 /* swim_internal - declarations shared by the files of the SWIM state machine, and private to them. Pure: no
  * I/O, clock or logging.
  *
- * - swim.c: lifecycle, timers, commands and queries.
- * - swim_node.c: the member table.
- * - swim_rules.c: the state changes caused by alive, suspect and dead messages.
- * - swim_input.c: decoding and dispatch of datagrams and push/pull messages.
+ * The files, from the lowest layer to the highest. A file calls only files that are listed before it.
+ *
+ * - swim_timer.c, swim_queue.c, swim_suspicion.c: timers, the broadcast queue and the suspicion timeout.
+ * - swim_node.c: the member table, and events about members.
+ * - swim_ping.c: the table of pings in flight.
  * - swim_send.c: building outgoing datagrams, and gossip rounds.
- * - swim_probe.c: in-flight pings and the periodic probe.
- * - swim_fast_ping.c: frequent pings to chosen members. */
+ * - swim_target.c: the list of fast ping targets.
+ * - swim_rules.c: the state changes caused by alive, suspect and dead messages.
+ * - swim_probe.c: probes, and pings relayed for other members.
+ * - swim_fast_ping.c: frequent pings to the targets.
+ * - swim_ack.c: dispatch of acks, nacks and ping timeouts.
+ * - swim_input.c: decoding and dispatch of datagrams and push/pull messages.
+ * - swim.c: lifecycle, dispatch of timers, commands and queries.
+ *
+ * The simulator injects bugs by wrapping the functions in the Makefile's SIMWRAP at link time. That works only
+ * for calls between files, so do not move one of those functions into the file of its caller. */
 #include "common/base/table.h"
 #include "common/base/tree.h"
 #include "speaker/memberlist/swim.h"
@@ -22,6 +31,10 @@
 #define SWIM_PINGS_SLOTS        256
 #define SWIM_TOMBSTONES         64
 #define SWIM_COMPOUND_PARTS_MAX 255 /* a compound message stores its part count in one byte */
+
+/* If more targets than this are unresponsive, the local link is the likely cause, and extra pings are limited
+ * to avoid a packet storm. */
+#define UNRESPONSIVE_FEW 8
 
 enum swim_timer_kind {
         SWIM_TIMER_PROBE, /* the next periodic probe */
@@ -149,12 +162,10 @@ struct swim {
         struct swim_stats stats;
 };
 
-/* swim.c */
+/* swim_timer.c */
+struct swim_timer *swim_timer_of(struct tree_node *node);
 void swim_timer_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms);
 void swim_timer_disarm(struct swim *s, struct swim_timer *t);
-void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
-        const char *message);
-void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret);
 
 /* swim_node.c */
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n);
@@ -177,14 +188,16 @@ uint64_t swim_hash(const struct swim *s, const void *name, size_t n);
 bool swim_addr_of(struct swim_addr *ret, struct memberlist_bytes addr, uint16_t port);
 bool swim_is_dead_or_left(const struct swim_node *n);
 struct memberlist_bytes swim_name_of(const struct swim_node *n);
+bool swim_node_addr(const struct swim_node *n, struct swim_addr *ret);
+struct swim_tombstone *swim_tombstone_find(struct swim *s, uint64_t hash);
+void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
+        const char *message);
+void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret);
 
-/* swim_rules.c */
-void swim_handle_alive(struct swim *s, const struct memberlist_msg *m);
-void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m);
-void swim_handle_dead(struct swim *s, const struct memberlist_msg *m);
-void swim_self_changed(struct swim *s); /* Broadcasts the local member's new incarnation. */
-void swim_suspicion_due(struct swim *s, struct swim_suspect_state *suspect);
-void swim_adjust_health(struct swim *s, int delta);
+/* swim_ping.c */
+struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64_t due_ms);
+void swim_ping_drop(struct swim *s, struct swim_ping *p);
+struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq);
 
 /* swim_send.c */
 /* Sends one message. With @piggyback, as many queued broadcasts as fit are added to the datagram. */
@@ -201,29 +214,44 @@ bool swim_is_alive(const struct swim *s, const struct swim_node *n); /* predicat
 struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node);
 struct memberlist_msg swim_suspect_msg(
         const struct swim *s, struct memberlist_bytes node, uint32_t incarnation);
-
-/* swim_probe.c */
-void swim_probe_due(struct swim *s);
-void swim_probe(struct swim *s, struct swim_node *n, bool periodic);
-void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, const struct memberlist_msg *m);
-void swim_handle_ack(struct swim *s, uint32_t seq);
-void swim_handle_nack(struct swim *s, uint32_t seq);
-void swim_ping_due(struct swim *s, struct swim_ping *p);
-struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64_t due_ms);
-void swim_ping_drop(struct swim *s, struct swim_ping *p);
-struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq);
 /* Sends @n a ping and a suspect message, so that it can refute. */
 void swim_ping_suspect(struct swim *s, const struct swim_node *n);
 /* Asks up to indirect_checks other members to ping @n, using sequence number @seq. Returns how many of them
  * will send a nack on failure. */
 unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq);
 
+/* swim_target.c */
+bool swim_target_is_dead(const struct swim_fast_ping_target *target);
+uint32_t swim_target_period(const struct swim *s, const struct swim_fast_ping_target *target);
+void swim_target_set_unresponsive(struct swim *s, struct swim_fast_ping_target *target, bool unresponsive);
+void swim_target_drop_ping(struct swim *s, struct swim_ping *p);
+/* Called when @n was added, became alive again, moved to another address, died or left. @joined is true if @n
+ * was unknown, dead or left and is now alive. */
+void swim_target_node_changed(struct swim *s, struct swim_node *n, bool joined);
+void swim_targets_fini(struct swim *s);
+
+/* swim_rules.c */
+void swim_handle_alive(struct swim *s, const struct memberlist_msg *m);
+void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m);
+void swim_handle_dead(struct swim *s, const struct memberlist_msg *m);
+void swim_self_changed(struct swim *s); /* Broadcasts the local member's new incarnation. */
+void swim_suspicion_due(struct swim *s, struct swim_suspect_state *suspect);
+void swim_adjust_health(struct swim *s, int delta);
+
+/* swim_probe.c */
+void swim_probe_due(struct swim *s);
+void swim_probe(struct swim *s, struct swim_node *n, bool periodic);
+void swim_probe_timeout(struct swim *s, struct swim_ping *p);
+void swim_probe_end(struct swim *s, struct swim_ping *p, int health_delta);
+void swim_relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type);
+void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, const struct memberlist_msg *m);
+
 /* swim_fast_ping.c */
 void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target);
 void swim_fast_ping_acked(struct swim *s, struct swim_ping *p);
 void swim_fast_ping_missed(struct swim *s, struct swim_ping *p);
-/* Called when @n was added, became alive again, moved to another address, died or left. @joined is true if @n
- * was unknown, dead or left and is now alive. */
-void swim_target_node_changed(struct swim *s, struct swim_node *n, bool joined);
-void swim_node_detach_target(struct swim *s, struct swim_node *n);
-void swim_targets_fini(struct swim *s);
+
+/* swim_ack.c */
+void swim_handle_ack(struct swim *s, uint32_t seq);
+void swim_handle_nack(struct swim *s, uint32_t seq);
+void swim_ping_due(struct swim *s, struct swim_ping *p);

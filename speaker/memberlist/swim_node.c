@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The SWIM member table: a hash table by name, an array in probe order, and a list of dead and left members
- * by age. Pure: no I/O, clock or logging.
+ * by age. Also keeps the tombstones of removed members, and emits events about members. Pure: no I/O, clock
+ * or logging.
  *
  * Names are hashed with a random seed, so that an attacker cannot choose colliding names. */
 #include <errno.h>
@@ -44,6 +45,36 @@ bool swim_addr_of(struct swim_addr *ret, struct memberlist_bytes addr, uint16_t 
         memcpy(a.ip.b, addr.p, addr.n);
         *ret = a;
         return true;
+}
+
+bool swim_node_addr(const struct swim_node *n, struct swim_addr *ret)
+{
+        return swim_addr_of(ret, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
+}
+
+void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret)
+{
+        *ret = (struct swim_member){
+                .name = n->name,
+                .status = (enum swim_status)n->state,
+                .incarnation = n->incarnation,
+                .meta = n->meta,
+                .n_meta = n->n_meta,
+                .self = n == s->self,
+        };
+        /* Cannot fail: the address was validated when the member was added. */
+        (void)swim_addr_of(&ret->addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
+        memcpy(ret->vsn, n->vsn, sizeof(ret->vsn));
+}
+
+void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
+        const char *message)
+{
+        struct swim_member m;
+
+        swim_member_of(s, n, &m);
+        s->conf.event(s->conf.ctx,
+                &(struct swim_event){ .type = type, .member = &m, .n_missed = n_missed, .message = message });
 }
 
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n)
@@ -179,6 +210,47 @@ struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *m)
         n->changed_ms = s->now_ms;
         dead_list_append(s, n);
         return n;
+}
+
+struct swim_tombstone *swim_tombstone_find(struct swim *s, uint64_t hash)
+{
+        for (size_t i = 0; i < SWIM_TOMBSTONES; i++)
+                if (s->tombstones[i].hash == hash)
+                        return &s->tombstones[i];
+        return NULL;
+}
+
+/* Saves the address of a reaped member, so that it can still become a target. A member that left gets no
+ * tombstone and is not pinged again. */
+static void save_tombstone(struct swim *s, const struct swim_node *n)
+{
+        struct swim_tombstone tombstone = { .hash = swim_hash(s, n->name, n->hh.keylen),
+                .incarnation = n->incarnation };
+        struct swim_tombstone *entry = swim_tombstone_find(s, tombstone.hash);
+
+        if (n->state == SWIM_LEFT ||
+                !swim_addr_of(&tombstone.addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port)) {
+                if (entry)
+                        entry->hash = 0;
+                return;
+        }
+        if (!entry)
+                entry = &s->tombstones[s->n_tombstones++ % SWIM_TOMBSTONES];
+        *entry = tombstone;
+}
+
+static void swim_node_detach_target(struct swim *s, struct swim_node *n)
+{
+        save_tombstone(s, n);
+        if (!n->fast_ping)
+                return;
+        if (n->state == SWIM_LEFT) {
+                n->fast_ping->has_addr = false;
+                swim_timer_disarm(s, &n->fast_ping->timer);
+        }
+        n->fast_ping->incarnation = n->incarnation;
+        n->fast_ping->node = NULL;
+        n->fast_ping = NULL;
 }
 
 void swim_node_drop(struct swim *s, struct swim_node *n)

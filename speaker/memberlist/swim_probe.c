@@ -1,72 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* In-flight pings and their outcomes: the periodic probe of one member per interval, and pings relayed for
- * other members. Pure: no I/O, clock or logging. Source: memberlist's state.go (probeNode) and net.go
- * (handleIndirectPing).
+/* The periodic probe of one member per interval, and pings relayed for other members. Pure: no I/O, clock or
+ * logging. Source: memberlist's state.go (probeNode) and net.go (handleIndirectPing).
  *
- * Each ping is stored in a table by sequence number and has one timer. A probe's timer fires twice: when the
- * direct ack is overdue, and when the probe ends. */
-#include <stdlib.h>
-
+ * A probe's timer fires twice: when the direct ack is overdue, and when the probe ends. */
 #include "speaker/memberlist/swim_internal.h"
 
-#define VSN_PMAX            1
-#define PMAX_STREAM         3 /* lowest maximum protocol version that supports TCP pings */
-#define PMAX_NACK           4
-#define PMAX_CRC            5
-#define INDIRECT_CHECKS_MAX 16
-
-static struct swim_ping **slot_of(struct swim *s, uint32_t seq)
-{
-        return &s->pings[seq % SWIM_PINGS_SLOTS];
-}
-
-struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq)
-{
-        struct swim_ping *p = *slot_of(s, seq);
-
-        while (p && p->seq != seq)
-                p = p->next;
-        return p;
-}
-
-struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64_t due_ms)
-{
-        struct swim_ping *p = calloc(1, sizeof(*p)), **slot;
-
-        if (!p)
-                return NULL;
-        p->kind = (uint8_t)kind;
-        p->seq = ++s->seq;
-        p->sent_ms = s->now_ms;
-        p->timer.kind = SWIM_TIMER_PING;
-        slot = slot_of(s, p->seq);
-        p->next = *slot;
-        *slot = p;
-        swim_timer_arm(s, &p->timer, due_ms);
-        return p;
-}
-
-void swim_ping_drop(struct swim *s, struct swim_ping *p)
-{
-        struct swim_ping **link = slot_of(s, p->seq);
-
-        while (*link != p)
-                link = &(*link)->next;
-        *link = p->next;
-        swim_timer_disarm(s, &p->timer);
-        if (p->node)
-                p->node->refs--;
-        if (p->kind == SWIM_PING_RELAY)
-                s->n_relays--;
-        if (s->periodic_probe == p)
-                s->periodic_probe = NULL;
-        free(p);
-}
-
-static bool swim_node_addr(const struct swim_node *n, struct swim_addr *ret)
-{
-        return swim_addr_of(ret, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
-}
+#define VSN_PMAX    1
+#define PMAX_STREAM 3 /* lowest maximum protocol version that supports TCP pings */
+#define PMAX_CRC    5
 
 /* ---- Probes ---- */
 
@@ -97,17 +38,6 @@ void swim_probe(struct swim *s, struct swim_node *n, bool periodic)
         /* Include the suspect message, so that the member can refute at once. */
         suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
         swim_send_pair(s, &addr, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
-}
-
-/* The ping is not tracked, because only a refutation ends a suspicion; an ack does not. */
-void swim_ping_suspect(struct swim *s, const struct swim_node *n)
-{
-        struct memberlist_msg ping = swim_ping_msg(s, ++s->seq, swim_name_of(n));
-        struct memberlist_msg suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
-        struct swim_addr addr;
-
-        if (swim_node_addr(n, &addr))
-                swim_send_pair(s, &addr, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
 }
 
 static struct swim_node *next_probe_target(struct swim *s)
@@ -143,7 +73,7 @@ void swim_probe_due(struct swim *s)
                 swim_probe(s, n, true);
 }
 
-static void swim_probe_end(struct swim *s, struct swim_ping *p, int health_delta)
+void swim_probe_end(struct swim *s, struct swim_ping *p, int health_delta)
 {
         bool periodic = p->periodic;
 
@@ -156,29 +86,7 @@ static void swim_probe_end(struct swim *s, struct swim_ping *p, int health_delta
         }
 }
 
-unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq)
-{
-        struct swim_node *via[INDIRECT_CHECKS_MAX];
-        size_t n_via = swim_nodes_pick(
-                s, MIN(s->tuning->indirect_checks, INDIRECT_CHECKS_MAX), swim_is_alive, n, via);
-        unsigned nacks = 0;
-
-        for (size_t i = 0; i < n_via; i++) {
-                struct memberlist_msg indirect_ping = swim_ping_msg(s, seq, swim_name_of(n));
-                struct swim_addr addr;
-
-                indirect_ping.type = MEMBERLIST_MSG_INDIRECT_PING;
-                indirect_ping.addr = (struct memberlist_bytes){ n->addr, n->n_addr };
-                indirect_ping.port = n->port;
-                indirect_ping.nack = via[i]->vsn[VSN_PMAX] >= PMAX_NACK;
-                nacks += indirect_ping.nack;
-                if (swim_node_addr(via[i], &addr))
-                        swim_send(s, &addr, &indirect_ping, true);
-        }
-        return nacks;
-}
-
-static void swim_probe_timeout(struct swim *s, struct swim_ping *p)
+void swim_probe_timeout(struct swim *s, struct swim_ping *p)
 {
         struct swim_node *n = p->node;
         struct swim_addr addr;
@@ -235,54 +143,11 @@ void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, con
         swim_send(s, &target, &ping, true);
 }
 
-static void swim_relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type)
+void swim_relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type)
 {
         struct memberlist_msg m = { .type = type, .seq = p->requester_seq };
         struct swim_addr requester = p->requester;
 
         swim_ping_drop(s, p);
         swim_send(s, &requester, &m, true);
-}
-
-/* ---- Acks, nacks and timeouts ---- */
-
-void swim_ping_due(struct swim *s, struct swim_ping *p)
-{
-        switch ((enum swim_ping_kind)p->kind) {
-        case SWIM_PING_PROBE: swim_probe_timeout(s, p); break;
-        case SWIM_PING_RELAY:
-                if (p->nack_requested)
-                        swim_relay_end(s, p, MEMBERLIST_MSG_NACK);
-                else
-                        swim_ping_drop(s, p);
-                break;
-        case SWIM_PING_FAST:
-        case SWIM_PING_FAST_INDIRECT: swim_fast_ping_missed(s, p); break;
-        }
-}
-
-void swim_handle_ack(struct swim *s, uint32_t seq)
-{
-        struct swim_ping *p = swim_ping_find(s, seq);
-
-        if (!p) {
-                s->stats.ignored++;
-                return;
-        }
-        s->stats.acks++;
-        switch ((enum swim_ping_kind)p->kind) {
-        case SWIM_PING_PROBE: swim_probe_end(s, p, -1); break;
-        case SWIM_PING_RELAY: swim_relay_end(s, p, MEMBERLIST_MSG_ACK); break;
-        case SWIM_PING_FAST:
-        case SWIM_PING_FAST_INDIRECT: swim_fast_ping_acked(s, p); break;
-        }
-}
-
-void swim_handle_nack(struct swim *s, uint32_t seq)
-{
-        struct swim_ping *p = swim_ping_find(s, seq);
-
-        s->stats.nacks += p != NULL;
-        if (p)
-                p->nacks++;
 }

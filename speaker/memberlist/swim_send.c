@@ -9,7 +9,9 @@
 #define COMPOUND_HEADER_LEN 2 /* type byte and part count */
 #define COMPOUND_LEN_SIZE   2 /* size of each part's length field */
 #define VSN_PMAX            1
+#define PMAX_NACK           4
 #define PMAX_CRC            5
+#define INDIRECT_CHECKS_MAX 16
 
 struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node)
 {
@@ -119,6 +121,39 @@ void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct mem
                 compound_add(s, i, s->msg.p, s->msg.len);
         }
         transmit(s, to, &s->out, crc);
+}
+
+/* The ping is not tracked, because only a refutation ends a suspicion; an ack does not. */
+void swim_ping_suspect(struct swim *s, const struct swim_node *n)
+{
+        struct memberlist_msg ping = swim_ping_msg(s, ++s->seq, swim_name_of(n));
+        struct memberlist_msg suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
+        struct swim_addr addr;
+
+        if (swim_node_addr(n, &addr))
+                swim_send_pair(s, &addr, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
+}
+
+unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq)
+{
+        struct swim_node *via[INDIRECT_CHECKS_MAX];
+        size_t n_via = swim_nodes_pick(
+                s, MIN(s->tuning->indirect_checks, INDIRECT_CHECKS_MAX), swim_is_alive, n, via);
+        unsigned nacks = 0;
+
+        for (size_t i = 0; i < n_via; i++) {
+                struct memberlist_msg indirect_ping = swim_ping_msg(s, seq, swim_name_of(n));
+                struct swim_addr addr;
+
+                indirect_ping.type = MEMBERLIST_MSG_INDIRECT_PING;
+                indirect_ping.addr = (struct memberlist_bytes){ n->addr, n->n_addr };
+                indirect_ping.port = n->port;
+                indirect_ping.nack = via[i]->vsn[VSN_PMAX] >= PMAX_NACK;
+                nacks += indirect_ping.nack;
+                if (swim_node_addr(via[i], &addr))
+                        swim_send(s, &addr, &indirect_ping, true);
+        }
+        return nacks;
 }
 
 /* The gossip timer is stopped while the queue is empty. This restarts it at the next multiple of the gossip
