@@ -2,8 +2,16 @@
 #pragma once
 /* transport_internal - declarations shared by the files of the memberlist transport.
  *
- * transport.c owns the SWIM state machine, its timer and the event queue. udp.c handles datagrams, tcp.c
- * handles connections, and metrics.c handles metrics and warnings. */
+ * The files, from the lowest layer to the highest. The protocol files (swim.h, packet.h, join.h) are below
+ * all of them.
+ *
+ * - socket.c, metrics.c: socket helpers; metrics and warnings.
+ * - transport_loop.c, tcp.c: the event queue and the timer; connections.
+ * - udp.c: datagrams.
+ * - transport.c: lifecycle and commands.
+ *
+ * transport_loop.c and tcp.c call each other, because the timer opens connections (joins and accept retries)
+ * and every callback of a connection rearms the timer. All other calls go downwards. */
 #include "common/runtime/log.h"
 #include "speaker/memberlist/join.h"
 #include "speaker/memberlist/key_hints.h"
@@ -75,32 +83,13 @@ struct memberlist {
         struct memberlist_metrics metrics;
 };
 
-/* transport.c */
-void memberlist_on_handle_closed(
-        struct memberlist *ml); /* Call this when a handle counted in n_open has closed. */
-/* Delivers pending events and rearms the timer. Call this at the end of every libuv callback. */
-void memberlist_finish_callback(struct memberlist *ml);
-
+/* socket.c */
+/* Converts a socket address. Returns false if it is neither IPv4 nor IPv6. */
+bool memberlist_addr_from_sockaddr(struct swim_addr *ret, const struct sockaddr *sa);
+void memberlist_set_freebind(uv_handle_t *h, enum ip_family family); /* call before binding the socket */
+void memberlist_addr_to_sockaddr(struct sockaddr_storage *ret, const struct swim_addr *at);
 /* Returns the packet settings with the key variant that the peer at @to uses. */
 struct packet_conf memberlist_packet_conf_for(const struct memberlist *ml, const struct ip *to);
-
-/* udp.c */
-/* If n_open was incremented, the handle is open and must be closed even after a failure. */
-int memberlist_udp_open(struct memberlist *ml) MUST_CHECK;
-void memberlist_udp_send(
-        struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc);
-
-/* tcp.c */
-/* The handle may stay open after a failure, as with memberlist_udp_open(). */
-int memberlist_tcp_open(struct memberlist *ml) MUST_CHECK;
-/* These two functions open an outbound connection. The response goes to the SWIM state machine, and the
- * outcome of a join goes to join_done(). They return -ENOBUFS if there are too many outbound connections. */
-int memberlist_tcp_push_pull(
-        struct memberlist *ml, const struct swim_addr *to, bool join, uint64_t timeout_ms) MUST_CHECK;
-int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq,
-        uint64_t timeout_ms) MUST_CHECK;
-void memberlist_tcp_accept(struct memberlist *ml); /* accepts the pending connection */
-void memberlist_tcp_close_all(struct memberlist *ml);
 
 /* metrics.c */
 void memberlist_metrics_init(struct memberlist *ml);
@@ -115,7 +104,29 @@ void memberlist_warn(struct memberlist *ml, enum memberlist_warning kind, const 
 /* Delivers the queued warning. The warning callback may close the member. */
 void memberlist_flush_warning(struct memberlist *ml);
 
-/* Converts a socket address. Returns false if it is neither IPv4 nor IPv6. */
-bool memberlist_addr_from_sockaddr(struct swim_addr *ret, const struct sockaddr *sa);
-void memberlist_set_freebind(uv_handle_t *h, enum ip_family family); /* call before binding the socket */
-void memberlist_addr_to_sockaddr(struct sockaddr_storage *ret, const struct swim_addr *at);
+/* transport_loop.c */
+void memberlist_queue_event(void *ctx, const struct swim_event *ev);
+void memberlist_arm_timer(struct memberlist *ml);
+void memberlist_destroy(struct memberlist *ml);
+void memberlist_on_handle_closed(
+        struct memberlist *ml); /* Call this when a handle counted in n_open has closed. */
+/* Delivers pending events and rearms the timer. Call this at the end of every libuv callback. */
+void memberlist_finish_callback(struct memberlist *ml);
+
+/* tcp.c */
+/* The handle may stay open after a failure, as with memberlist_udp_open(). */
+int memberlist_tcp_open(struct memberlist *ml) MUST_CHECK;
+/* These two functions open an outbound connection. The response goes to the SWIM state machine, and the
+ * outcome of a join goes to join_done(). They return -ENOBUFS if there are too many outbound connections. */
+int memberlist_tcp_push_pull(
+        struct memberlist *ml, const struct swim_addr *to, bool join, uint64_t timeout_ms) MUST_CHECK;
+int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq,
+        uint64_t timeout_ms) MUST_CHECK;
+void memberlist_tcp_accept(struct memberlist *ml); /* accepts the pending connection */
+void memberlist_tcp_close_all(struct memberlist *ml);
+
+/* udp.c */
+/* If n_open was incremented, the handle is open and must be closed even after a failure. */
+int memberlist_udp_open(struct memberlist *ml) MUST_CHECK;
+void memberlist_udp_send(
+        struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc);

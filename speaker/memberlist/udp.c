@@ -17,44 +17,6 @@
 #define BATCH        8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
 #define RCVBUF       (2 << 20)
 
-bool memberlist_addr_from_sockaddr(struct swim_addr *ret, const struct sockaddr *sa)
-{
-        struct swim_addr at = { .port = 0 };
-        const struct sockaddr_in *v4 = (const void *)sa;
-        const struct sockaddr_in6 *v6 = (const void *)sa;
-
-        if (sa->sa_family == AF_INET) {
-                at.ip.family = IP_V4;
-                memcpy(at.ip.b, &v4->sin_addr, 4);
-                at.port = ntohs(v4->sin_port);
-        } else if (sa->sa_family == AF_INET6) {
-                at.ip.family = IP_V6;
-                memcpy(at.ip.b, &v6->sin6_addr, 16);
-                at.port = ntohs(v6->sin6_port);
-        } else {
-                return false;
-        }
-        *ret = at;
-        return true;
-}
-
-void memberlist_addr_to_sockaddr(struct sockaddr_storage *ret, const struct swim_addr *at)
-{
-        struct sockaddr_in *v4 = (void *)ret;
-        struct sockaddr_in6 *v6 = (void *)ret;
-
-        memset(ret, 0, sizeof(*ret));
-        if (at->ip.family == IP_V4) {
-                v4->sin_family = AF_INET;
-                v4->sin_port = htons(at->port);
-                memcpy(&v4->sin_addr, at->ip.b, 4);
-        } else {
-                v6->sin6_family = AF_INET6;
-                v6->sin6_port = htons(at->port);
-                memcpy(&v6->sin6_addr, at->ip.b, 16);
-        }
-}
-
 struct udp_receive_ctx {
         struct memberlist *ml;
         const struct swim_addr *from;
@@ -118,18 +80,6 @@ static void on_recv(uv_udp_t *u, ssize_t n, const uv_buf_t *b, const struct sock
         else
                 handle_datagram(ml, &from, (const uint8_t *)b->base, (size_t)n);
         memberlist_finish_callback(ml);
-}
-
-/* Allows binding to an address that the node does not have yet. An interface that is still down must not keep
- * the speaker from starting. */
-void memberlist_set_freebind(uv_handle_t *h, enum ip_family family)
-{
-        int one = 1;
-        uv_os_fd_t fd;
-
-        if (uv_fileno(h, &fd) == 0) /* If this fails, the bind reports the error. */
-                (void)setsockopt(fd, family == IP_V6 ? IPPROTO_IPV6 : IPPROTO_IP,
-                        family == IP_V6 ? IPV6_FREEBIND : IP_FREEBIND, &one, sizeof(one));
 }
 
 int memberlist_udp_open(struct memberlist *ml)
