@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* internal - declarations shared by the simulator's net.c and members.c. */
+/* internal - what net.c, the simulator's lowest layer, provides to the other files. members.c builds on
+ * net.c, and the schedules and measurements build on both. */
 #include "test/sim/sim.h"
 
 enum sim_packet_kind {
@@ -26,10 +27,4 @@ void *sim_alloc(size_t n, size_t size); /* Returns zeroed memory, and exits the 
 void sim_send_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n);
 void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, uint32_t seq,
         const void *bytes, size_t n);
-/* Delivers the packets that arrived while the node was paused. */
-void sim_drain_inbox(struct sim *s, struct sim_node *n);
 void sim_set_wake_time(struct sim *s, struct sim_node *n, uint64_t at_ms);
-
-/* members.c */
-void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p);
-void sim_tick(struct sim *s, struct sim_node *n);

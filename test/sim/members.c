@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The simulated members: starting, stopping and pausing them, and the work that the transport does in the
- * real speaker (stream exchanges, and joining missing peers). */
+ * real speaker (stream exchanges, and joining missing peers). Also the main loop, which advances the virtual clock. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -195,7 +195,7 @@ static void set_peers(struct sim *s, struct sim_node *n)
 
 /* ---- Packet delivery and timers ---- */
 
-void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
+static void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
 {
         struct swim_addr from = addr_of(p->from);
 
@@ -222,7 +222,7 @@ void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
         update_wake_time(s, n);
 }
 
-void sim_tick(struct sim *s, struct sim_node *n)
+static void sim_tick(struct sim *s, struct sim_node *n)
 {
         if (n->next_join_ms <= s->now_ms)
                 run_joins(s, n);
@@ -230,6 +230,80 @@ void sim_tick(struct sim *s, struct sim_node *n)
         if (n->layer && s->conf.layer->tick)
                 s->conf.layer->tick(n->layer, s->now_ms);
         update_wake_time(s, n);
+}
+
+static void arrive(struct sim *s, struct sim_packet *p)
+{
+        struct sim_node *n = &s->nodes[p->to];
+        bool is_response = p->kind == SIM_PUSH_PULL_REPLY || p->kind == SIM_TCP_ACK;
+
+        if (!n->swim || (is_response && p->to_generation != n->generation)) {
+                /* A restarted process receives datagrams sent to its predecessor, but not stream
+                 * responses. */
+                free(p);
+                return;
+        }
+        if (n->paused) {
+                if (n->n_inbox++ >= SIM_INBOX) {
+                        free(p);
+                        return;
+                }
+                p->next = NULL;
+                *n->inbox_end = p;
+                n->inbox_end = &p->next;
+                return;
+        }
+        sim_deliver(s, n, p);
+        free(p);
+}
+
+/* Delivers the packets that arrived while the node was paused. */
+static void sim_drain_inbox(struct sim *s, struct sim_node *n)
+{
+        struct sim_packet *p = n->inbox, *next;
+
+        n->inbox = NULL;
+        n->inbox_end = &n->inbox;
+        n->n_inbox = 0;
+        for (; p; p = next) {
+                next = p->next;
+                arrive(s, p);
+        }
+}
+
+static uint64_t next_arrival(const struct sim *s, uint64_t limit)
+{
+        if (s->n_in_flight == 0)
+                return UINT64_MAX;
+        for (uint64_t t = s->now_ms; t <= limit && t < s->now_ms + SIM_WHEEL; t++)
+                if (s->wheel[t % SIM_WHEEL])
+                        return t;
+        return UINT64_MAX;
+}
+
+void sim_run(struct sim *s, uint64_t until_ms)
+{
+        for (;;) {
+                uint64_t wake = s->heap[0]->wake_ms, limit = MIN(wake, until_ms), at = next_arrival(s, limit);
+                size_t slot;
+
+                if (MIN(at, wake) > until_ms)
+                        break;
+                s->now_ms = MAX(s->now_ms, MIN(at, wake));
+                slot = s->now_ms % SIM_WHEEL;
+                while (s->wheel[slot]) {
+                        struct sim_packet *p = s->wheel[slot];
+
+                        s->wheel[slot] = p->next;
+                        if (!p->next)
+                                s->wheel_end[slot] = &s->wheel[slot];
+                        s->n_in_flight--;
+                        arrive(s, p);
+                }
+                while (s->heap[0]->wake_ms <= s->now_ms)
+                        sim_tick(s, s->heap[0]);
+        }
+        s->now_ms = until_ms;
 }
 
 /* ---- Starting and stopping members ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The simulator's virtual clock and network. Packets in flight are kept in a timing wheel with one slot per
- * millisecond. A TCP connection is modelled as one request packet and one response packet. */
+/* The simulator's network, and the heap of node wake-up times. Packets in flight are kept in a timing wheel
+ * with one slot per millisecond. A TCP connection is modelled as one request packet and one response packet. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -153,46 +153,6 @@ void sim_heal(struct sim *s, int cut)
         s->net_ms = s->now_ms;
 }
 
-/* ---- Packet arrival ---- */
-
-static void arrive(struct sim *s, struct sim_packet *p)
-{
-        struct sim_node *n = &s->nodes[p->to];
-        bool is_response = p->kind == SIM_PUSH_PULL_REPLY || p->kind == SIM_TCP_ACK;
-
-        if (!n->swim || (is_response && p->to_generation != n->generation)) {
-                /* A restarted process receives datagrams sent to its predecessor, but not stream
-                 * responses. */
-                free(p);
-                return;
-        }
-        if (n->paused) {
-                if (n->n_inbox++ >= SIM_INBOX) {
-                        free(p);
-                        return;
-                }
-                p->next = NULL;
-                *n->inbox_end = p;
-                n->inbox_end = &p->next;
-                return;
-        }
-        sim_deliver(s, n, p);
-        free(p);
-}
-
-void sim_drain_inbox(struct sim *s, struct sim_node *n)
-{
-        struct sim_packet *p = n->inbox, *next;
-
-        n->inbox = NULL;
-        n->inbox_end = &n->inbox;
-        n->n_inbox = 0;
-        for (; p; p = next) {
-                next = p->next;
-                arrive(s, p);
-        }
-}
-
 /* ---- Scheduling of node wake-ups ---- */
 
 static void heap_put(struct sim *s, size_t at, struct sim_node *n)
@@ -221,39 +181,4 @@ void sim_set_wake_time(struct sim *s, struct sim_node *n, uint64_t at_ms)
                 at = child;
         }
         heap_put(s, at, n);
-}
-
-static uint64_t next_arrival(const struct sim *s, uint64_t limit)
-{
-        if (s->n_in_flight == 0)
-                return UINT64_MAX;
-        for (uint64_t t = s->now_ms; t <= limit && t < s->now_ms + SIM_WHEEL; t++)
-                if (s->wheel[t % SIM_WHEEL])
-                        return t;
-        return UINT64_MAX;
-}
-
-void sim_run(struct sim *s, uint64_t until_ms)
-{
-        for (;;) {
-                uint64_t wake = s->heap[0]->wake_ms, limit = MIN(wake, until_ms), at = next_arrival(s, limit);
-                size_t slot;
-
-                if (MIN(at, wake) > until_ms)
-                        break;
-                s->now_ms = MAX(s->now_ms, MIN(at, wake));
-                slot = s->now_ms % SIM_WHEEL;
-                while (s->wheel[slot]) {
-                        struct sim_packet *p = s->wheel[slot];
-
-                        s->wheel[slot] = p->next;
-                        if (!p->next)
-                                s->wheel_end[slot] = &s->wheel[slot];
-                        s->n_in_flight--;
-                        arrive(s, p);
-                }
-                while (s->heap[0]->wake_ms <= s->now_ms)
-                        sim_tick(s, s->heap[0]);
-        }
-        s->now_ms = until_ms;
 }
