@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* crypto - AES-GCM encryption in memberlist's format: version byte, nonce, ciphertext, tag. Pure (OpenSSL is
- * used for computation only).
+/* crypto - AES-GCM encryption in memberlist's format: version byte, nonce, ciphertext, tag. Pure: no I/O,
+ * clock or logging. OpenSSL is used for computation only.
  *
  * Encryption version 1 is written. Version 0, whose plaintext is padded to a multiple of 16 bytes, is also
  * read. */

@@ -9,8 +9,8 @@
 struct join_peer {
         struct swim_addr addr;
         uint64_t due_ms;
-        uint32_t
-                backoff_ms; /* Delay after the next attempt that connects without making the peer a member. */
+        /* Delay after the next attempt that connects without making the peer a member. */
+        uint32_t backoff_ms;
         bool dialing, tried, is_member;
 };
 

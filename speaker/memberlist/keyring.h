@@ -27,8 +27,8 @@ struct keyring {
 /* Flags that describe the key a peer encrypts with, and that messages to that peer should use. 0 means the
  * default variant of the primary key. */
 enum {
-        KEYRING_VARIANT_SHA256 = 1 /* the key's SHA-256 variant */,
-        KEYRING_VARIANT_NEXT = 2 /* the staged key */
+        KEYRING_VARIANT_SHA256 = 1, /* the key's SHA-256 variant */
+        KEYRING_VARIANT_NEXT = 2, /* the staged key */
 };
 
 /* Derives a key from a secret as MetalLB does. The default variant is the first 32 bytes of secret ||

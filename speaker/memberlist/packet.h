@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* packet - the layers around memberlist messages: label, AES-GCM encryption, CRC and LZW compression. Pure
- * (OpenSSL is used for computation only, and nonces are passed in).
+/* packet - the layers around memberlist messages: label, AES-GCM encryption, CRC and LZW compression. Pure:
+ * no I/O, clock or logging. OpenSSL is used for computation only, and nonces are passed in.
  *
  * A datagram has these layers, outermost first: label header, encryption, CRC header, compress message, and
  * then a single or compound message. A stream starts with the label header (sent only by the side that
@@ -35,7 +35,7 @@ enum packet_drop_reason { /* Why a datagram was dropped. Each reason is a metric
 };
 const char *packet_drop_reason_name(enum packet_drop_reason d); /* returns a static string */
 
-/* Returns the bytes that the label, encryption and length fields add to a message. memberlist reserves this
+/* Returns the bytes that the label header and encryption add to a datagram. memberlist reserves this
  * much space in a datagram. */
 unsigned packet_overhead(const struct packet_conf *c);
 
@@ -45,7 +45,7 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
         const uint8_t nonce[static PACKET_NONCE_LEN]) MUST_CHECK;
 /* Removes the label, encryption and CRC layers from a datagram. *ret_plain is never empty and points into
  * @scratch or @bytes. Compress and compound messages are left to packet_for_each_message(). Returns the key
- * variant (0 or more) as memberlist_decrypt() does, -EBADMSG with the reason in *ret_reason, or -ENOMEM. */
+ * variant (0 or more) as memberlist_decrypt() does, -EBADMSG with the reason in *ret_reason, -ENOMEM, or -EIO if OpenSSL fails. */
 int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes,
         size_t n, struct buf *scratch, enum packet_drop_reason *ret_reason) MUST_CHECK;
 /* Calls @on_message for each message in a plaintext datagram, in order, unpacking compound and compress

@@ -63,8 +63,8 @@ struct swim_event {
 
 struct swim_conf { /* swim_new() copies this struct. */
         const char *name;
-        struct swim_addr
-                advertise; /* The address that other members use. An IPv4 address is sent as 4 bytes. */
+        /* The address that other members use. An IPv4 address is sent as 4 bytes. */
+        struct swim_addr advertise;
         const struct tuning *tuning; /* borrowed until swim_free() */
         uint64_t seed;
         /* Limit of the member table; 0 means 20000. When the table is full, dead and left members are evicted

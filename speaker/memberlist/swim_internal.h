@@ -64,7 +64,7 @@ struct swim_node {
         struct swim_fast_ping_target *fast_ping;
         uint8_t *meta;
         uint64_t changed_ms; /* time of the last state change */
-        /* When this member was last told that it is marked dead or left although it is running. */
+        /* When this member was last sent a suspect message because it pinged us while marked dead or left. */
         uint64_t notified_ms;
         size_t index; /* position in swim.nodes[] */
         uint32_t incarnation, n_meta;
@@ -95,11 +95,13 @@ struct swim_ping { /* A ping in flight. It exists until it is acked or times out
         uint32_t seq;
         uint8_t kind;
         bool periodic; /* This is the periodic probe, whose outcome updates the health score. */
-        bool indirect_sent, stream_acked;
+        /* A probe has sent its indirect pings, or a fast ping has been counted as missed. */
+        bool indirect_sent;
+        bool stream_acked; /* probe only: the TCP ping was acked */
         unsigned nacks_expected, nacks;
         struct swim_node *node; /* probe only: the probed member */
-        struct swim_fast_ping_target *target;
-        uint64_t sent_ms, ends_ms;
+        struct swim_fast_ping_target *target; /* fast ping only */
+        uint64_t sent_ms, ends_ms; /* ends_ms, probe only: when the probe fails */
         uint64_t round; /* fast ping only: the target's round number */
         struct swim_addr requester; /* relay only: the member that sent the indirect ping */
         uint32_t requester_seq;
@@ -111,12 +113,17 @@ struct swim_fast_ping_target {
         struct swim_timer timer;
         struct swim_node *node; /* NULL: the member is unknown or was reaped */
         struct swim_addr addr; /* last known address */
-        bool has_addr, unresponsive, indirect_only, listed, is_new;
+        bool has_addr;
+        bool unresponsive; /* A ping was missed, and none has been acked since. */
+        bool indirect_only; /* The last ack came through another member. */
+        /* Used while the list is replaced: the target is in the new list; it was not in the old list. */
+        bool listed, is_new;
         uint32_t incarnation; /* last known incarnation */
         unsigned n_missed, n_acks_while_dead;
         uint32_t rtt_scaled; /* smoothed round-trip time, in eighths of a millisecond */
         /* Round numbers of the last ping sent, the last ping acked, and the last ping acked directly. */
         uint64_t round, acked_round, direct_acked_round;
+        /* When a miss last started a probe, and when an ack while dead last started a push/pull. */
         uint64_t probed_ms, heal_push_pull_ms;
         char name[];
 };
@@ -151,14 +158,16 @@ struct swim {
         struct swim_ping *pings[SWIM_PINGS_SLOTS]; /* hashed by sequence number */
         size_t n_relays, n_fast_pings;
         struct swim_fast_ping_target *targets;
+        /* fast_ping_stretched_ms is the interval after the limit on pings per second is applied. */
         uint32_t fast_ping_interval_ms, fast_ping_timeout_ms, fast_ping_stretched_ms;
         size_t n_targets, n_unresponsive;
+        /* Times of the last push/pull with a dead target and of the last conflict event, for rate limits. */
         uint64_t heal_push_pull_ms, conflict_ms;
         struct swim_tombstone tombstones[SWIM_TOMBSTONES];
         size_t n_tombstones; /* Tombstones created so far. Beyond SWIM_TOMBSTONES, the oldest is overwritten. */
 
         struct swim_queue queue;
-        struct buf out, msg;
+        struct buf out, msg; /* reused buffers for the outgoing datagram and for one encoded message */
         struct swim_stats stats;
 };
 
@@ -204,9 +213,10 @@ struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq);
 void swim_send(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *m, bool piggyback);
 void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *a,
         const struct memberlist_msg *b, bool crc);
+/* Queues @m for gossip, replacing any earlier broadcast about the member @about. */
 void swim_broadcast(struct swim *s, struct swim_node *about, const struct memberlist_msg *m);
-struct memberlist_msg swim_self_alive_msg(
-        const struct swim *s); /* Returns the local member's alive message. */
+/* Returns the local member's alive message. */
+struct memberlist_msg swim_self_alive_msg(const struct swim *s);
 void swim_gossip(struct swim *s);
 void swim_push_pull_due(struct swim *s);
 unsigned swim_push_pull_scale(size_t members);
@@ -221,9 +231,12 @@ void swim_ping_suspect(struct swim *s, const struct swim_node *n);
 unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq);
 
 /* swim_target.c */
+/* True if the target's member is dead, unknown or reaped. False if it is known to have left. */
 bool swim_target_is_dead(const struct swim_fast_ping_target *target);
+/* Returns the time until the next ping to @target, in milliseconds. */
 uint32_t swim_target_period(const struct swim *s, const struct swim_fast_ping_target *target);
 void swim_target_set_unresponsive(struct swim *s, struct swim_fast_ping_target *target, bool unresponsive);
+/* Like swim_ping_drop(), for a fast ping. */
 void swim_target_drop_ping(struct swim *s, struct swim_ping *p);
 /* Called when @n was added, became alive again, moved to another address, died or left. @joined is true if @n
  * was unknown, dead or left and is now alive. */
@@ -241,8 +254,11 @@ void swim_adjust_health(struct swim *s, int delta);
 /* swim_probe.c */
 void swim_probe_due(struct swim *s);
 void swim_probe(struct swim *s, struct swim_node *n, bool periodic);
+/* Handles the timer of a probe: sends indirect and TCP pings the first time, and ends the probe the second time. */
 void swim_probe_timeout(struct swim *s, struct swim_ping *p);
+/* Frees the probe. For the periodic probe, also adds @health_delta to the health score. */
 void swim_probe_end(struct swim *s, struct swim_ping *p, int health_delta);
+/* Frees the relayed ping, and sends its requester an ack or a nack (@type). */
 void swim_relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type);
 void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, const struct memberlist_msg *m);
 

@@ -13,8 +13,8 @@
 struct swim_suspicion {
         uint64_t since_ms;
         uint32_t min_ms, max_ms;
-        unsigned expected,
-                confirmed; /* Confirmations expected and received, not counting the first accuser. */
+        /* Confirmations expected and received, not counting the first accuser. */
+        unsigned expected, confirmed;
         /* Name hashes of the accusers; from[0] is the first accuser. */
         uint64_t from[SWIM_SUSPICION_CONFIRM_MAX + 1];
 };

@@ -21,7 +21,7 @@
 #define MEMBERLIST_CONNS_MAX    128
 #define MEMBERLIST_CONNS_PER_IP 32 /* limit on inbound connections from one IP address */
 #define MEMBERLIST_BUFFERED_MAX (32u << 20) /* limit on the bytes buffered by all connections together */
-#define MEMBERLIST_PEERS_MAX    20000
+#define MEMBERLIST_PEERS_MAX    20000 /* limit on the addresses passed to memberlist_set_peers() */
 
 struct memberlist;
 
@@ -66,10 +66,12 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
 /* True once a peer list was set and either every peer in it was tried or one push/pull succeeded. */
 bool memberlist_initial_join_done(const struct memberlist *ml);
 
+/* See swim_set_meta(). */
 int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n) MUST_CHECK;
-void memberlist_send_alive_to(
-        struct memberlist *ml, const char *const *names, size_t n); /* see swim_send_alive_to() */
+/* See swim_send_alive_to(). */
+void memberlist_send_alive_to(struct memberlist *ml, const char *const *names, size_t n);
 void memberlist_push_pull_with(struct memberlist *ml, const char *name); /* see swim_push_pull_with() */
+/* See struct swim_fast_ping_conf. */
 int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_conf *conf) MUST_CHECK;
 /* Replaces the keyring with a copy of @keys. */
 void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys);

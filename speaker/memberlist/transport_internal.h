@@ -32,8 +32,8 @@ enum memberlist_warning {
 struct memberlist_metrics {
         struct metrics *reg; /* NULL: metrics are disabled */
         struct series *members[4]; /* indexed by enum swim_status */
-        struct series *
-                messages[2][MEMBERLIST_N_MSG_TYPES]; /* indexed by direction (0 in, 1 out) and message type */
+        /* Indexed by direction (0 in, 1 out) and message type. */
+        struct series *messages[2][MEMBERLIST_N_MSG_TYPES];
         struct series *bytes[2][2]; /* indexed by direction (0 in, 1 out) and transport (0 UDP, 1 TCP) */
         struct series *drops[PACKET_N_DROPS];
         struct series *unsent, *malformed, *rejected_streams;
@@ -95,6 +95,7 @@ struct packet_conf memberlist_packet_conf_for(const struct memberlist *ml, const
 void memberlist_metrics_init(struct memberlist *ml);
 /* Copies the SWIM counters to the registry, at most once per second. */
 void memberlist_metrics_sync(struct memberlist *ml);
+/* Counts the message in @bytes by its type. @direction is 0 for received and 1 for sent. */
 void memberlist_metrics_count_message(
         struct memberlist *ml, unsigned direction, const uint8_t *bytes, size_t n);
 /* Queues a warning for delivery at the end of the libuv callback. Each kind is limited to one per minute,
@@ -105,11 +106,14 @@ void memberlist_warn(struct memberlist *ml, enum memberlist_warning kind, const 
 void memberlist_flush_warning(struct memberlist *ml);
 
 /* transport_loop.c */
+/* The state machine's event callback. Queues a copy of @ev for delivery from the loop. */
 void memberlist_queue_event(void *ctx, const struct swim_event *ev);
+/* Arms the timer for the earliest pending work. The member must not be closing. */
 void memberlist_arm_timer(struct memberlist *ml);
+/* Frees the member, which must have no open handles. */
 void memberlist_destroy(struct memberlist *ml);
-void memberlist_on_handle_closed(
-        struct memberlist *ml); /* Call this when a handle counted in n_open has closed. */
+/* Call this when a handle counted in n_open has closed. Frees a closing member after its last handle. */
+void memberlist_on_handle_closed(struct memberlist *ml);
 /* Delivers pending events and rearms the timer. Call this at the end of every libuv callback. */
 void memberlist_finish_callback(struct memberlist *ml);
 

@@ -58,8 +58,8 @@ extern const struct sim_layer sim_failover_layer;
 void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64_t seed);
 void sim_failover_fini(struct sim_failover *d);
 void sim_failover_leave(struct sim_failover *d, unsigned k); /* starts a graceful shutdown, as SIGTERM does */
-bool sim_failover_leave_done(
-        const struct sim_failover *d, unsigned k); /* true if the process would exit now */
+/* True if the leaving node @k would exit now. */
+bool sim_failover_leave_done(const struct sim_failover *d, unsigned k);
 /* True if node @k is running and answers for the VIP. */
 bool sim_failover_answers(const struct sim_failover *d, unsigned k, size_t vip);
 /* True if node @k is running, has the candidate lists, is not excluded and is not leaving. */

@@ -83,6 +83,7 @@ WRAP(unsigned, swim_queue_retransmit_limit, unsigned mult, size_t members)
         return __real_swim_queue_retransmit_limit(injected == NO_RETRANSMITS ? 0 : mult, members);
 }
 
+/* A fast ping never times out. */
 WRAP(void, swim_fast_ping_missed, struct swim *s, struct swim_ping *p)
 {
         if (injected == NO_MISSES && p->kind == SWIM_PING_FAST)
@@ -101,6 +102,7 @@ WRAP(void, swim_handle_alive, struct swim *s, const struct memberlist_msg *m)
         __real_swim_handle_alive(s, m);
 }
 
+/* A leave message is treated as a death. */
 WRAP(void, swim_handle_dead, struct swim *s, const struct memberlist_msg *m)
 {
         struct memberlist_msg changed = *m;

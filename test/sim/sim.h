@@ -117,8 +117,8 @@ bool sim_is_running(const struct sim *s, unsigned k); /* true if the node is up 
 /* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
 int sim_run_schedule(uint64_t seed, unsigned members, bool trace);
 unsigned sim_schedule_members(uint64_t seed);
-void sim_print_timings(
-        unsigned percent); /* Prints all timings, using @percent of the usual number of rounds. */
+/* Prints all timings, using @percent of the usual number of rounds. */
+void sim_print_timings(unsigned percent);
 /* Prints one row of the timings: the outage after an owner dies. */
 void sim_measure_outage(unsigned members, unsigned rounds);
 void sim_measure_fast_ping_cost(unsigned members);
