@@ -124,6 +124,7 @@ void join_done(struct join_list *j, const struct swim_addr *peer, enum join_resu
         j->first_pass_done |= result == JOIN_OK;
         if (!entry || !entry->dialing)
                 return;
+        assert(j->n_dialing > 0);
         entry->dialing = false;
         entry->tried = true;
         entry->is_member |= result == JOIN_OK;

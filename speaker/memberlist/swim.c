@@ -150,6 +150,9 @@ struct swim *swim_free(struct swim *s)
                         swim_ping_drop(s, s->pings[i]);
         while (s->n_nodes > 0)
                 swim_node_drop(s, s->nodes[s->n_nodes - 1]);
+        assert(s->n_targets == 0 && s->n_unresponsive == 0);
+        assert(s->n_fast_pings == 0 && s->n_relays == 0);
+        assert(s->n_dead_or_left == 0);
         swim_queue_fini(&s->queue);
         buf_fini(&s->out);
         buf_fini(&s->msg);

@@ -103,6 +103,8 @@ static void dead_list_append(struct swim *s, struct swim_node *n)
 
 static void dead_list_remove(struct swim *s, struct swim_node *n)
 {
+        assert(s->n_dead_or_left > 0);
+        assert(n->older || s->oldest_dead == n);
         if (n->older)
                 n->older->newer = n->newer;
         else
@@ -119,6 +121,10 @@ void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status s
 {
         bool was_listed = swim_is_dead_or_left(n), must_list = state == SWIM_DEAD || state == SWIM_LEFT;
 
+        assert(state != n->state);
+        assert(!was_listed || state == SWIM_ALIVE); /* Only an alive message ends the dead and left states. */
+        assert((state == SWIM_SUSPECT) == (n->suspect != NULL));
+        assert(n != s->self || state == SWIM_ALIVE || s->leaving); /* The local member refutes instead. */
         if (was_listed)
                 dead_list_remove(s, n);
         n->state = (uint8_t)state;
@@ -145,6 +151,7 @@ int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
 
 void swim_node_set_addr(struct swim_node *n, struct memberlist_bytes addr, uint16_t port)
 {
+        assert(addr.n == 4 || addr.n == 16); /* Callers validate a received address first. */
         memset(n->addr, 0, sizeof(n->addr));
         memcpy(n->addr, addr.p, addr.n);
         n->n_addr = (uint8_t)addr.n;
@@ -255,6 +262,8 @@ static void swim_node_detach_target(struct swim *s, struct swim_node *n)
 
 void swim_node_drop(struct swim *s, struct swim_node *n)
 {
+        assert(n->refs == 0);
+        assert(n->index < s->n_nodes && s->nodes[n->index] == n);
         swim_node_detach_target(s, n);
         if (n->suspect)
                 swim_timer_disarm(s, &n->suspect->timer);

@@ -42,6 +42,8 @@ void swim_ping_drop(struct swim *s, struct swim_ping *p)
 {
         struct swim_ping **link = slot_of(s, p->seq);
 
+        assert(!p->node || p->node->refs > 0);
+        assert(p->kind != SWIM_PING_RELAY || s->n_relays > 0);
         while (*link != p)
                 link = &(*link)->next;
         *link = p->next;

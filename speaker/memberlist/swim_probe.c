@@ -19,6 +19,8 @@ void swim_probe(struct swim *s, struct swim_node *n, bool periodic)
         struct memberlist_msg ping, suspect;
         struct swim_addr addr;
 
+        assert(n != s->self);
+        assert(!periodic || !s->periodic_probe);
         if (!p)
                 return;
         p->node = n;
@@ -91,6 +93,7 @@ void swim_probe_timeout(struct swim *s, struct swim_ping *p)
         struct swim_node *n = p->node;
         struct swim_addr addr;
 
+        assert(p->kind == SWIM_PING_PROBE && n->refs > 0);
         if (!p->indirect_sent && s->now_ms < p->ends_ms) {
                 p->indirect_sent = true;
                 swim_timer_arm(s, &p->timer, p->ends_ms);

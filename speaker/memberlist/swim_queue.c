@@ -56,6 +56,7 @@ void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
 {
         if (!*slot)
                 return;
+        assert((*slot)->slot == slot);
         tree_remove(&q->order, &(*slot)->node);
         free(*slot);
         *slot = NULL;
@@ -119,6 +120,7 @@ void swim_queue_mark_sent(struct swim_queue *q, struct swim_queue_item **items, 
         for (size_t k = 0; k < n; k++) {
                 struct swim_queue_item *i = items[k];
 
+                assert(*i->slot == i); /* An item must not be replaced between take and mark_sent. */
                 i->rank++;
                 if (i->rank % RANK_NORMAL >= MIN(limit, RANK_NORMAL - 1)) {
                         *i->slot = NULL;

@@ -40,6 +40,7 @@ void swim_self_changed(struct swim *s)
 
 static void refute(struct swim *s, uint32_t accused_incarnation)
 {
+        assert(!s->leaving); /* A refutation would replace the queued leave message. */
         s->incarnation++;
         if (accused_incarnation >= s->incarnation)
                 s->incarnation = accused_incarnation + 1;
@@ -85,6 +86,7 @@ static bool apply_alive(struct swim *s, struct swim_node *n, const struct member
 {
         bool same_meta = bytes_equal(m->meta, n->meta, n->n_meta);
 
+        assert(n != s->self);
         if (!same_meta && swim_node_set_meta(n, m->meta.p, m->meta.n) < 0)
                 return false;
         suspicion_drop(s, n);
@@ -215,6 +217,7 @@ void swim_suspicion_due(struct swim *s, struct swim_suspect_state *suspect)
 {
         struct swim_node *n = suspect->node;
 
+        assert(n->state == SWIM_SUSPECT && n->suspect == suspect);
         if (s->now_ms < swim_suspicion_deadline(&suspect->suspicion)) {
                 /* The suspicion has not expired yet. Ping the suspect again, because the suspect message or
                  * its refutation may have been lost. */

@@ -39,6 +39,7 @@ static void compound_begin(struct swim *s, size_t n)
 {
         static const uint8_t none[COMPOUND_LEN_SIZE * SWIM_COMPOUND_PARTS_MAX];
 
+        assert(n <= SWIM_COMPOUND_PARTS_MAX);
         buf_reset(&s->out);
         buf_addc(&s->out, MEMBERLIST_MSG_COMPOUND);
         buf_addc(&s->out, (char)n);

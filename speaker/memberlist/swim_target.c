@@ -34,6 +34,7 @@ void swim_target_set_unresponsive(struct swim *s, struct swim_fast_ping_target *
 {
         if (target->unresponsive == unresponsive)
                 return;
+        assert(unresponsive ? s->n_unresponsive < s->n_targets : s->n_unresponsive > 0);
         target->unresponsive = unresponsive;
         if (unresponsive)
                 s->n_unresponsive++;
@@ -43,6 +44,7 @@ void swim_target_set_unresponsive(struct swim *s, struct swim_fast_ping_target *
 
 void swim_target_drop_ping(struct swim *s, struct swim_ping *p)
 {
+        assert(p->target && s->n_fast_pings > 0);
         s->n_fast_pings--;
         swim_ping_drop(s, p);
 }
@@ -97,6 +99,7 @@ static void restore_from_tombstone(struct swim *s, struct swim_fast_ping_target 
 
 static void target_drop(struct swim *s, struct swim_fast_ping_target *target)
 {
+        assert(!target->node || target->node->fast_ping == target);
         swim_target_set_unresponsive(s, target, false);
         swim_timer_disarm(s, &target->timer);
         if (target->node)

@@ -50,6 +50,7 @@ static void on_closed(uv_handle_t *h)
         struct memberlist_conn *c = h->data;
         struct memberlist *ml = c->ml;
 
+        assert(c->closing && c->n_open > 0);
         if (--c->n_open == 0) {
                 buf_fini(&c->in);
                 buf_fini(&c->out);
@@ -80,6 +81,9 @@ static void conn_close(struct memberlist_conn *c)
 
         if (c->closing)
                 return;
+        assert(*c->link == c);
+        assert((c->role == ROLE_INBOUND ? ml->n_inbound : ml->n_outbound) > 0);
+        assert(ml->buffered >= c->buffered);
         c->closing = true;
         *c->link = c->next;
         if (c->next)
@@ -122,6 +126,7 @@ static struct memberlist_conn *conn_new(struct memberlist *ml, enum memberlist_c
 {
         struct memberlist_conn *c = calloc(1, sizeof(*c));
 
+        assert(!ml->closing); /* Nothing would close the connection before its deadline. */
         if (!c)
                 return NULL;
         c->ml = ml;
@@ -169,6 +174,7 @@ static void on_written(uv_write_t *w, int status)
 /* Accounts for @n more bytes buffered for @c. Returns false if that would exceed MEMBERLIST_BUFFERED_MAX. */
 static bool reserve_buffer(struct memberlist_conn *c, size_t n)
 {
+        assert(!c->closing); /* conn_close() has already given back the share of a closing connection. */
         if (c->ml->buffered + n > MEMBERLIST_BUFFERED_MAX)
                 return false;
         c->ml->buffered += n;
@@ -185,6 +191,7 @@ static int send_plain(struct memberlist_conn *c, const struct buf *plain)
         uv_buf_t b;
         int r;
 
+        assert(c->out.len == 0); /* A connection sends one message, and has one write request for it. */
         if (RAND_bytes(nonce, sizeof(nonce)) != 1)
                 return -EIO;
         c->key_variant = layers.key_variant;

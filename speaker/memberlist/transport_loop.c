@@ -59,6 +59,7 @@ static struct memberlist_queued_event *pop_event(struct memberlist *ml)
 
         if (!q)
                 return NULL;
+        assert(ml->n_events > 0);
         ml->events = q->next;
         ml->n_events--;
         if (!ml->events)
@@ -96,6 +97,7 @@ void memberlist_arm_timer(struct memberlist *ml)
 {
         uint64_t now = uv_now(ml->loop), due = swim_deadline(ml->swim);
 
+        assert(!ml->closing);
         if (!ml->leaving && !ml->conf.paused)
                 due = MIN(due, join_deadline(&ml->joins));
         if (ml->leaving && !ml->leave_finished)
@@ -207,6 +209,8 @@ void memberlist_destroy(struct memberlist *ml)
 {
         struct memberlist_queued_event *q;
 
+        assert(ml->n_open == 0 && !ml->conns);
+        assert(ml->n_inbound == 0 && ml->n_outbound == 0 && ml->buffered == 0);
         while ((q = pop_event(ml)))
                 free(q);
         ml->swim = swim_free(ml->swim);
@@ -226,6 +230,7 @@ void memberlist_on_handle_closed(struct memberlist *ml)
         void (*closed)(void *ctx) = ml->closed;
         void *ctx = ml->closed_ctx;
 
+        assert(ml->n_open > 0);
         if (--ml->n_open > 0 || !ml->closing)
                 return;
         memberlist_destroy(ml);
