@@ -14,7 +14,7 @@
 #define META_MS  200
 #define BYE_MS   50
 
-struct at { /* what a callback belongs to */
+struct at { /* The context of one node's callbacks. */
         struct failover_fixture *w;
         int i;
 };
@@ -123,7 +123,7 @@ static void on_event(void *ctx, const struct failover_event *ev)
         }
 }
 
-/* ---- the set ---- */
+/* ---- Desired sets ---- */
 
 static struct desired *parse(struct failover_fixture *w, const char *candidates)
 {
@@ -152,7 +152,7 @@ static struct desired *parse(struct failover_fixture *w, const char *candidates)
         return d;
 }
 
-/* What a foreign node has is known by positions. */
+/* A legacy node's state is stored by VIP index, so move it to the indexes of the new set. */
 static void carry_over(struct failover_fixture_node *n, const struct desired *next)
 {
         bool has[FAILOVER_FIXTURE_VIPS] = { false };
@@ -177,7 +177,7 @@ void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const
         n->set->node_ineligible = n->ineligible;
 }
 
-/* ---- the ring ---- */
+/* ---- Membership ---- */
 
 static struct node_meta *meta_of(const struct failover_fixture_node *n)
 {
@@ -249,7 +249,7 @@ static void ping(struct failover_fixture *w, size_t i)
                         failover_on_ping_missed(n->failover, name_of(k), ++n->missed[k], w->now_ms);
 }
 
-/* Both hear what the other has to say of itself. */
+/* Simulates a push/pull: each of the two nodes receives the other's current metadata. */
 static void sync_with(struct failover_fixture *w, size_t i, size_t k)
 {
         if (!reaches(w, i, k))
@@ -282,7 +282,7 @@ void failover_fixture_set_link(struct failover_fixture *w, size_t i, bool up)
         w->nodes[i].flags_ms = w->now_ms + META_MS;
 }
 
-/* ---- foreign nodes ---- */
+/* ---- Legacy speakers ---- */
 
 static bool is_foreigns(const struct failover_fixture *w, size_t i, size_t vip)
 {
@@ -315,7 +315,7 @@ static void elect(struct failover_fixture *w, size_t i)
         }
 }
 
-/* ---- processes ---- */
+/* ---- Starting and stopping nodes ---- */
 
 void failover_fixture_init(struct failover_fixture *w, size_t n, const char *candidates)
 {
@@ -406,7 +406,7 @@ void failover_fixture_send_leave(struct failover_fixture *w, size_t i)
         w->nodes[i].left_ms = w->now_ms + BYE_MS;
 }
 
-/* ---- time ---- */
+/* ---- Advancing the clock ---- */
 
 static void deliver(struct failover_fixture *w, const struct failover_fixture_message *m)
 {
@@ -442,7 +442,8 @@ static void deliver_due(struct failover_fixture *w)
         size_t kept = 0, n = w->n_queue;
 
         for (size_t i = 0; i < n; i++) {
-                struct failover_fixture_message m = w->queue[i]; /* the queue may grow meanwhile */
+                struct failover_fixture_message m =
+                        w->queue[i]; /* a copy, because deliver() may grow the queue */
 
                 if (m.at_ms <= w->now_ms)
                         deliver(w, &m);

@@ -46,7 +46,8 @@ START_TEST(no_probe_when_off)
 }
 END_TEST
 
-/* Both heirs ask about the same owner; neither waits for the other, since their shares differ. */
+/* Two successors probe for the same dead owner. Neither waits for the other, because they take over
+ * different VIPs. */
 START_TEST(two_heirs_share_what_was_one_owners)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
@@ -64,7 +65,8 @@ START_TEST(two_heirs_share_what_was_one_owners)
 }
 END_TEST
 
-/* n2 gave n0 up, then lost the address to n1: it must still notice that n0 is there again. */
+/* n2 takes the VIP over from the stalled n0, and then hands it to n1. n2 must still notice that n0 has
+ * recovered, and leave the VIP to n0 when n1 dies. */
 START_TEST(given_up_is_not_forgotten)
 {
         failover_fixture_init(&w, 3, A "=n1,n0,n2");
@@ -91,7 +93,8 @@ START_TEST(given_up_is_not_forgotten)
 }
 END_TEST
 
-/* Healed before the ring declares anybody dead: the one that yields makes the owner speak. */
+/* The partition heals before memberlist declares any node dead. The yielding node probes, which makes the
+ * elected owner reply. */
 START_TEST(short_split_heals_at_once)
 {
         failover_fixture_start_three(&w, LINES);
@@ -118,7 +121,7 @@ START_TEST(killed_owner_is_replaced)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_gt(w.nodes[1].detected_ms, 0);
         ck_assert_uint_ge(w.nodes[1].probed_ms, 4 * FAILOVER_LIVENESS_GAP_MS);
-        failover_fixture_run(&w, 10000); /* and the ring's verdict changes nothing */
+        failover_fixture_run(&w, 10000); /* memberlist's later dead message changes nothing */
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
@@ -135,7 +138,8 @@ START_TEST(both_first_dead)
 }
 END_TEST
 
-/* Services come and go all the time: what is under way goes on. */
+/* Services are created and deleted all the time. A new desired set must not restart a takeover in
+ * progress. */
 START_TEST(sets_do_not_delay_it)
 {
         static const char *const sets[] = { LINES " 10.0.0.0=n2,n1", LINES };
@@ -173,7 +177,8 @@ START_TEST(returns_after_the_delay)
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 10000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0); /* all withhold: nobody does */
+        /* If all nodes are in their failback delay, the delay has no effect. */
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(
                 w.nodes[0].lost[FAILOVER_CAUSE_PEER_ELECTED] + w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED],
                 0);
@@ -190,7 +195,7 @@ START_TEST(returns_after_the_delay)
 }
 END_TEST
 
-/* An address that nobody has yet goes where the election says, also to a node that has just come. */
+/* A VIP without an owner goes to the elected node, even if that node is in its failback delay. */
 START_TEST(new_addresses_are_not_withheld)
 {
         failover_fixture_init(&w, 3, LINES);
@@ -212,7 +217,8 @@ START_TEST(new_addresses_are_not_withheld)
 }
 END_TEST
 
-/* It is back before anybody missed it, and wants nothing: somebody else must see that it has nothing any more. */
+/* The owner restarts before it misses a ping, and is then in its failback delay. The successor must notice
+ * that the owner no longer answers for the VIP. */
 START_TEST(quick_restart_leaves_no_hole)
 {
         failover_fixture_init(&w, 3, LINES);
@@ -272,7 +278,7 @@ START_TEST(who_stops_again_and_again_waits_longer)
                 failover_fixture_run(&w, 1500);
                 ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         }
-        failover_fixture_run(&w, 600000); /* all is forgotten */
+        failover_fixture_run(&w, 600000); /* long enough to reset the failback delay */
         failover_fixture_stop(&w, 0, true);
         failover_fixture_run(&w, 2000);
         failover_fixture_stop(&w, 0, false);
@@ -294,7 +300,8 @@ START_TEST(short_stall_ends_in_the_old_order)
 }
 END_TEST
 
-/* Questions have a budget, and all addresses are silent until theirs was asked. */
+/* Probes are rate-limited, and after a stall the node answers for a VIP only once it has probed for that
+ * VIP. */
 START_TEST(a_stall_with_many_addresses_is_short)
 {
         char lines[1000 * 24] = "", *p = lines;
@@ -340,7 +347,7 @@ START_TEST(gossip_cut_moves_nothing)
         ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
-        /* and it still notices when the owner really dies */
+        /* A real death of the owner is still detected during a gossip partition. */
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 8000);
         failover_fixture_kill(&w, 0);
@@ -349,7 +356,8 @@ START_TEST(gossip_cut_moves_nothing)
 }
 END_TEST
 
-/* Two heirs that do not reach each other in the ring: the quicker one has it, and the other sees that on the LAN. */
+/* Two successors cannot reach each other by gossip. The faster one takes the VIP, and the other one sees
+ * that on the LAN. */
 START_TEST(heirs_meet_on_the_lan)
 {
         failover_fixture_start_three(&w, LINES);
@@ -369,7 +377,8 @@ START_TEST(heirs_meet_on_the_lan)
 }
 END_TEST
 
-/* n0 said good-bye and came again, which the ring has not told: that it left is no reason to take what it has now. */
+/* n0 leaves and restarts, but the other nodes do not learn of the restart. The earlier leave must not make
+ * them take a VIP that n0 owns now. */
 START_TEST(who_left_may_be_back)
 {
         failover_fixture_start_three(&w, LINES);
@@ -414,7 +423,7 @@ START_TEST(next_in_line_is_the_witness)
         ck_assert(!failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
         ck_assert(!failover_is_owner_mac(w.nodes[1].failover, 0, (const uint8_t[]){ 2, 9, 9, 9, 9, 9 }));
         failover_fixture_kill(&w, 0);
-        failover_fixture_run(&w, 100); /* it misses pings: not the time to test */
+        failover_fixture_run(&w, 100); /* no self-test while the owner misses pings */
         ck_assert(!failover_should_selftest(w.nodes[1].failover, 0, &owner));
         failover_fixture_run(&w, 10000);
         ck_assert(failover_should_selftest(w.nodes[2].failover, 0, &owner));
@@ -468,7 +477,7 @@ START_TEST(the_new_one_knew_first)
 }
 END_TEST
 
-/* Shorter than the ring needs to give anybody up. */
+/* The partition is too short for memberlist to declare any node dead. */
 START_TEST(split_lan_heals_soon)
 {
         failover_fixture_start_three(&w, LINES);
@@ -530,12 +539,12 @@ START_TEST(leaving_is_a_hand_over)
         ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_HANDOVER], 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
-        ck_assert(w.nodes[0].handover_ms >= 200 &&
-                w.nodes[0].handover_ms < 210); /* in which gossip brings it here */
+        /* The fixture takes 200 ms to deliver the leaving flag to the successor. */
+        ck_assert(w.nodes[0].handover_ms >= 200 && w.nodes[0].handover_ms < 210);
 }
 END_TEST
 
-/* One that somebody has recorded, or made up. */
+/* The leave message is replayed or forged, and the owner is still running. */
 START_TEST(a_false_good_bye_moves_nothing)
 {
         failover_fixture_start_three(&w, LINES);
@@ -566,7 +575,7 @@ START_TEST(election_moves_it)
         static const char other[] = A "=n2,n1 " B "=n1,n2,n0";
 
         failover_fixture_start_three(&w, LINES);
-        failover_fixture_set_candidates(&w, 0, other); /* the owner hears first ... */
+        failover_fixture_set_candidates(&w, 0, other); /* the owner learns of the change first */
         failover_fixture_run(&w, 300);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         failover_fixture_set_candidates(&w, 2, other);
@@ -576,7 +585,7 @@ START_TEST(election_moves_it)
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
         failover_fixture_run(&w, 3000);
-        failover_fixture_set_candidates(&w, 0, LINES); /* ... or last */
+        failover_fixture_set_candidates(&w, 0, LINES); /* this time the owner, n2, learns last */
         failover_fixture_set_candidates(&w, 1, LINES);
         failover_fixture_run(&w, 400);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -593,7 +602,8 @@ END_TEST
 START_TEST(differing_views_end_with_one)
 {
         failover_fixture_start_three(&w, LINES);
-        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0"); /* and n0 never hears of it */
+        /* n0 never learns of this change. */
+        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
         failover_fixture_run(&w, 20000);
         ck_assert_int_ge(failover_fixture_owner(&w, A, 1), 0);
         failover_fixture_measure(&w);
@@ -602,7 +612,8 @@ START_TEST(differing_views_end_with_one)
 }
 END_TEST
 
-/* n0 holds because n2 had another view. Once n2 knows better, neither waits for the other's silence. */
+/* n0 is blocked because n2 has a different candidate list. Once n2 gets the current list, neither node may
+ * wait for the other to stop answering. */
 START_TEST(who_hands_over_does_not_hold_its_successor)
 {
         failover_fixture_start_three(&w, LINES);
@@ -618,7 +629,8 @@ START_TEST(who_hands_over_does_not_hold_its_successor)
 }
 END_TEST
 
-/* n0 holds because n2 had another view, and n2 ends or loses its link: it says so, and n0 does not wait for its next look. */
+/* n0 is blocked because n2 has a different candidate list. Then n2 leaves or loses its link and advertises
+ * that. n0 must take over without waiting for its next probe. */
 START_TEST(who_is_held_for_gives_away)
 {
         failover_fixture_start_three(&w, LINES);
@@ -632,7 +644,7 @@ START_TEST(who_is_held_for_gives_away)
                 failover_fixture_set_link(&w, 2, false);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_lt(w.silent_ms[0], 220); /* what is said of oneself is heard after 200 ms here */
+        ck_assert_uint_lt(w.silent_ms[0], 220); /* the fixture delivers metadata after 200 ms */
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 END_TEST
@@ -656,7 +668,8 @@ START_TEST(heirs_of_what_is_answered_for)
         ck_assert_uint_eq(failover_get_successors(w.nodes[1].failover, names, 4), 0);
         failover_fixture_leave(&w, 0);
         failover_fixture_run(&w, 20);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 2); /* not heard yet */
+        /* The successors have not received the leaving flag yet. */
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 2);
         failover_fixture_run(&w, 1000);
         ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 0);
 }
@@ -674,7 +687,7 @@ START_TEST(a_crash_loop_waits_longer)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_stop(&w, 0, true); /* and to stand still is one more time */
+        failover_fixture_stop(&w, 0, true); /* a stall doubles the delay again */
         failover_fixture_run(&w, 2000);
         failover_fixture_stop(&w, 0, false);
         failover_fixture_run(&w, 11500);
@@ -707,7 +720,8 @@ START_TEST(lost_link_moves_it)
 }
 END_TEST
 
-/* Nothing can be asked, perhaps for days. One address is its own, and the other one's owner has died. */
+/* Without a carrier n1 cannot send probes, perhaps for days, so it must retry rarely. n1 is the first
+ * candidate for one VIP, and the owner of the other VIP has died. */
 START_TEST(without_a_cable_it_rarely_tries)
 {
         failover_fixture_init(&w, 2, A "=n0,n1 " B "=n1,n0");
@@ -728,7 +742,8 @@ START_TEST(without_a_cable_it_rarely_tries)
 }
 END_TEST
 
-/* ... but packet sockets are open in a moment. */
+/* Just after startup a probe that could not be sent is retried at once, because the packet sockets are
+ * about to open. */
 START_TEST(who_starts_tries_again_at_once)
 {
         failover_fixture_init(&w, 1, A "=n0");

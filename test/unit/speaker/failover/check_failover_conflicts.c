@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty, and hosts that are no nodes at addresses that are ours. */
+/* Tests the failover state machine when a foreign host, or a speaker with an unknown MAC address, uses a
+ * VIP. */
 #include "speaker/failover/failover.h"
 #include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
@@ -18,7 +19,7 @@ static const struct {
         const char *what;
         enum failover_policy policy;
         bool while_owning;
-        int owner; /* after a while */
+        int owner; /* the expected owner after ten seconds; -1: none */
 } strangers[] = {
         { "defend, first use", FAILOVER_POLICY_DEFEND, false, -1 },
         { "yield, first use", FAILOVER_POLICY_YIELD, false, -1 },
@@ -53,7 +54,7 @@ START_TEST(strangers_are_met)
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), holds);
         ck_assert(!holds || (held.foreign && !held.node && w.now_ms - held.since_ms > 5000));
         ck_assert(failover_blocked_changed(w.nodes[0].failover));
-        w.foreign_ip = NULL; /* it goes away */
+        w.foreign_ip = NULL; /* the foreign host releases the address */
         failover_fixture_run(&w, 10000);
         ck_assert(failover_blocked_changed(w.nodes[0].failover) == holds);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 0);
@@ -61,7 +62,8 @@ START_TEST(strangers_are_met)
 }
 END_TEST
 
-/* Only its first node hears the stranger; then another node takes the address, or nobody is to have it. */
+/* Only the first candidate hears the foreign host, and is blocked. The block ends when another node takes
+ * the VIP, or when the VIP is withdrawn. */
 START_TEST(what_was_held_is_so_no_more)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
@@ -83,15 +85,15 @@ START_TEST(what_was_held_is_so_no_more)
 }
 END_TEST
 
-/* The owner stands still for a moment, and hears the stranger when it asks. */
+/* The owner stalls briefly, and the foreign host replies to the probe that follows. */
 static const struct {
         const char *what;
         enum failover_policy policy;
-        bool met; /* before that */
+        bool met; /* the foreign host was already seen before the stall */
         int owner;
 } after_stalls[] = {
         { "defend, met before", FAILOVER_POLICY_DEFEND, true, 0 },
-        { "defend, new", FAILOVER_POLICY_DEFEND, false, -1 }, /* it may be a node that we have not heard of */
+        { "defend, new", FAILOVER_POLICY_DEFEND, false, -1 }, /* it may be an unknown peer */
         { "yield, new", FAILOVER_POLICY_YIELD, false, -1 },
         { "warn, met before", FAILOVER_POLICY_WARN, true, 0 },
 };
@@ -121,7 +123,8 @@ START_TEST(strangers_are_met_after_a_stall)
 }
 END_TEST
 
-/* Without a ring no node knows another one's MAC. The API tells n1 that the address is to move, and n0 a moment later. */
+/* Without memberlist, no node knows another node's MAC address. n1 learns from the API server that the VIP
+ * moves to it, and n0 learns shortly afterwards. Neither node may report a conflict. */
 START_TEST(a_move_without_a_ring_blames_nobody)
 {
         struct failover_blocked_vip held;
@@ -148,7 +151,7 @@ START_TEST(a_move_without_a_ring_blames_nobody)
 }
 END_TEST
 
-/* The same where n1 runs MetalLB's speaker, which asks nobody and announces at once. */
+/* The same move, but n1 is a legacy speaker, which announces at once without probing. */
 START_TEST(a_move_to_metallb_without_a_ring_blames_nobody)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
@@ -171,7 +174,8 @@ START_TEST(a_move_to_metallb_without_a_ring_blames_nobody)
 }
 END_TEST
 
-/* Another node had it for a moment of which the owner's API tells nothing; clients have heard that one. With a ring and without. */
+/* Another node claims the VIP briefly, and the owner never learns of that from the API server. Clients
+ * have seen the claim, so the owner must announce again. Runs with and without memberlist. */
 START_TEST(a_passing_claim_is_announced_over)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
@@ -210,7 +214,8 @@ START_TEST(a_claim_without_a_ring_is_told_of_later)
 }
 END_TEST
 
-/* Without a ring. While the owner stood still its address was given to n1, or was not; it hears from the API later. */
+/* The owner stalls in a cluster without memberlist. In one case the VIP moves to n1 during the stall, and
+ * the owner learns that from the API server only after it resumes. */
 START_TEST(a_stall_without_a_ring)
 {
         bool moved = _i == 1;
@@ -263,7 +268,8 @@ START_TEST(a_stranger_is_told_of_later_without_a_ring)
 }
 END_TEST
 
-/* It may have been the one that answers, until it should have told its MACs. */
+/* A peer has just joined and has not advertised its MAC addresses yet, so the reply may come from that
+ * peer. The conflict is reported only after the peer has had time to advertise them. */
 START_TEST(who_has_come_delays_a_warning)
 {
         const struct node_meta m = { .native = true };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty beside speakers of MetalLB's, which know nothing of links, delays or questions: each of them answers for what it is the
- * first living one in line for. */
+/* Tests the failover state machine in a cluster that includes legacy speakers (MetalLB's Go speaker). A
+ * legacy speaker ignores link state, failback delays and probes: it answers for every VIP for which it is
+ * the first alive candidate. A metallb-c speaker is called native here. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +16,8 @@
 #define D "10.0.0.4"
 
 static struct failover_fixture w;
-static int turn; /* of a loop test */
-static bool two_networks; /* nodes announce on another one than that of their own addresses */
+static int turn; /* iteration of a loop test, for failure messages */
+static bool two_networks; /* VIPs are announced on a different network than the node addresses */
 
 static void end(void)
 {
@@ -24,7 +25,8 @@ static void end(void)
         failover_fixture_fini(&w);
 }
 
-/* The kernel has told who is at its MAC: that of the interface which has the node's own address. */
+/* Gives each node the MAC addresses of the legacy speakers, as the kernel's neighbor table would: the MAC
+ * address of the interface that has the node's own IP address. */
 static void know_macs(void)
 {
         for (size_t i = 0; i < w.n; i++)
@@ -56,7 +58,8 @@ static void expect(const char *step, const char *ip, int owner)
 
 #define LINES A "=n0,n1,n2 " B "=n1,n2,n0 " C "=n2,n0,n1 " D "=n0,n2,n1"
 
-/* Everybody has his own, and where one of two nodes is ours, an address has moved without a moment of two or of none. */
+/* Checks that each VIP is owned by its first candidate, and that no move involving a native speaker caused
+ * a noticeable outage or time with two owners. */
 static void settled(const char *step)
 {
         failover_fixture_run(&w, 3000);
@@ -74,8 +77,9 @@ static void settled(const char *step)
         failover_fixture_measure(&w);
 }
 
-/* MetalLB's process ends some time after its good-bye, and acts on what it hears some time after that. Nodes are
- * rolled from the first name to the last, and from the last to the first. */
+/* A rolling upgrade from legacy to native speakers, and a rollback. A legacy speaker exits some time after
+ * its leave message, and reacts to changes with a delay. Nodes are replaced in ascending and in descending
+ * order. */
 START_TEST(speakers_are_rolled_in_and_back)
 {
         static const uint64_t slow_ms[] = { 1, 10, 35, 100, 300 };
@@ -114,10 +118,11 @@ START_TEST(speakers_are_rolled_in_and_back)
 }
 END_TEST
 
-/* What ours settle among themselves, and what they leave to the order, which is all that theirs (t) know. */
+/* Native speakers choose among themselves by link state. Legacy speakers know only the candidate order, so
+ * that order decides between a native and a legacy speaker. */
 static const struct {
         const char *what, *line;
-        int foreign, linkless, elsewhere, leaves; /* nodes; -1: none */
+        int foreign, linkless, elsewhere, leaves; /* node indexes; -1: none */
         int owner;
 } choices[] = {
         { "the order", "n0,n1,n2", 2, -1, -1, -1, 0 },
@@ -153,7 +158,8 @@ START_TEST(links_count_among_ours)
 }
 END_TEST
 
-/* A node of ours that came back leaves to another one of ours what that has. */
+/* During its failback delay, a native speaker leaves a VIP with another native speaker, but takes a VIP
+ * from a legacy speaker at once. */
 START_TEST(ours_wait_for_ours)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
@@ -176,7 +182,9 @@ START_TEST(ours_wait_for_ours)
 }
 END_TEST
 
-/* The API tells one of the two later than the other that the address has moved, to MetalLB's speaker and back. */
+/* A VIP moves to a legacy speaker and back, and one of the two nodes learns of each move later than the
+ * other. The legacy speaker announces from an unknown MAC address, which must not be reported as a
+ * conflict. */
 START_TEST(a_second_network_blames_nobody)
 {
         static const struct {
@@ -203,7 +211,8 @@ START_TEST(a_second_network_blames_nobody)
 }
 END_TEST
 
-/* That there is one of MetalLB's excuses no stranger, whether its MAC is known or not. */
+/* A foreign host is reported even if the cluster has a legacy speaker, whether or not that speaker's MAC
+ * address is known. */
 START_TEST(strangers_are_met)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
@@ -211,8 +220,8 @@ START_TEST(strangers_are_met)
         struct failover_blocked_vip held;
 
         two_networks = _i >= 3;
-        failover_fixture_init(
-                &w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2"); /* 2: it might have had the address */
+        /* In case 2, the legacy speaker could be the previous owner. */
+        failover_fixture_init(&w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2");
         start(2, true);
         start(1, false);
         failover_fixture_run(&w, 4000);
@@ -234,7 +243,8 @@ START_TEST(strangers_are_met)
 }
 END_TEST
 
-/* It has another view of the cluster, or none, and goes on. That is said once, and then we wait for it. */
+/* The legacy speaker has an outdated view of the cluster, or none, and keeps answering. The elected node
+ * reports that once, and waits. */
 START_TEST(who_does_not_give_up_is_held_for)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
@@ -256,7 +266,8 @@ START_TEST(who_does_not_give_up_is_held_for)
 }
 END_TEST
 
-/* ... and so it is after a good-bye, when its process does not end, or the good-bye was an old one that somebody sent again. */
+/* The successor also waits if a legacy speaker keeps answering after its leave message, because its
+ * process does not exit or because the message was replayed. */
 START_TEST(a_good_bye_is_not_believed)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
@@ -276,7 +287,8 @@ START_TEST(a_good_bye_is_not_believed)
 }
 END_TEST
 
-/* There are fewer questions than addresses: then two answer for some until MetalLB's speaker has heard. */
+/* More VIPs move than the probe rate limit allows for. Two nodes then answer for some VIPs until the
+ * legacy speaker learns of the move. */
 START_TEST(very_many_move_at_once)
 {
         char lines[1000 * 24] = "", *p = lines;
@@ -300,7 +312,8 @@ START_TEST(very_many_move_at_once)
 }
 END_TEST
 
-/* Whatever happened, it ends with whom both sides expect. */
+/* After any sequence of faults, each VIP ends up with the owner that both native and legacy speakers
+ * expect. */
 START_TEST(random_life)
 {
         unsigned seed = (unsigned)_i * 7919u + 1;

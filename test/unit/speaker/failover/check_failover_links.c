@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty among nodes whose links have flapped, and whom the API tells at different times. */
+/* Tests the failover state machine when links are dampened after flapping, and when nodes learn of API
+ * changes at different times. */
 #include "common/base/buf.h"
 #include "common/base/rng.h"
 #include "speaker/failover/failover.h"
@@ -46,7 +47,8 @@ static void expect_smoothly_at(int node)
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 
-/* A switch has restarted, and one of its ports stays down. Gossip has a network of its own. */
+/* A switch has restarted, so all links are dampened, and one of its ports stays down. Gossip uses a
+ * separate network. */
 START_TEST(a_shaky_link_is_better_than_none)
 {
         failover_fixture_start_three(&w, LINES);
@@ -71,7 +73,7 @@ START_TEST(a_trusted_link_is_better_than_a_shaky_one)
 }
 END_TEST
 
-/* It is heard by clients, and the others may not be. */
+/* Clients can hear the node on the VIP's subnet, and may not hear the other nodes. */
 START_TEST(a_shaky_link_on_the_subnet_is_better_than_one_elsewhere)
 {
         failover_fixture_start_three(&w, LINES);
@@ -85,7 +87,8 @@ START_TEST(a_shaky_link_on_the_subnet_is_better_than_one_elsewhere)
 }
 END_TEST
 
-/* n0 is to give it away: its line has changed (0), or it is no longer in it. Nobody else is told. */
+/* n0 must hand the VIP over, because it is no longer the first candidate (case 0) or no longer a candidate
+ * at all. No other node learns of the change, so n0 keeps answering. */
 START_TEST(on_shaky_links_it_is_kept_too)
 {
         failover_fixture_start_three(&w, LINES);
@@ -115,7 +118,8 @@ START_TEST(who_is_out_is_passed_over)
 }
 END_TEST
 
-/* n0 was excluded and has not heard that it is no more. n1 has, and dies. For n2 it is n0's. */
+/* n0 was excluded and has not learned that the exclusion has ended. The other nodes have, so n0 is their
+ * first candidate. When the owner n1 dies, n2 must not wait for n0. */
 START_TEST(who_thinks_it_is_out_is_not_waited_for)
 {
         failover_fixture_start_three(&w, LINES);
@@ -144,8 +148,9 @@ START_TEST(where_all_think_so_it_is_kept)
 }
 END_TEST
 
-/* n2 is out, or its link is shaky. It gives B to n0, which has not heard of B, and asks for it again and again. For B it
- * stands before n1. n0 dies at any time between two of the questions. */
+/* n2 is excluded, or its link is dampened. n2 hands B over to n0, which does not know B, so n2 keeps
+ * probing for B. These probes must not delay n1, although n2 ranks higher for B. n0 dies at various times
+ * between two probes. */
 START_TEST(who_gives_away_holds_up_nobody)
 {
         failover_fixture_start_three(&w, LINES " " B "=n2,n0,n1");
@@ -164,7 +169,8 @@ START_TEST(who_gives_away_holds_up_nobody)
 }
 END_TEST
 
-/* The same for an heir that has just started, and asks before its first use. */
+/* The probes of a yielding node also must not delay a successor that has just started and probes before
+ * first use. */
 START_TEST(nor_its_own_heir)
 {
         failover_fixture_start_three(&w, A "=n0,n1");
@@ -176,7 +182,7 @@ START_TEST(nor_its_own_heir)
 }
 END_TEST
 
-/* It answers on the LAN before it has answered a ping, and is gone again. */
+/* After a partition, n0 answers on the LAN again before it has answered a ping, and then dies. */
 START_TEST(who_returns_for_a_moment_is_not_waited_for_long)
 {
         failover_fixture_start_three(&w, LINES);
@@ -193,7 +199,7 @@ START_TEST(who_returns_for_a_moment_is_not_waited_for_long)
 }
 END_TEST
 
-/* Gossip has been cut for a while, and then the owner stands still. */
+/* The takeover has been blocked by a gossip partition for a while, and then the owner stalls. */
 START_TEST(an_old_hold_lasts_a_second)
 {
         failover_fixture_start_three(&w, LINES);
@@ -207,7 +213,7 @@ START_TEST(an_old_hold_lasts_a_second)
 }
 END_TEST
 
-/* Each has heard that the other one is excluded, and takes it from n0. */
+/* n1 and n2 each believe that the other is excluded, so both take the VIP from n0. */
 START_TEST(two_heirs_agree_within_a_second)
 {
         failover_fixture_start_three(&w, LINES);
@@ -223,7 +229,7 @@ END_TEST
 
 static const char *const orders[] = { "012", "021", "102", "120", "201", "210" };
 
-/* Node @i hears of the cluster as it is at one moment: who is excluded, and which of some more addresses there are. */
+/* Gives node @i a random view of the cluster: which node is excluded, and which additional VIPs exist. */
 static void hears_anything(size_t i, struct rng *rng)
 {
         CLEANUP(buf_fini) struct buf lines = BUF_INIT;
@@ -244,7 +250,7 @@ static void hears_anything(size_t i, struct rng *rng)
         exclude(i, out == i, buf_str(&lines));
 }
 
-/* An API server that comes and goes leaves each node with the cluster of another moment. Then the owner of A dies. */
+/* An unreliable API server leaves each node with a view from a different time. Then the owner of A dies. */
 START_TEST(whatever_each_has_heard)
 {
         struct rng rng = { (uint64_t)_i };

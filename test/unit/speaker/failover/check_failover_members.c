@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty, and what it knows of the other nodes: too little, or something old. */
+/* Tests the failover state machine when its knowledge of the other nodes is incomplete or outdated. */
 #include <errno.h>
 #include <string.h>
 
@@ -19,8 +19,9 @@ static void end(void)
         failover_fixture_fini(&w);
 }
 
-/* Gossip is cut and the LAN is not. The ring gives the others up, and the control loop takes them out of the lines. Then the
- * owner stands still for so long that the address is taken over. */
+/* Gossip is partitioned, but the LAN is not. Each side declares the other dead, and the control loops
+ * remove the dead nodes from the candidate lists. Then the owner stalls long enough for a takeover.
+ * Neither side may treat the other as a foreign host. */
 START_TEST(the_dead_are_no_strangers)
 {
         failover_fixture_start_three(&w, LINES);
@@ -34,8 +35,8 @@ START_TEST(the_dead_are_no_strangers)
         failover_fixture_stop(&w, 0, true);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        failover_fixture_set_candidates(
-                &w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2"); /* nobody is forgotten by it */
+        /* A new desired set must not make n1 forget the dead peer. */
+        failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
         failover_fixture_measure(&w);
         failover_fixture_stop(&w, 0, false);
         failover_fixture_run(&w, 20000);
@@ -52,7 +53,8 @@ START_TEST(the_dead_are_no_strangers)
 }
 END_TEST
 
-/* n2 believes that n1 has taken over from n0, which the ring has for dead, and then hears nothing of n1 either. */
+/* memberlist declares the owner n0 dead, so n2 expects n1 to take over. Then n2 loses gossip contact with
+ * n1 too. n0 answers throughout and must keep the VIP. */
 START_TEST(who_answers_is_the_holder)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
@@ -73,13 +75,14 @@ START_TEST(who_answers_is_the_holder)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_measure(&w);
-        failover_fixture_kill(&w, 1); /* n2 knows that it is n1's now */
+        failover_fixture_kill(&w, 1); /* n2 knows that n1 is the owner now */
         failover_fixture_run(&w, 600);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
 }
 END_TEST
 
-/* The control loops on both sides know no line with the others any more when the LAN heals. */
+/* When the LAN heals, the candidate lists on each side no longer contain the nodes of the other side. The
+ * original order must still decide the conflict. */
 START_TEST(a_healed_lan_knows_who_was_first)
 {
         failover_fixture_start_three(&w, LINES);
@@ -108,8 +111,9 @@ START_TEST(a_healed_lan_knows_who_was_first)
 }
 END_TEST
 
-/* Gossip is cut for good, and the LAN, where the owner was seen to live, for a while: what was taken of it meanwhile is given
- * back, all of it, though only one address a second is asked for. */
+/* Gossip is partitioned permanently. The owner stays visible on the LAN at first, and then the LAN is
+ * partitioned for a while. After the LAN heals, all VIPs that were taken over go back, although only one
+ * VIP is probed per second. */
 START_TEST(a_healed_lan_gives_all_back)
 {
         static const char *const with = "10.0.0.1=n0,n1 10.0.0.2=n0,n1 10.0.0.3=n0,n1 10.0.0.4=n0,n1";
@@ -141,7 +145,8 @@ START_TEST(a_healed_lan_gives_all_back)
 }
 END_TEST
 
-/* More have died before us than are remembered: the first of all is not the one that is forgotten. */
+/* More higher-ranked candidates have died than a node remembers. The original first candidate must not be
+ * the one that is forgotten. */
 START_TEST(the_first_in_line_is_forgotten_last)
 {
         static const char *const lines[] = { A "=n0,n2,n3,n4,n5", A "=n0,n3,n4,n5", A "=n0,n4,n5",
@@ -168,7 +173,8 @@ START_TEST(the_first_in_line_is_forgotten_last)
 }
 END_TEST
 
-/* That a ping was answered is not told where whom to ping has changed meanwhile. */
+/* A recovery is not reported if the fast ping targets changed after the miss, so a miss must expire by
+ * itself. */
 START_TEST(an_old_miss_is_forgotten)
 {
         const char *owner;
@@ -185,7 +191,7 @@ START_TEST(an_old_miss_is_forgotten)
 }
 END_TEST
 
-/* The ring has it before its meta, or with one that names no links yet. */
+/* Adds a member whose MAC addresses are unknown: it has no metadata yet, or metadata that lists no links. */
 static void joins_without_macs(size_t at, const char *node, bool ours)
 {
         const struct node_meta none = { .native = ours };
@@ -217,12 +223,14 @@ START_TEST(who_has_just_come_is_no_stranger)
                 return;
         ck_assert(again !=
                 failover_is_foreign_host(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms));
-        failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms); /* by now it would have told */
+        /* By now, a new peer would have advertised its MAC addresses. */
+        failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
 END_TEST
 
-/* n0 starts again while gossip is cut, and knows nobody: who has its address is a stranger until the ring says who that is. */
+/* n0 restarts during a gossip partition and knows no peers. It treats the owner of its VIP as a foreign
+ * host until memberlist identifies that node. */
 START_TEST(a_stranger_turns_out_to_be_a_member)
 {
         struct failover_blocked_vip held;
@@ -234,8 +242,8 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         w.nodes[0].gossip_partition = 2;
         failover_fixture_start(&w, 0);
-        failover_fixture_run(
-                &w, 6000 + 500 * (uint64_t)_i); /* wherever between two questions to a stranger */
+        /* End at various times between two probes for the foreign host. */
+        failover_fixture_run(&w, 6000 + 500 * (uint64_t)_i);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 2);
         ck_assert(held.foreign);
         failover_fixture_measure(&w);
@@ -249,7 +257,7 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
 }
 END_TEST
 
-/* While n2 hands over to n1, a late announcement of n0's comes in. It changes nothing about whom n2 watches. */
+/* While n2 hands over to n1, a late announcement from n0 arrives. n2 must still fast-ping n1 as the owner. */
 START_TEST(who_announces_late_is_not_the_owner)
 {
         failover_fixture_init(&w, 3, A "=n1,n2,n0");
@@ -271,7 +279,8 @@ END_TEST
 
 #define N0_EXCLUDED A "=n1,n2 " B "=n1,n2"
 
-/* n0 is told by the API that the address is not its any more, and the API server dies before it tells anybody else. */
+/* n0 learns that it is no longer a candidate, and the API server fails before any other node learns of
+ * that. */
 START_TEST(who_is_told_first_goes_on)
 {
         failover_fixture_start_three(&w, LINES);
@@ -290,7 +299,8 @@ START_TEST(who_is_told_first_goes_on)
 }
 END_TEST
 
-/* ... or n1 dies, whose it is to be, and for n2 it is still n0's. */
+/* Only n0 knows that it is no longer a candidate. Its successor n1 dies, and n2 still considers n0 the
+ * elected node. */
 START_TEST(whom_it_is_kept_for_dies)
 {
         failover_fixture_start_three(&w, LINES);
@@ -300,13 +310,14 @@ START_TEST(whom_it_is_kept_for_dies)
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        failover_fixture_kill(&w, 2); /* nobody is left who may */
+        failover_fixture_kill(&w, 2); /* no eligible candidate is left */
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
 }
 END_TEST
 
-/* Whether n1 has begun cannot be heard: it would on another LAN. */
+/* n1 would announce on a different LAN, so n0 cannot hear whether n1 has taken over. n0 stops after a
+ * timeout. */
 START_TEST(nothing_is_kept_for_who_is_not_heard)
 {
         failover_fixture_init(&w, 3, LINES);
@@ -324,7 +335,8 @@ START_TEST(nothing_is_kept_for_who_is_not_heard)
 }
 END_TEST
 
-/* The LAN was in two and gossip was not. Each side keeps the address for the other one when the LAN heals. */
+/* The LAN is partitioned, but gossip is not. When the LAN heals, each of the two nodes is yielding the VIP
+ * to the other. */
 START_TEST(two_who_keep_it_for_each_other)
 {
         failover_fixture_start_three(&w, LINES);
@@ -350,7 +362,8 @@ START_TEST(two_who_keep_it_for_each_other)
 }
 END_TEST
 
-/* Gossip has lost that n0 is ready: n1 thinks that it gives everything away, and n0 does not think so. */
+/* An update of n0's metadata was lost, so n1 wrongly believes that n0 is leaving. A push/pull resolves the
+ * disagreement. */
 START_TEST(two_who_differ_compare)
 {
         const struct node_meta m = { .native = true, .leaving = true };
@@ -371,7 +384,8 @@ START_TEST(two_who_differ_compare)
 }
 END_TEST
 
-/* They were too far behind in line to know of each other's place, and all others died. */
+/* Two owners meet that cannot rank each other, as happens when both were beyond the end of the truncated
+ * candidate list and all other candidates died. */
 START_TEST(two_without_a_place_meet)
 {
         failover_fixture_init(&w, 2, LINES);
@@ -380,7 +394,7 @@ START_TEST(two_without_a_place_meet)
         failover_fixture_run(&w, 1000);
         for (size_t i = 0; i < 2; i++)
                 w.nodes[i].gossip_partition = w.nodes[i].lan = (int)i + 1;
-        failover_fixture_run(&w, 100000); /* and what came before them in line is forgotten */
+        failover_fixture_run(&w, 100000); /* long enough to forget the earlier ranking */
         failover_fixture_set_candidates(&w, 0, "10.0.0.9=n0");
         failover_fixture_set_candidates(&w, 1, "10.0.0.9=n1");
         failover_fixture_run(&w, 1000);
@@ -400,7 +414,7 @@ START_TEST(two_without_a_place_meet)
 }
 END_TEST
 
-/* n0 is installed anew, and is n2 from then on. */
+/* The machine of n0 is reinstalled, and returns as n2 with the same MAC address. */
 START_TEST(a_machine_gets_another_name)
 {
         const char *owner;
@@ -423,14 +437,15 @@ START_TEST(a_machine_gets_another_name)
                 failover_fixture_set_candidates(&w, 1, A "=n2,n1"); /* n0 is forgotten */
                 failover_fixture_run(&w, 1000);
         }
-        failover_fixture_start(
-                &w, 0); /* two machines that have the same MAC: it stays with the one that lived */
+        /* If two nodes advertise the same MAC address, it stays with the node that was already alive. */
+        failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
 }
 END_TEST
 
-/* n1 stands elsewhere: that nobody answers there says nothing of n0. Only the ring can tell that it is dead. */
+/* n1 is on a different LAN, so its unanswered probes prove nothing about n0. n1 takes over only when
+ * memberlist declares n0 dead. */
 START_TEST(who_cannot_hear_does_not_judge)
 {
         const char *owner;
@@ -454,7 +469,8 @@ START_TEST(who_cannot_hear_does_not_judge)
 }
 END_TEST
 
-/* ... but where the two share a LAN, it hears the owner there, whatever subnet the address is of. */
+/* If two nodes share any subnet, the successor can probe for the owner, even if it is not on the VIP's
+ * subnet. */
 START_TEST(a_common_lan_is_enough)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
@@ -479,7 +495,8 @@ START_TEST(a_common_lan_is_enough)
 }
 END_TEST
 
-/* n0 has flapped and wants nothing for a minute. n1, which had its address, starts again, and n2 has taken it by then. */
+/* n0 has flapped and has a failback delay of one minute. n1 owns n0's VIP, dies and restarts, and n2 has
+ * taken the VIP over in the meantime. */
 START_TEST(who_has_come_hears_who_has_it)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
@@ -499,8 +516,8 @@ START_TEST(who_has_come_hears_who_has_it)
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
-        failover_on_announcement(
-                w.nodes[1].failover, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
+        /* The owner repeats its announcement periodically. */
+        failover_on_announcement(w.nodes[1].failover, 0, w.nodes[2].mac, w.now_ms);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_kill(&w, 2);
@@ -517,8 +534,8 @@ static void knows_mac(size_t at, const char *node)
         ck_assert_int_eq(failover_set_peer_macs(w.nodes[at].failover, node, macs, 1), 0);
 }
 
-/* One of MetalLB's owns what it owns, is cut from gossip, and the ring, the lines and the addresses go on without it. The
- * kernel has told who is at its MAC. */
+/* A legacy speaker that owns VIPs is cut off from gossip. The other nodes declare it dead and get new
+ * candidate lists and VIPs, but know its MAC address from the kernel's neighbor table. */
 START_TEST(a_foreign_owner_is_held_for)
 {
         struct failover_blocked_vip held;
@@ -532,7 +549,7 @@ START_TEST(a_foreign_owner_is_held_for)
         failover_fixture_measure(&w);
         knows_mac(1, "n0");
         knows_mac(2, "n0");
-        knows_mac(1, "n2"); /* that one tells its own */
+        knows_mac(1, "n2"); /* ignored, because n2 advertises its own MAC addresses */
         ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[0].mac));
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 8000);
@@ -571,14 +588,15 @@ START_TEST(macs_without_memory)
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), -ENOMEM);
         ck_assert(alloc_fault_disarm());
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), 0);
-        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 0), 0); /* nothing learned: as before */
+        /* An empty list keeps the known addresses. */
+        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 0), 0);
         ck_assert_int_eq(failover_set_peer_macs(d, "n9", macs, 1), 0);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(d, 0, w.nodes[0].mac));
 }
 END_TEST
 
-/* It lives and knows nothing of the cluster: the API is out of its reach. */
+/* n0 is a member, but has no desired set because it cannot reach the API server. */
 START_TEST(who_knows_no_lines_is_given_nothing)
 {
         failover_fixture_start_three(&w, LINES);
@@ -602,7 +620,8 @@ START_TEST(who_knows_no_lines_is_given_nothing)
 }
 END_TEST
 
-/* A set that was kept from before the start is enough: what it holds may go on from here. */
+/* A desired set restored from before a restart counts as a desired set, so the node may resume announcing
+ * its VIPs. */
 START_TEST(a_kept_set_is_a_set)
 {
         CLEANUP(desired_freep) struct desired *set = NULL;
