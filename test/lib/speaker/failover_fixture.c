@@ -12,13 +12,13 @@
 #define PING_MS  100
 #define DEATH_MS 5000
 #define META_MS  200
-#define BYE_MS   50
+#define LEAVE_MS 50
 
-struct at { /* The context of one node's callbacks. */
+struct callback_ctx { /* The context of one node's callbacks. */
         struct failover_fixture *w;
         int i;
 };
-static struct at ats[FAILOVER_FIXTURE_NODES];
+static struct callback_ctx callback_ctxs[FAILOVER_FIXTURE_NODES];
 
 static const char *name_of(size_t i)
 {
@@ -28,14 +28,15 @@ static const char *name_of(size_t i)
         return names[i];
 }
 
-static void post(struct failover_fixture *w, int to, int from, const struct ip *ip, int what, uint64_t in_ms)
+static void enqueue_frame(
+        struct failover_fixture *w, int to, int from, const struct ip *ip, int type, uint64_t in_ms)
 {
         if (w->n_queue == w->cap_queue) {
                 w->cap_queue = w->cap_queue ? w->cap_queue * 2 : 256;
                 w->queue = realloc(w->queue, w->cap_queue * sizeof(*w->queue));
                 ck_assert_ptr_nonnull(w->queue);
         }
-        w->queue[w->n_queue++] = (struct failover_fixture_message){ w->now_ms + in_ms, to, from, *ip, what };
+        w->queue[w->n_queue++] = (struct failover_fixture_message){ w->now_ms + in_ms, to, from, *ip, type };
 }
 
 static bool on_lan(const struct failover_fixture *w, int i, int lan)
@@ -43,64 +44,64 @@ static bool on_lan(const struct failover_fixture *w, int i, int lan)
         return w->nodes[i].failover && !w->nodes[i].no_carrier && w->nodes[i].lan == lan;
 }
 
-static void tell_lan(struct failover_fixture *w, int from, const struct ip *ip, int what)
+static void broadcast_frame(struct failover_fixture *w, int from, const struct ip *ip, int type)
 {
         for (int k = 0; k < (int)w->n; k++)
                 if (k != from && !w->nodes[from].no_carrier && on_lan(w, k, w->nodes[from].lan))
-                        post(w, k, from, ip, what, 1);
+                        enqueue_frame(w, k, from, ip, type, 1);
 }
 
-static const struct ip *vip_ip(const struct at *at, size_t vip)
+static const struct ip *vip_ip(const struct callback_ctx *cb, size_t vip)
 {
-        return &at->w->nodes[at->i].set->vips[vip].ip;
+        return &cb->w->nodes[cb->i].set->vips[vip].ip;
 }
 
-static void on_own(void *ctx, size_t vip, bool answers)
+static void on_set_answering(void *ctx, size_t vip, bool answers)
 {
-        struct at *at = ctx;
+        struct callback_ctx *cb = ctx;
 
         if (answers)
-                tell_lan(at->w, at->i, vip_ip(at, vip), FAILOVER_FIXTURE_CLAIM);
+                broadcast_frame(cb->w, cb->i, vip_ip(cb, vip), FAILOVER_FIXTURE_CLAIM);
 }
 
 static void on_announce(void *ctx, size_t vip)
 {
-        struct at *at = ctx;
+        struct callback_ctx *cb = ctx;
 
-        at->w->nodes[at->i].reannounced++;
-        on_own(ctx, vip, true);
+        cb->w->nodes[cb->i].reannounced++;
+        on_set_answering(ctx, vip, true);
 }
 
-static unsigned on_ask(void *ctx, size_t vip, const uint8_t *mac)
+static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 {
-        struct at *at = ctx;
-        struct failover_fixture *w = at->w;
-        const struct ip *ip = vip_ip(at, vip);
+        struct callback_ctx *cb = ctx;
+        struct failover_fixture *w = cb->w;
+        const struct ip *ip = vip_ip(cb, vip);
         char text[IP_TEXT_MAX];
 
         w->n_probes++;
-        for (int k = 0; k < (int)w->n && !w->nodes[at->i].no_carrier; k++)
-                if (k != at->i && on_lan(w, k, w->nodes[at->i].lan) &&
+        for (int k = 0; k < (int)w->n && !w->nodes[cb->i].no_carrier; k++)
+                if (k != cb->i && on_lan(w, k, w->nodes[cb->i].lan) &&
                         (!mac || memcmp(mac, w->nodes[k].mac, 6) == 0))
-                        post(w, k, at->i, ip, FAILOVER_FIXTURE_PROBE, 1);
+                        enqueue_frame(w, k, cb->i, ip, FAILOVER_FIXTURE_PROBE, 1);
         if (w->foreign_ip && strcmp(ip_format(ip, text), w->foreign_ip) == 0 && !mac &&
-                w->foreign_lan == w->nodes[at->i].lan)
-                post(w, at->i, -1, ip, FAILOVER_FIXTURE_CLAIM, 2);
+                w->foreign_lan == w->nodes[cb->i].lan)
+                enqueue_frame(w, cb->i, -1, ip, FAILOVER_FIXTURE_CLAIM, 2);
         if (w->proxy && !mac)
-                post(w, at->i, 0, ip, FAILOVER_FIXTURE_CLAIM, 2);
-        return !w->nodes[at->i].no_carrier;
+                enqueue_frame(w, cb->i, 0, ip, FAILOVER_FIXTURE_CLAIM, 2);
+        return !w->nodes[cb->i].no_carrier;
 }
 
 static void on_event(void *ctx, const struct failover_event *ev)
 {
-        struct at *at = ctx;
-        struct failover_fixture_node *n = &at->w->nodes[at->i];
+        struct callback_ctx *cb = ctx;
+        struct failover_fixture_node *n = &cb->w->nodes[cb->i];
 
         if (getenv("DW_TRACE")) {
                 char text[IP_TEXT_MAX];
 
-                (void)fprintf(stderr, "%8llu n%d type %d %s %s %s\n", (unsigned long long)at->w->now_ms,
-                        at->i, ev->type, ip_format(&ev->ip, text), failover_cause_name(ev->cause),
+                (void)fprintf(stderr, "%8llu n%d type %d %s %s %s\n", (unsigned long long)cb->w->now_ms,
+                        cb->i, ev->type, ip_format(&ev->ip, text), failover_cause_name(ev->cause),
                         ev->node ? ev->node : "-");
         }
         switch (ev->type) {
@@ -125,16 +126,16 @@ static void on_event(void *ctx, const struct failover_event *ev)
 
 /* ---- Desired sets ---- */
 
-static struct desired *parse(struct failover_fixture *w, const char *candidates)
+static struct desired *parse_desired(struct failover_fixture *w, const char *candidates)
 {
         char *copy = strdup(candidates), *save = NULL;
         struct desired *d = NULL;
 
         ck_assert_int_eq(desired_new(&d, 4), 0);
         for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save)) {
-                struct candidate_list_entry places[CANDIDATE_LIST_MAX] = { 0 };
+                struct candidate_list_entry entries[CANDIDATE_LIST_MAX] = { 0 };
                 char *names = strchr(one, '='), *save2 = NULL;
-                struct candidate_list *line;
+                struct candidate_list *list;
                 size_t n = 0;
                 struct ip ip;
 
@@ -143,9 +144,9 @@ static struct desired *parse(struct failover_fixture *w, const char *candidates)
                 ck_assert_int_eq(desired_add(d, &ip, NULL, 0), 0);
                 for (char *name = strtok_r(names, ",", &save2); name && n < CANDIDATE_LIST_MAX;
                         name = strtok_r(NULL, ",", &save2))
-                        places[n++].node = name;
-                ck_assert_int_eq(candidate_list_get(&line, &w->candidate_lists, places, n), 0);
-                desired_set_candidates(d, &ip, line);
+                        entries[n++].node = name;
+                ck_assert_int_eq(candidate_list_get(&list, &w->candidate_lists, entries, n), 0);
+                desired_set_candidates(d, &ip, list);
         }
         desired_seal(d);
         free(copy);
@@ -153,7 +154,7 @@ static struct desired *parse(struct failover_fixture *w, const char *candidates)
 }
 
 /* A legacy node's state is stored by VIP index, so move it to the indexes of the new set. */
-static void carry_over(struct failover_fixture_node *n, const struct desired *next)
+static void remap_legacy_state(struct failover_fixture_node *n, const struct desired *next)
 {
         bool has[FAILOVER_FIXTURE_VIPS] = { false };
 
@@ -169,9 +170,9 @@ static void carry_over(struct failover_fixture_node *n, const struct desired *ne
 void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const char *candidates)
 {
         struct failover_fixture_node *n = &w->nodes[i];
-        CLEANUP(desired_freep) struct desired *next = parse(w, candidates);
+        CLEANUP(desired_freep) struct desired *next = parse_desired(w, candidates);
 
-        carry_over(n, next);
+        remap_legacy_state(n, next);
         desired_sets_apply(
                 &n->set, w->partial ? desired_sets_diff(n->set, next) : TAKE(next), n->failover, w->now_ms);
         n->set->node_ineligible = n->ineligible;
@@ -198,20 +199,20 @@ static bool reaches(const struct failover_fixture *w, size_t a, size_t b)
                 w->nodes[a].gossip_partition == w->nodes[b].gossip_partition;
 }
 
-static void tell(struct failover_fixture *w, size_t to, size_t about, enum failover_peer_status status)
+static void update_peer(struct failover_fixture *w, size_t to, size_t about, enum failover_peer_status status)
 {
         ck_assert_int_eq(failover_update_peer(w->nodes[to].failover, name_of(about), status,
                                  status == FAILOVER_PEER_ALIVE ? meta_of(&w->nodes[about]) : NULL, w->now_ms),
                 0);
 }
 
-static void look(struct failover_fixture *w, size_t i, size_t k)
+static void update_peer_status(struct failover_fixture *w, size_t i, size_t k)
 {
         struct failover_fixture_node *n = &w->nodes[i];
 
         if (w->nodes[k].left_ms != 0) {
                 if (!n->dead[k] && w->now_ms >= w->nodes[k].left_ms)
-                        tell(w, i, k, FAILOVER_PEER_LEFT);
+                        update_peer(w, i, k, FAILOVER_PEER_LEFT);
                 n->dead[k] |= w->now_ms >= w->nodes[k].left_ms;
                 return;
         }
@@ -221,7 +222,7 @@ static void look(struct failover_fixture *w, size_t i, size_t k)
                         failover_on_ping_answered(n->failover, name_of(k), w->now_ms);
                 n->missed[k] = 0;
                 if (n->dead[k])
-                        tell(w, i, k, FAILOVER_PEER_ALIVE);
+                        update_peer(w, i, k, FAILOVER_PEER_ALIVE);
                 n->dead[k] = false;
                 return;
         }
@@ -229,11 +230,11 @@ static void look(struct failover_fixture *w, size_t i, size_t k)
                 n->lost_ms[k] = w->now_ms;
         if (!n->dead[k] && w->now_ms - n->lost_ms[k] >= DEATH_MS) {
                 n->dead[k] = true;
-                tell(w, i, k, FAILOVER_PEER_DEAD);
+                update_peer(w, i, k, FAILOVER_PEER_DEAD);
         }
 }
 
-static void ping(struct failover_fixture *w, size_t i)
+static void send_fast_pings(struct failover_fixture *w, size_t i)
 {
         const char *names[FAILOVER_FIXTURE_NODES];
         struct failover_fixture_node *n = &w->nodes[i];
@@ -250,21 +251,21 @@ static void ping(struct failover_fixture *w, size_t i)
 }
 
 /* Simulates a push/pull: each of the two nodes receives the other's current metadata. */
-static void sync_with(struct failover_fixture *w, size_t i, size_t k)
+static void push_pull(struct failover_fixture *w, size_t i, size_t k)
 {
         if (!reaches(w, i, k))
                 return;
-        tell(w, i, k, FAILOVER_PEER_ALIVE);
-        tell(w, k, i, FAILOVER_PEER_ALIVE);
+        update_peer(w, i, k, FAILOVER_PEER_ALIVE);
+        update_peer(w, k, i, FAILOVER_PEER_ALIVE);
 }
 
-static void spread(struct failover_fixture *w, size_t i)
+static void gossip_flags(struct failover_fixture *w, size_t i)
 {
         struct failover_fixture_node *n = &w->nodes[i];
         const char *disputed = failover_take_conflicting_peer(n->failover);
 
         if (disputed)
-                sync_with(w, i, (size_t)(disputed[1] - '0'));
+                push_pull(w, i, (size_t)(disputed[1] - '0'));
         if (failover_get_flags(n->failover, &n->advertised_flags))
                 n->flags_ms = w->now_ms + META_MS;
         if (n->flags_ms == 0 || w->now_ms < n->flags_ms)
@@ -272,7 +273,7 @@ static void spread(struct failover_fixture *w, size_t i)
         n->flags_ms = 0;
         for (size_t k = 0; k < w->n; k++)
                 if (k != i && reaches(w, i, k) && !w->nodes[k].dead[i])
-                        tell(w, k, i, FAILOVER_PEER_ALIVE);
+                        update_peer(w, k, i, FAILOVER_PEER_ALIVE);
 }
 
 void failover_fixture_set_link(struct failover_fixture *w, size_t i, bool up)
@@ -284,7 +285,7 @@ void failover_fixture_set_link(struct failover_fixture *w, size_t i, bool up)
 
 /* ---- Legacy speakers ---- */
 
-static bool is_foreigns(const struct failover_fixture *w, size_t i, size_t vip)
+static bool is_first_alive_candidate(const struct failover_fixture *w, size_t i, size_t vip)
 {
         const struct desired_vip *v = &w->nodes[i].set->vips[vip];
         size_t k = 0;
@@ -296,12 +297,12 @@ static bool is_foreigns(const struct failover_fixture *w, size_t i, size_t vip)
                 (size_t)(v->candidates->entries[k].node[1] - '0') == i;
 }
 
-static void elect(struct failover_fixture *w, size_t i)
+static void run_legacy_speaker(struct failover_fixture *w, size_t i)
 {
         struct failover_fixture_node *n = &w->nodes[i];
 
         for (size_t v = 0; v < n->set->n && v < FAILOVER_FIXTURE_VIPS && n->left_ms == 0; v++) {
-                if (n->answering[v] == is_foreigns(w, i, v)) {
+                if (n->answering[v] == is_first_alive_candidate(w, i, v)) {
                         n->elected_ms[v] = 0;
                 } else if (n->elected_ms[v] == 0) {
                         n->elected_ms[v] = w->now_ms + w->legacy_delay_ms;
@@ -311,7 +312,7 @@ static void elect(struct failover_fixture *w, size_t i)
                 }
                 if (n->answering[v] && w->now_ms - n->announced_ms[v] < 5000 &&
                         (w->now_ms - n->announced_ms[v]) % 1100 == 0)
-                        tell_lan(w, (int)i, &n->set->vips[v].ip, FAILOVER_FIXTURE_CLAIM);
+                        broadcast_frame(w, (int)i, &n->set->vips[v].ip, FAILOVER_FIXTURE_CLAIM);
         }
 }
 
@@ -326,9 +327,9 @@ void failover_fixture_init(struct failover_fixture *w, size_t n, const char *can
                 .probes = FAILOVER_CONFLICT_PROBES,
                 .probe_gap_ms = FAILOVER_PROBE_GAP_MS,
                 .handover_ms = 1000,
-                .set_answering = on_own,
+                .set_answering = on_set_answering,
                 .announce = on_announce,
-                .probe = on_ask,
+                .probe = on_probe,
                 .event = on_event,
         };
         for (size_t i = 0; i < n; i++) {
@@ -337,7 +338,7 @@ void failover_fixture_init(struct failover_fixture *w, size_t n, const char *can
                 w->nodes[i].lan = w->nodes[i].gossip_partition = 1;
         }
         w->foreign_lan = 1;
-        w->measured = parse(w, candidates);
+        w->measured = parse_desired(w, candidates);
 }
 
 void failover_fixture_fini(struct failover_fixture *w)
@@ -354,12 +355,12 @@ void failover_fixture_start(struct failover_fixture *w, size_t i)
 {
         struct failover_fixture_node *n = &w->nodes[i];
 
-        ats[i] = (struct at){ w, (int)i };
+        callback_ctxs[i] = (struct callback_ctx){ w, (int)i };
         memset(n->fast_pinged, 0, sizeof(n->fast_pinged));
         memset(n->answering, 0, sizeof(n->answering));
         n->left_ms = 0;
         w->conf.node = name_of(i);
-        w->conf.ctx = &ats[i];
+        w->conf.ctx = &callback_ctxs[i];
         ck_assert_int_eq(failover_new(&n->failover, &w->conf, w->now_ms), 0);
         failover_set_local_meta(n->failover, meta_of(n), w->now_ms);
         failover_start_failback_delay(n->failover, w->now_ms);
@@ -372,8 +373,8 @@ void failover_fixture_start(struct failover_fixture *w, size_t i)
                 n->dead[k] = k != i && (w->nodes[k].left_ms != 0 || !reaches(w, i, k));
                 if (k == i || !reaches(w, i, k))
                         continue;
-                tell(w, i, k, FAILOVER_PEER_ALIVE);
-                tell(w, k, i, FAILOVER_PEER_ALIVE);
+                update_peer(w, i, k, FAILOVER_PEER_ALIVE);
+                update_peer(w, k, i, FAILOVER_PEER_ALIVE);
                 if (w->nodes[k].missed[i])
                         failover_on_ping_answered(w->nodes[k].failover, name_of(i), w->now_ms);
                 w->nodes[k].missed[i] = 0;
@@ -403,7 +404,7 @@ void failover_fixture_leave(struct failover_fixture *w, size_t i)
 
 void failover_fixture_send_leave(struct failover_fixture *w, size_t i)
 {
-        w->nodes[i].left_ms = w->now_ms + BYE_MS;
+        w->nodes[i].left_ms = w->now_ms + LEAVE_MS;
 }
 
 /* ---- Advancing the clock ---- */
@@ -424,7 +425,7 @@ static void deliver(struct failover_fixture *w, const struct failover_fixture_me
         vip = (size_t)(v - n->set->vips);
         if (n->legacy) {
                 if (m->type == FAILOVER_FIXTURE_PROBE && vip < FAILOVER_FIXTURE_VIPS && n->answering[vip])
-                        post(w, m->from, m->to, &m->ip, FAILOVER_FIXTURE_CLAIM, 1);
+                        enqueue_frame(w, m->from, m->to, &m->ip, FAILOVER_FIXTURE_CLAIM, 1);
                 return;
         }
         if (m->type == FAILOVER_FIXTURE_CLAIM) {
@@ -433,7 +434,7 @@ static void deliver(struct failover_fixture *w, const struct failover_fixture_me
                 return;
         }
         if (failover_should_reply(n->failover, vip, mac))
-                post(w, m->from, m->to, &m->ip, FAILOVER_FIXTURE_CLAIM, 1);
+                enqueue_frame(w, m->from, m->to, &m->ip, FAILOVER_FIXTURE_CLAIM, 1);
         failover_on_request(n->failover, vip, mac, true, n->mac, w->now_ms);
 }
 
@@ -484,12 +485,13 @@ static void measure(struct failover_fixture *w)
         for (size_t v = 0; v < w->measured->n && v < FAILOVER_FIXTURE_VIPS; v++) {
                 const struct ip *ip = &w->measured->vips[v].ip;
                 int owner = owner_of(w, ip, 1);
-                bool ours = false;
+                bool native_answers = false;
 
                 for (size_t i = 0; i < w->n && owner == -2; i++)
-                        ours |= !w->nodes[i].legacy && w->nodes[i].lan == 1 && answers(&w->nodes[i], ip);
+                        native_answers |=
+                                !w->nodes[i].legacy && w->nodes[i].lan == 1 && answers(&w->nodes[i], ip);
                 w->silent_ms[v] += owner == -1;
-                w->double_ms[v] += ours;
+                w->double_ms[v] += native_answers;
         }
 }
 
@@ -503,16 +505,16 @@ void failover_fixture_run(struct failover_fixture *w, uint64_t ms)
                                 continue;
                         for (size_t k = 0; k < w->n; k++)
                                 if (k != i)
-                                        look(w, i, k);
+                                        update_peer_status(w, i, k);
                         if (w->nodes[i].legacy) {
-                                elect(w, i);
+                                run_legacy_speaker(w, i);
                                 continue;
                         }
                         if (w->now_ms % PING_MS == i * 7)
-                                ping(w, i);
+                                send_fast_pings(w, i);
                         if (w->now_ms >= failover_deadline(w->nodes[i].failover))
                                 failover_tick(w->nodes[i].failover, w->now_ms);
-                        spread(w, i);
+                        gossip_flags(w, i);
                 }
                 measure(w);
         }

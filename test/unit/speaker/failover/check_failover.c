@@ -10,20 +10,20 @@
 #include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 
-#define A     "10.0.0.1"
-#define B     "10.0.0.2"
-#define LINES A "=n0,n1,n2 " B "=n1,n2,n0"
+#define A          "10.0.0.1"
+#define B          "10.0.0.2"
+#define CANDIDATES A "=n0,n1,n2 " B "=n1,n2,n0"
 
 static struct failover_fixture w;
 
-static void end(void)
+static void teardown(void)
 {
         failover_fixture_fini(&w);
 }
 
 START_TEST(first_use_is_probed)
 {
-        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, CANDIDATES);
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 200);
@@ -35,9 +35,9 @@ START_TEST(first_use_is_probed)
 }
 END_TEST
 
-START_TEST(no_probe_when_off)
+START_TEST(no_probe_when_disabled)
 {
-        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, CANDIDATES);
         w.conf.probes = 0;
         failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 2);
@@ -48,7 +48,7 @@ END_TEST
 
 /* Two successors probe for the same dead owner. Neither waits for the other, because they take over
  * different VIPs. */
-START_TEST(two_heirs_share_what_was_one_owners)
+START_TEST(two_successors_split_a_dead_owners_vips)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
         for (size_t i = 0; i < 3; i++)
@@ -67,7 +67,7 @@ END_TEST
 
 /* n2 takes the VIP over from the stalled n0, and then hands it to n1. n2 must still notice that n0 has
  * recovered, and leave the VIP to n0 when n1 dies. */
-START_TEST(given_up_is_not_forgotten)
+START_TEST(recovery_of_a_former_owner_is_noticed)
 {
         failover_fixture_init(&w, 3, A "=n1,n0,n2");
         for (size_t i = 0; i < 3; i++)
@@ -95,9 +95,9 @@ END_TEST
 
 /* The partition heals before memberlist declares any node dead. The yielding node probes, which makes the
  * elected owner reply. */
-START_TEST(short_split_heals_at_once)
+START_TEST(short_partition_heals_at_once)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[1].lan = w.nodes[1].gossip_partition = 2;
         failover_fixture_run(&w, 2000);
         ck_assert(failover_fixture_answers(&w, 1, A));
@@ -111,7 +111,7 @@ END_TEST
 
 START_TEST(killed_owner_is_replaced)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 600);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -127,9 +127,9 @@ START_TEST(killed_owner_is_replaced)
 }
 END_TEST
 
-START_TEST(both_first_dead)
+START_TEST(first_two_candidates_die)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
         failover_fixture_kill(&w, 1);
         failover_fixture_run(&w, 7000);
@@ -140,11 +140,11 @@ END_TEST
 
 /* Services are created and deleted all the time. A new desired set must not restart a takeover in
  * progress. */
-START_TEST(sets_do_not_delay_it)
+START_TEST(desired_set_updates_do_not_delay_takeover)
 {
-        static const char *const sets[] = { LINES " 10.0.0.0=n2,n1", LINES };
+        static const char *const sets[] = { CANDIDATES " 10.0.0.0=n2,n1", CANDIDATES };
 
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
         for (unsigned i = 0; i < 60; i++) {
                 failover_fixture_set_candidates(&w, 1, sets[i % 2]);
@@ -155,9 +155,9 @@ START_TEST(sets_do_not_delay_it)
 }
 END_TEST
 
-START_TEST(returns_by_hand_over)
+START_TEST(failback_is_a_handover)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 1000);
         failover_fixture_measure(&w);
@@ -170,9 +170,9 @@ START_TEST(returns_by_hand_over)
 }
 END_TEST
 
-START_TEST(returns_after_the_delay)
+START_TEST(failback_waits_for_the_delay)
 {
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
@@ -196,15 +196,15 @@ START_TEST(returns_after_the_delay)
 END_TEST
 
 /* A VIP without an owner goes to the elected node, even if that node is in its failback delay. */
-START_TEST(new_addresses_are_not_withheld)
+START_TEST(new_vip_ignores_failback_delay)
 {
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
         failover_fixture_start(&w, 1);
         failover_fixture_start(&w, 2);
         failover_fixture_run(&w, 5000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        w.candidates = LINES " 10.0.0.3=n0,n1,n2";
+        w.candidates = CANDIDATES " 10.0.0.3=n0,n1,n2";
         failover_fixture_start(&w, 0);
         failover_fixture_set_candidates(&w, 1, w.candidates);
         failover_fixture_set_candidates(&w, 2, w.candidates);
@@ -219,9 +219,9 @@ END_TEST
 
 /* The owner restarts before it misses a ping, and is then in its failback delay. The successor must notice
  * that the owner no longer answers for the VIP. */
-START_TEST(quick_restart_leaves_no_hole)
+START_TEST(quick_restart_causes_no_long_outage)
 {
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
@@ -238,9 +238,9 @@ START_TEST(quick_restart_leaves_no_hole)
 }
 END_TEST
 
-START_TEST(stopped_owner_is_replaced_and_asks_first)
+START_TEST(stalled_owner_is_replaced_and_probes_before_resuming)
 {
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
@@ -262,9 +262,9 @@ START_TEST(stopped_owner_is_replaced_and_asks_first)
 }
 END_TEST
 
-START_TEST(who_stops_again_and_again_waits_longer)
+START_TEST(repeated_stalls_lengthen_failback_delay)
 {
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
@@ -287,9 +287,9 @@ START_TEST(who_stops_again_and_again_waits_longer)
 }
 END_TEST
 
-START_TEST(short_stall_ends_in_the_old_order)
+START_TEST(short_stall_keeps_the_owner)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_stop(&w, 0, true);
         failover_fixture_run(&w, 20);
         failover_fixture_stop(&w, 0, false);
@@ -302,14 +302,15 @@ END_TEST
 
 /* Probes are rate-limited, and after a stall the node answers for a VIP only once it has probed for that
  * VIP. */
-START_TEST(a_stall_with_many_addresses_is_short)
+START_TEST(many_vips_resume_quickly_after_a_stall)
 {
-        char lines[1000 * 24] = "", *p = lines;
+        char candidates[1000 * 24] = "", *p = candidates;
         unsigned answers = 0;
 
         for (unsigned i = 0; i < 1000; i++)
-                p += snprintf(p, (size_t)(lines + sizeof(lines) - p), "10.1.%u.%u=n0,n1 ", i / 250, i % 250);
-        failover_fixture_init(&w, 2, lines);
+                p += snprintf(p, (size_t)(candidates + sizeof(candidates) - p), "10.1.%u.%u=n0,n1 ", i / 250,
+                        i % 250);
+        failover_fixture_init(&w, 2, candidates);
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 2000);
@@ -323,11 +324,11 @@ START_TEST(a_stall_with_many_addresses_is_short)
 }
 END_TEST
 
-START_TEST(gossip_cut_moves_nothing)
+START_TEST(gossip_partition_moves_nothing)
 {
-        struct failover_blocked_vip held;
+        struct failover_blocked_vip blocked;
 
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -337,14 +338,14 @@ START_TEST(gossip_cut_moves_nothing)
         ck_assert_uint_eq(w.nodes[1].blocked, 1);
         ck_assert(failover_blocked_changed(w.nodes[1].failover) &&
                 !failover_blocked_changed(w.nodes[1].failover));
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
-        ck_assert(!held.foreign && held.since_ms > 0);
-        ck_assert_str_eq(held.node, "n0");
-        ck_assert_mem_eq(held.mac, w.nodes[0].mac, 6);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 1);
+        ck_assert(!blocked.foreign && blocked.since_ms > 0);
+        ck_assert_str_eq(blocked.node, "n0");
+        ck_assert_mem_eq(blocked.mac, w.nodes[0].mac, 6);
         w.nodes[0].gossip_partition = 1;
         failover_fixture_run(&w, 3000);
         ck_assert(failover_blocked_changed(w.nodes[1].failover));
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 0);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         /* A real death of the owner is still detected during a gossip partition. */
@@ -358,9 +359,9 @@ END_TEST
 
 /* Two successors cannot reach each other by gossip. The faster one takes the VIP, and the other one sees
  * that on the LAN. */
-START_TEST(heirs_meet_on_the_lan)
+START_TEST(partitioned_successors_agree_on_the_lan)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[1].gossip_partition = 2;
         failover_fixture_run(&w, 800 + 400 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -379,9 +380,9 @@ END_TEST
 
 /* n0 leaves and restarts, but the other nodes do not learn of the restart. The earlier leave must not make
  * them take a VIP that n0 owns now. */
-START_TEST(who_left_may_be_back)
+START_TEST(node_that_left_may_have_restarted)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_leave(&w, 0);
         failover_fixture_run(&w, 500);
         failover_fixture_kill(&w, 0);
@@ -397,7 +398,7 @@ START_TEST(who_left_may_be_back)
         failover_fixture_start(&w, 0);
         failover_fixture_set_candidates(&w, 0, "10.0.0.3=n0");
         failover_fixture_run(&w, 2000);
-        failover_fixture_set_candidates(&w, 1, LINES " 10.0.0.3=n1,n0");
+        failover_fixture_set_candidates(&w, 1, CANDIDATES " 10.0.0.3=n1,n0");
         failover_fixture_run(&w, 500);
         ck_assert(!failover_fixture_answers(&w, 1, "10.0.0.3"));
         failover_fixture_run(&w, 2500);
@@ -408,12 +409,12 @@ START_TEST(who_left_may_be_back)
 }
 END_TEST
 
-START_TEST(next_in_line_is_the_witness)
+START_TEST(next_candidate_runs_the_selftest)
 {
         const char *owner = NULL;
         unsigned n = 0;
 
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 0; i < 3; i++)
                 n += failover_should_selftest(w.nodes[i].failover, 0, &owner);
         ck_assert_uint_eq(n, 1);
@@ -431,9 +432,9 @@ START_TEST(next_in_line_is_the_witness)
 }
 END_TEST
 
-START_TEST(proxy_does_not_hold_for_long)
+START_TEST(proxy_arp_blocks_only_briefly)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.proxy = true;
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 2000);
@@ -444,9 +445,9 @@ START_TEST(proxy_does_not_hold_for_long)
 }
 END_TEST
 
-START_TEST(split_lan_heals)
+START_TEST(lan_partition_heals)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
         failover_fixture_run(&w, 8000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 0);
@@ -463,9 +464,9 @@ START_TEST(split_lan_heals)
 }
 END_TEST
 
-START_TEST(the_new_one_knew_first)
+START_TEST(new_owner_learns_of_the_move_first)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 2, A "=n2,n1 " B "=n1,n2,n0");
         failover_fixture_run(&w, 20 + 5 * (uint64_t)_i);
         failover_fixture_set_candidates(&w, 0, A "=n2,n1 " B "=n1,n2,n0");
@@ -478,9 +479,9 @@ START_TEST(the_new_one_knew_first)
 END_TEST
 
 /* The partition is too short for memberlist to declare any node dead. */
-START_TEST(split_lan_heals_soon)
+START_TEST(short_lan_partition_heals)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
         failover_fixture_run(&w, 600 + 50 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 0);
@@ -494,9 +495,9 @@ START_TEST(split_lan_heals_soon)
 }
 END_TEST
 
-START_TEST(split_lan_heals_and_gossip_does_not)
+START_TEST(lan_partition_heals_but_gossip_does_not)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
         failover_fixture_run(&w, 600 + 400 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -512,9 +513,9 @@ START_TEST(split_lan_heals_and_gossip_does_not)
 }
 END_TEST
 
-START_TEST(split_lan_heals_again_and_again)
+START_TEST(repeated_lan_partitions_heal)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         for (int i = 0; i < 4; i++) {
                 w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
                 failover_fixture_run(&w, 1200);
@@ -529,9 +530,9 @@ START_TEST(split_lan_heals_again_and_again)
 }
 END_TEST
 
-START_TEST(leaving_is_a_hand_over)
+START_TEST(leaving_is_a_handover)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_leave(&w, 0);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_idle(w.nodes[0].failover));
@@ -545,9 +546,9 @@ START_TEST(leaving_is_a_hand_over)
 END_TEST
 
 /* The leave message is replayed or forged, and the owner is still running. */
-START_TEST(a_false_good_bye_moves_nothing)
+START_TEST(false_leave_message_moves_nothing)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 1; i < 3; i++) {
                 ck_assert_int_eq(
                         failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms),
@@ -559,7 +560,7 @@ START_TEST(a_false_good_bye_moves_nothing)
 }
 END_TEST
 
-START_TEST(nobody_to_hand_over_to)
+START_TEST(leaving_node_without_successor_keeps_answering)
 {
         failover_fixture_init(&w, 1, A "=n0");
         failover_fixture_start(&w, 0);
@@ -570,11 +571,11 @@ START_TEST(nobody_to_hand_over_to)
 }
 END_TEST
 
-START_TEST(election_moves_it)
+START_TEST(election_moves_the_vip)
 {
         static const char other[] = A "=n2,n1 " B "=n1,n2,n0";
 
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 0, other); /* the owner learns of the change first */
         failover_fixture_run(&w, 300);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -585,13 +586,13 @@ START_TEST(election_moves_it)
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
         failover_fixture_run(&w, 3000);
-        failover_fixture_set_candidates(&w, 0, LINES); /* this time the owner, n2, learns last */
-        failover_fixture_set_candidates(&w, 1, LINES);
+        failover_fixture_set_candidates(&w, 0, CANDIDATES); /* this time the owner, n2, learns last */
+        failover_fixture_set_candidates(&w, 1, CANDIDATES);
         failover_fixture_run(&w, 400);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         failover_fixture_run(&w, 5000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_set_candidates(&w, 2, LINES);
+        failover_fixture_set_candidates(&w, 2, CANDIDATES);
         failover_fixture_run(&w, 5000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
@@ -599,9 +600,9 @@ START_TEST(election_moves_it)
 }
 END_TEST
 
-START_TEST(differing_views_end_with_one)
+START_TEST(differing_views_end_with_one_owner)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         /* n0 never learns of this change. */
         failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
         failover_fixture_run(&w, 20000);
@@ -614,14 +615,14 @@ END_TEST
 
 /* n0 is blocked because n2 has a different candidate list. Once n2 gets the current list, neither node may
  * wait for the other to stop answering. */
-START_TEST(who_hands_over_does_not_hold_its_successor)
+START_TEST(yielding_node_does_not_block_its_successor)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
         failover_fixture_run(&w, 5000 + 100 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_measure(&w);
-        failover_fixture_set_candidates(&w, 2, LINES);
+        failover_fixture_set_candidates(&w, 2, CANDIDATES);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
@@ -631,9 +632,9 @@ END_TEST
 
 /* n0 is blocked because n2 has a different candidate list. Then n2 leaves or loses its link and advertises
  * that. n0 must take over without waiting for its next probe. */
-START_TEST(who_is_held_for_gives_away)
+START_TEST(block_ends_when_owner_leaves_or_loses_link)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
         failover_fixture_run(&w, 5000 + 100 * (uint64_t)(_i / 2));
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
@@ -649,7 +650,7 @@ START_TEST(who_is_held_for_gives_away)
 }
 END_TEST
 
-START_TEST(heirs_of_what_is_answered_for)
+START_TEST(successors_of_owned_vips_are_listed)
 {
         const char *names[4];
         size_t n;
@@ -675,9 +676,9 @@ START_TEST(heirs_of_what_is_answered_for)
 }
 END_TEST
 
-START_TEST(a_crash_loop_waits_longer)
+START_TEST(crash_loop_lengthens_failback_delay)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.conf.failback_ms = 2000;
         w.conf.initial_failback_ms = 6000;
         failover_fixture_kill(&w, 0);
@@ -697,18 +698,18 @@ START_TEST(a_crash_loop_waits_longer)
 }
 END_TEST
 
-START_TEST(withdrawn_at_once)
+START_TEST(withdrawn_vip_is_released_at_once)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 0, B "=n1,n2,n0");
         ck_assert(!failover_fixture_answers(&w, 0, A));
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_WITHDRAWN], 1);
 }
 END_TEST
 
-START_TEST(lost_link_moves_it)
+START_TEST(link_loss_moves_the_vip)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_link(&w, 0, false);
         failover_fixture_run(&w, 400);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -722,7 +723,7 @@ END_TEST
 
 /* Without a carrier n1 cannot send probes, perhaps for days, so it must retry rarely. n1 is the first
  * candidate for one VIP, and the owner of the other VIP has died. */
-START_TEST(without_a_cable_it_rarely_tries)
+START_TEST(probes_are_rare_without_carrier)
 {
         failover_fixture_init(&w, 2, A "=n0,n1 " B "=n1,n0");
         failover_fixture_start(&w, 0);
@@ -744,7 +745,7 @@ END_TEST
 
 /* Just after startup a probe that could not be sent is retried at once, because the packet sockets are
  * about to open. */
-START_TEST(who_starts_tries_again_at_once)
+START_TEST(unsent_probe_is_retried_at_once_after_startup)
 {
         failover_fixture_init(&w, 1, A "=n0");
         w.nodes[0].no_carrier = true;
@@ -756,9 +757,9 @@ START_TEST(who_starts_tries_again_at_once)
 }
 END_TEST
 
-START_TEST(without_gossip_everybody_lives)
+START_TEST(all_nodes_count_as_alive_without_memberlist)
 {
-        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, CANDIDATES);
         w.conf.use_memberlist = false;
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
@@ -770,7 +771,7 @@ START_TEST(without_gossip_everybody_lives)
 }
 END_TEST
 
-START_TEST(no_line_is_ours)
+START_TEST(empty_candidate_list_elects_this_node)
 {
         failover_fixture_init(&w, 1, A "=n0");
         failover_fixture_start(&w, 0);
@@ -781,7 +782,7 @@ START_TEST(no_line_is_ours)
 }
 END_TEST
 
-START_TEST(random_life)
+START_TEST(random_faults_converge)
 {
         unsigned seed = (unsigned)_i * 7919u + 1;
 
@@ -832,7 +833,7 @@ START_TEST(random_life)
 }
 END_TEST
 
-START_TEST(no_memory)
+START_TEST(out_of_memory)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(failover_freep) struct failover *d = NULL;
@@ -855,50 +856,50 @@ static Suite *suite(void)
         Suite *s = suite_create("duty");
         TCase *t = tcase_create("duty");
 
-        tcase_add_checked_fixture(t, NULL, end);
+        tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_test(t, first_use_is_probed);
-        tcase_add_test(t, no_probe_when_off);
+        tcase_add_test(t, no_probe_when_disabled);
         tcase_add_test(t, killed_owner_is_replaced);
-        tcase_add_test(t, two_heirs_share_what_was_one_owners);
-        tcase_add_test(t, given_up_is_not_forgotten);
-        tcase_add_test(t, short_split_heals_at_once);
-        tcase_add_test(t, both_first_dead);
-        tcase_add_test(t, sets_do_not_delay_it);
-        tcase_add_test(t, returns_by_hand_over);
-        tcase_add_test(t, returns_after_the_delay);
-        tcase_add_test(t, new_addresses_are_not_withheld);
-        tcase_add_test(t, quick_restart_leaves_no_hole);
-        tcase_add_test(t, stopped_owner_is_replaced_and_asks_first);
-        tcase_add_test(t, who_stops_again_and_again_waits_longer);
-        tcase_add_test(t, short_stall_ends_in_the_old_order);
-        tcase_add_test(t, a_stall_with_many_addresses_is_short);
-        tcase_add_test(t, gossip_cut_moves_nothing);
-        tcase_add_loop_test(t, heirs_meet_on_the_lan, 0, 20);
-        tcase_add_test(t, who_left_may_be_back);
-        tcase_add_test(t, next_in_line_is_the_witness);
-        tcase_add_test(t, proxy_does_not_hold_for_long);
-        tcase_add_test(t, split_lan_heals);
-        tcase_add_loop_test(t, split_lan_heals_soon, 0, 20);
-        tcase_add_loop_test(t, the_new_one_knew_first, 0, 40);
-        tcase_add_loop_test(t, split_lan_heals_and_gossip_does_not, 0, 20);
-        tcase_add_test(t, split_lan_heals_again_and_again);
-        tcase_add_test(t, leaving_is_a_hand_over);
-        tcase_add_test(t, a_false_good_bye_moves_nothing);
-        tcase_add_test(t, nobody_to_hand_over_to);
-        tcase_add_test(t, election_moves_it);
-        tcase_add_test(t, differing_views_end_with_one);
-        tcase_add_loop_test(t, who_hands_over_does_not_hold_its_successor, 0, 20);
-        tcase_add_loop_test(t, who_is_held_for_gives_away, 0, 40);
-        tcase_add_test(t, heirs_of_what_is_answered_for);
-        tcase_add_test(t, a_crash_loop_waits_longer);
-        tcase_add_test(t, withdrawn_at_once);
-        tcase_add_test(t, lost_link_moves_it);
-        tcase_add_test(t, without_a_cable_it_rarely_tries);
-        tcase_add_test(t, who_starts_tries_again_at_once);
-        tcase_add_test(t, without_gossip_everybody_lives);
-        tcase_add_test(t, no_line_is_ours);
-        tcase_add_loop_test(t, random_life, 0, 16);
-        tcase_add_test(t, no_memory);
+        tcase_add_test(t, two_successors_split_a_dead_owners_vips);
+        tcase_add_test(t, recovery_of_a_former_owner_is_noticed);
+        tcase_add_test(t, short_partition_heals_at_once);
+        tcase_add_test(t, first_two_candidates_die);
+        tcase_add_test(t, desired_set_updates_do_not_delay_takeover);
+        tcase_add_test(t, failback_is_a_handover);
+        tcase_add_test(t, failback_waits_for_the_delay);
+        tcase_add_test(t, new_vip_ignores_failback_delay);
+        tcase_add_test(t, quick_restart_causes_no_long_outage);
+        tcase_add_test(t, stalled_owner_is_replaced_and_probes_before_resuming);
+        tcase_add_test(t, repeated_stalls_lengthen_failback_delay);
+        tcase_add_test(t, short_stall_keeps_the_owner);
+        tcase_add_test(t, many_vips_resume_quickly_after_a_stall);
+        tcase_add_test(t, gossip_partition_moves_nothing);
+        tcase_add_loop_test(t, partitioned_successors_agree_on_the_lan, 0, 20);
+        tcase_add_test(t, node_that_left_may_have_restarted);
+        tcase_add_test(t, next_candidate_runs_the_selftest);
+        tcase_add_test(t, proxy_arp_blocks_only_briefly);
+        tcase_add_test(t, lan_partition_heals);
+        tcase_add_loop_test(t, short_lan_partition_heals, 0, 20);
+        tcase_add_loop_test(t, new_owner_learns_of_the_move_first, 0, 40);
+        tcase_add_loop_test(t, lan_partition_heals_but_gossip_does_not, 0, 20);
+        tcase_add_test(t, repeated_lan_partitions_heal);
+        tcase_add_test(t, leaving_is_a_handover);
+        tcase_add_test(t, false_leave_message_moves_nothing);
+        tcase_add_test(t, leaving_node_without_successor_keeps_answering);
+        tcase_add_test(t, election_moves_the_vip);
+        tcase_add_test(t, differing_views_end_with_one_owner);
+        tcase_add_loop_test(t, yielding_node_does_not_block_its_successor, 0, 20);
+        tcase_add_loop_test(t, block_ends_when_owner_leaves_or_loses_link, 0, 40);
+        tcase_add_test(t, successors_of_owned_vips_are_listed);
+        tcase_add_test(t, crash_loop_lengthens_failback_delay);
+        tcase_add_test(t, withdrawn_vip_is_released_at_once);
+        tcase_add_test(t, link_loss_moves_the_vip);
+        tcase_add_test(t, probes_are_rare_without_carrier);
+        tcase_add_test(t, unsent_probe_is_retried_at_once_after_startup);
+        tcase_add_test(t, all_nodes_count_as_alive_without_memberlist);
+        tcase_add_test(t, empty_candidate_list_elects_this_node);
+        tcase_add_loop_test(t, random_faults_converge, 0, 16);
+        tcase_add_test(t, out_of_memory);
         tcase_set_timeout(t, 60);
         suite_add_tcase(s, t);
         return s;

@@ -10,7 +10,7 @@
 
 static struct failover_fixture w;
 
-static void end(void)
+static void teardown(void)
 {
         failover_fixture_fini(&w);
 }
@@ -20,7 +20,7 @@ static const struct {
         enum failover_policy policy;
         bool while_owning;
         int owner; /* the expected owner after ten seconds; -1: none */
-} strangers[] = {
+} conflict_cases[] = {
         { "defend, first use", FAILOVER_POLICY_DEFEND, false, -1 },
         { "yield, first use", FAILOVER_POLICY_YIELD, false, -1 },
         { "warn, first use", FAILOVER_POLICY_WARN, false, 0 },
@@ -29,42 +29,42 @@ static const struct {
         { "warn, owning", FAILOVER_POLICY_WARN, true, 0 },
 };
 
-START_TEST(strangers_are_met)
+START_TEST(foreign_host_is_handled_by_policy)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
-        bool holds = strangers[_i].owner < 0;
-        struct failover_blocked_vip held;
+        bool is_blocked = conflict_cases[_i].owner < 0;
+        struct failover_blocked_vip blocked;
 
         failover_fixture_init(&w, 2, A "=n0,n1");
-        w.conf.policy = strangers[_i].policy;
-        if (!strangers[_i].while_owning)
+        w.conf.policy = conflict_cases[_i].policy;
+        if (!conflict_cases[_i].while_owning)
                 w.foreign_ip = A;
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
         w.foreign_ip = A;
-        if (strangers[_i].while_owning)
+        if (conflict_cases[_i].while_owning)
                 failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
         failover_fixture_run(&w, 10000);
-        ck_assert_msg(failover_fixture_owner(&w, A, 1) == strangers[_i].owner, "%s: %d", strangers[_i].what,
-                failover_fixture_owner(&w, A, 1));
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == conflict_cases[_i].owner, "%s: %d",
+                conflict_cases[_i].what, failover_fixture_owner(&w, A, 1));
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_msg(
-                w.nodes[0].conflicts_while_active == !holds, "%s: what is said of it", strangers[_i].what);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), holds);
-        ck_assert(!holds || (held.foreign && !held.node && w.now_ms - held.since_ms > 5000));
+        ck_assert_msg(w.nodes[0].conflicts_while_active == !is_blocked, "%s: what is said of it",
+                conflict_cases[_i].what);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), is_blocked);
+        ck_assert(!is_blocked || (blocked.foreign && !blocked.node && w.now_ms - blocked.since_ms > 5000));
         ck_assert(failover_blocked_changed(w.nodes[0].failover));
         w.foreign_ip = NULL; /* the foreign host releases the address */
         failover_fixture_run(&w, 10000);
-        ck_assert(failover_blocked_changed(w.nodes[0].failover) == holds);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 0);
-        ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "%s: freed", strangers[_i].what);
+        ck_assert(failover_blocked_changed(w.nodes[0].failover) == is_blocked);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), 0);
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "%s: freed", conflict_cases[_i].what);
 }
 END_TEST
 
 /* Only the first candidate hears the foreign host, and is blocked. The block ends when another node takes
  * the VIP, or when the VIP is withdrawn. */
-START_TEST(what_was_held_is_so_no_more)
+START_TEST(blocked_vip_is_reassigned)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.nodes[0].lan = w.foreign_lan = 2;
@@ -89,34 +89,34 @@ END_TEST
 static const struct {
         const char *what;
         enum failover_policy policy;
-        bool met; /* the foreign host was already seen before the stall */
+        bool seen_before; /* the foreign host was already seen before the stall */
         int owner;
-} after_stalls[] = {
+} stall_cases[] = {
         { "defend, met before", FAILOVER_POLICY_DEFEND, true, 0 },
         { "defend, new", FAILOVER_POLICY_DEFEND, false, -1 }, /* it may be an unknown peer */
         { "yield, new", FAILOVER_POLICY_YIELD, false, -1 },
         { "warn, met before", FAILOVER_POLICY_WARN, true, 0 },
 };
 
-START_TEST(strangers_are_met_after_a_stall)
+START_TEST(foreign_host_after_a_stall_is_handled_by_policy)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
-        const char *what = after_stalls[_i].what;
-        bool lost = after_stalls[_i].owner < 0;
+        const char *what = stall_cases[_i].what;
+        bool lost = stall_cases[_i].owner < 0;
 
         failover_fixture_init(&w, 2, A "=n0,n1");
-        w.conf.policy = after_stalls[_i].policy;
+        w.conf.policy = stall_cases[_i].policy;
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
         w.foreign_ip = A;
-        if (after_stalls[_i].met)
+        if (stall_cases[_i].seen_before)
                 failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
         failover_fixture_stop(&w, 0, true);
         failover_fixture_run(&w, 20);
         failover_fixture_stop(&w, 0, false);
         failover_fixture_run(&w, 500);
-        ck_assert_msg(failover_fixture_owner(&w, A, 1) == after_stalls[_i].owner, "%s: %d", what,
+        ck_assert_msg(failover_fixture_owner(&w, A, 1) == stall_cases[_i].owner, "%s: %d", what,
                 failover_fixture_owner(&w, A, 1));
         ck_assert_msg(w.nodes[0].lost[FAILOVER_CAUSE_FOREIGN_HOST] == lost, "%s: what is said of it", what);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
@@ -125,9 +125,9 @@ END_TEST
 
 /* Without memberlist, no node knows another node's MAC address. n1 learns from the API server that the VIP
  * moves to it, and n0 learns shortly afterwards. Neither node may report a conflict. */
-START_TEST(a_move_without_a_ring_blames_nobody)
+START_TEST(move_without_memberlist_is_no_conflict)
 {
-        struct failover_blocked_vip held;
+        struct failover_blocked_vip blocked;
 
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = false;
@@ -141,7 +141,7 @@ START_TEST(a_move_without_a_ring_blames_nobody)
         failover_fixture_measure(&w);
         failover_fixture_set_candidates(&w, 1, A "= " B "=");
         failover_fixture_run(&w, 20 + 100 * (uint64_t)_i);
-        ck_assert(failover_get_blocked(w.nodes[1].failover, &held, 1) == 0 || !held.foreign);
+        ck_assert(failover_get_blocked(w.nodes[1].failover, &blocked, 1) == 0 || !blocked.foreign);
         failover_fixture_set_candidates(&w, 0, B "=");
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -152,7 +152,7 @@ START_TEST(a_move_without_a_ring_blames_nobody)
 END_TEST
 
 /* The same move, but n1 is a legacy speaker, which announces at once without probing. */
-START_TEST(a_move_to_metallb_without_a_ring_blames_nobody)
+START_TEST(move_to_legacy_without_memberlist_is_no_conflict)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = false;
@@ -176,7 +176,7 @@ END_TEST
 
 /* Another node claims the VIP briefly, and the owner never learns of that from the API server. Clients
  * have seen the claim, so the owner must announce again. Runs with and without memberlist. */
-START_TEST(a_passing_claim_is_announced_over)
+START_TEST(brief_claim_triggers_an_announcement)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = _i == 0;
@@ -194,7 +194,7 @@ START_TEST(a_passing_claim_is_announced_over)
 }
 END_TEST
 
-START_TEST(a_claim_without_a_ring_is_told_of_later)
+START_TEST(claim_is_reported_late_without_memberlist)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
 
@@ -216,7 +216,7 @@ END_TEST
 
 /* The owner stalls in a cluster without memberlist. In one case the VIP moves to n1 during the stall, and
  * the owner learns that from the API server only after it resumes. */
-START_TEST(a_stall_without_a_ring)
+START_TEST(stall_without_memberlist)
 {
         bool moved = _i == 1;
 
@@ -247,10 +247,10 @@ START_TEST(a_stall_without_a_ring)
 }
 END_TEST
 
-START_TEST(a_stranger_is_told_of_later_without_a_ring)
+START_TEST(foreign_host_is_reported_late_without_memberlist)
 {
         bool warn = _i == 1;
-        struct failover_blocked_vip held;
+        struct failover_blocked_vip blocked;
 
         failover_fixture_init(&w, 1, A "=");
         w.conf.use_memberlist = false;
@@ -264,13 +264,13 @@ START_TEST(a_stranger_is_told_of_later_without_a_ring)
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
         ck_assert(failover_blocked_changed(w.nodes[0].failover));
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), warn ? 0 : -1);
-        ck_assert(warn || (failover_get_blocked(w.nodes[0].failover, &held, 1) == 1 && held.foreign));
+        ck_assert(warn || (failover_get_blocked(w.nodes[0].failover, &blocked, 1) == 1 && blocked.foreign));
 }
 END_TEST
 
 /* A peer has just joined and has not advertised its MAC addresses yet, so the reply may come from that
  * peer. The conflict is reported only after the peer has had time to advertise them. */
-START_TEST(who_has_come_delays_a_warning)
+START_TEST(new_peer_delays_a_conflict_report)
 {
         const struct node_meta m = { .native = true };
         uint8_t bytes[NODE_META_MAX];
@@ -295,17 +295,17 @@ static Suite *suite(void)
         Suite *s = suite_create("duty_strangers");
         TCase *t = tcase_create("duty_strangers");
 
-        tcase_add_checked_fixture(t, NULL, end);
-        tcase_add_loop_test(t, strangers_are_met, 0, ARRAY_LEN(strangers));
-        tcase_add_loop_test(t, what_was_held_is_so_no_more, 0, 2);
-        tcase_add_loop_test(t, strangers_are_met_after_a_stall, 0, ARRAY_LEN(after_stalls));
-        tcase_add_test(t, who_has_come_delays_a_warning);
-        tcase_add_loop_test(t, a_stranger_is_told_of_later_without_a_ring, 0, 2);
-        tcase_add_loop_test(t, a_move_without_a_ring_blames_nobody, 0, 18);
-        tcase_add_loop_test(t, a_move_to_metallb_without_a_ring_blames_nobody, 0, 18);
-        tcase_add_loop_test(t, a_claim_without_a_ring_is_told_of_later, 0, 3);
-        tcase_add_loop_test(t, a_stall_without_a_ring, 0, 2);
-        tcase_add_loop_test(t, a_passing_claim_is_announced_over, 0, 2);
+        tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_loop_test(t, foreign_host_is_handled_by_policy, 0, ARRAY_LEN(conflict_cases));
+        tcase_add_loop_test(t, blocked_vip_is_reassigned, 0, 2);
+        tcase_add_loop_test(t, foreign_host_after_a_stall_is_handled_by_policy, 0, ARRAY_LEN(stall_cases));
+        tcase_add_test(t, new_peer_delays_a_conflict_report);
+        tcase_add_loop_test(t, foreign_host_is_reported_late_without_memberlist, 0, 2);
+        tcase_add_loop_test(t, move_without_memberlist_is_no_conflict, 0, 18);
+        tcase_add_loop_test(t, move_to_legacy_without_memberlist_is_no_conflict, 0, 18);
+        tcase_add_loop_test(t, claim_is_reported_late_without_memberlist, 0, 3);
+        tcase_add_loop_test(t, stall_without_memberlist, 0, 2);
+        tcase_add_loop_test(t, brief_claim_triggers_an_announcement, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }

@@ -8,13 +8,13 @@
 #include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 
-#define A     "10.0.0.1"
-#define B     "10.0.0.2"
-#define LINES A "=n0,n1,n2 " B "=n1,n2,n0"
+#define A          "10.0.0.1"
+#define B          "10.0.0.2"
+#define CANDIDATES A "=n0,n1,n2 " B "=n1,n2,n0"
 
 static struct failover_fixture w;
 
-static void end(void)
+static void teardown(void)
 {
         failover_fixture_fini(&w);
 }
@@ -22,9 +22,9 @@ static void end(void)
 /* Gossip is partitioned, but the LAN is not. Each side declares the other dead, and the control loops
  * remove the dead nodes from the candidate lists. Then the owner stalls long enough for a takeover.
  * Neither side may treat the other as a foreign host. */
-START_TEST(the_dead_are_no_strangers)
+START_TEST(dead_peer_is_not_a_foreign_host)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 8000);
         failover_fixture_set_candidates(&w, 0, A "=n0 " B "=n0");
@@ -46,7 +46,7 @@ START_TEST(the_dead_are_no_strangers)
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_CONFLICT], 1);
         w.nodes[0].gossip_partition = 1;
         for (size_t i = 0; i < 3; i++)
-                failover_fixture_set_candidates(&w, i, LINES);
+                failover_fixture_set_candidates(&w, i, CANDIDATES);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
@@ -55,7 +55,7 @@ END_TEST
 
 /* memberlist declares the owner n0 dead, so n2 expects n1 to take over. Then n2 loses gossip contact with
  * n1 too. n0 answers throughout and must keep the VIP. */
-START_TEST(who_answers_is_the_holder)
+START_TEST(node_that_answers_is_tracked_as_owner)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         for (size_t i = 0; i < 3; i++)
@@ -83,9 +83,9 @@ END_TEST
 
 /* When the LAN heals, the candidate lists on each side no longer contain the nodes of the other side. The
  * original order must still decide the conflict. */
-START_TEST(a_healed_lan_knows_who_was_first)
+START_TEST(original_ranking_decides_after_lan_heals)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
         failover_fixture_run(&w, 8000);
         failover_fixture_set_candidates(&w, 0, A "=n0 " B "=n0");
@@ -103,7 +103,7 @@ START_TEST(a_healed_lan_knows_who_was_first)
         ck_assert_uint_lt(w.double_ms[0], 1200);
         ck_assert_uint_lt(w.double_ms[1], 1200);
         for (size_t i = 0; i < 3; i++)
-                failover_fixture_set_candidates(&w, i, LINES);
+                failover_fixture_set_candidates(&w, i, CANDIDATES);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
@@ -114,7 +114,7 @@ END_TEST
 /* Gossip is partitioned permanently. The owner stays visible on the LAN at first, and then the LAN is
  * partitioned for a while. After the LAN heals, all VIPs that were taken over go back, although only one
  * VIP is probed per second. */
-START_TEST(a_healed_lan_gives_all_back)
+START_TEST(all_vips_return_after_lan_heals)
 {
         static const char *const with = "10.0.0.1=n0,n1 10.0.0.2=n0,n1 10.0.0.3=n0,n1 10.0.0.4=n0,n1";
         static const char *const own = "10.0.0.1=n0 10.0.0.2=n0 10.0.0.3=n0 10.0.0.4=n0";
@@ -147,9 +147,9 @@ END_TEST
 
 /* More higher-ranked candidates have died than a node remembers. The original first candidate must not be
  * the one that is forgotten. */
-START_TEST(the_first_in_line_is_forgotten_last)
+START_TEST(first_candidate_is_forgotten_last)
 {
-        static const char *const lines[] = { A "=n0,n2,n3,n4,n5", A "=n0,n3,n4,n5", A "=n0,n4,n5",
+        static const char *const candidates[] = { A "=n0,n2,n3,n4,n5", A "=n0,n3,n4,n5", A "=n0,n4,n5",
                 A "=n0,n5" };
 
         failover_fixture_init(&w, 6, A "=n0,n1,n2,n3,n4,n5");
@@ -159,8 +159,8 @@ START_TEST(the_first_in_line_is_forgotten_last)
         for (size_t dead = 1; dead <= 4; dead++) {
                 failover_fixture_kill(&w, dead);
                 failover_fixture_run(&w, 7000);
-                failover_fixture_set_candidates(&w, 0, lines[dead - 1]);
-                failover_fixture_set_candidates(&w, 5, lines[dead - 1]);
+                failover_fixture_set_candidates(&w, 0, candidates[dead - 1]);
+                failover_fixture_set_candidates(&w, 5, candidates[dead - 1]);
         }
         w.nodes[5].gossip_partition = w.nodes[5].lan = 2;
         failover_fixture_run(&w, 8000);
@@ -175,51 +175,51 @@ END_TEST
 
 /* A recovery is not reported if the fast ping targets changed after the miss, so a miss must expire by
  * itself. */
-START_TEST(an_old_miss_is_forgotten)
+START_TEST(old_ping_miss_expires)
 {
         const char *owner;
-        unsigned asked;
+        unsigned probes_before;
 
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_on_ping_missed(w.nodes[1].failover, "n0", 1, w.now_ms);
         failover_fixture_run(&w, 3000);
-        asked = w.n_probes;
+        probes_before = w.n_probes;
         failover_fixture_run(&w, 5000);
-        ck_assert_uint_eq(w.n_probes, asked);
+        ck_assert_uint_eq(w.n_probes, probes_before);
         ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 END_TEST
 
 /* Adds a member whose MAC addresses are unknown: it has no metadata yet, or metadata that lists no links. */
-static void joins_without_macs(size_t at, const char *node, bool ours)
+static void add_peer_without_macs(size_t at, const char *node, bool native)
 {
-        const struct node_meta none = { .native = ours };
+        const struct node_meta none = { .native = native };
         uint8_t bytes[NODE_META_MAX];
-        size_t n = ours ? node_meta_encode(bytes, &none) : 0;
+        size_t n = native ? node_meta_encode(bytes, &none) : 0;
         struct failover *d = w.nodes[at].failover;
 
-        if (!ours)
+        if (!native)
                 ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_DEAD, NULL, w.now_ms), 0);
         ck_assert_int_eq(
                 failover_update_peer(d, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n), w.now_ms), 0);
 }
 
-START_TEST(who_has_just_come_is_no_stranger)
+START_TEST(new_peer_is_not_a_foreign_host)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0, 9 };
-        bool ours = _i & 1, again = _i & 2;
+        bool native = _i & 1, again = _i & 2;
 
-        failover_fixture_start_three(&w, LINES);
-        joins_without_macs(0, again ? "n2" : "n3", ours);
+        failover_fixture_start_three(&w, CANDIDATES);
+        add_peer_without_macs(0, again ? "n2" : "n3", native);
         failover_on_announcement(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms);
-        if (ours)
+        if (native)
                 failover_tick(w.nodes[0].failover, w.now_ms);
         failover_on_announcement(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
         failover_fixture_run(&w, 4000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        if (!ours)
+        if (!native)
                 return;
         ck_assert(again !=
                 failover_is_foreign_host(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms));
@@ -231,11 +231,11 @@ END_TEST
 
 /* n0 restarts during a gossip partition and knows no peers. It treats the owner of its VIP as a foreign
  * host until memberlist identifies that node. */
-START_TEST(a_stranger_turns_out_to_be_a_member)
+START_TEST(foreign_host_turns_out_to_be_a_peer)
 {
-        struct failover_blocked_vip held;
+        struct failover_blocked_vip blocked;
 
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         for (size_t i = 1; i < 3; i++)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 1000);
@@ -244,8 +244,8 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
         failover_fixture_start(&w, 0);
         /* End at various times between two probes for the foreign host. */
         failover_fixture_run(&w, 6000 + 500 * (uint64_t)_i);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &held, 1), 2);
-        ck_assert(held.foreign);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), 2);
+        ck_assert(blocked.foreign);
         failover_fixture_measure(&w);
         w.nodes[0].gossip_partition = 1;
         failover_fixture_run(&w, 1000);
@@ -258,7 +258,7 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
 END_TEST
 
 /* While n2 hands over to n1, a late announcement from n0 arrives. n2 must still fast-ping n1 as the owner. */
-START_TEST(who_announces_late_is_not_the_owner)
+START_TEST(late_announcement_does_not_change_the_owner)
 {
         failover_fixture_init(&w, 3, A "=n1,n2,n0");
         failover_fixture_start(&w, 0);
@@ -281,9 +281,9 @@ END_TEST
 
 /* n0 learns that it is no longer a candidate, and the API server fails before any other node learns of
  * that. */
-START_TEST(who_is_told_first_goes_on)
+START_TEST(owner_answers_until_successor_learns_of_the_move)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
         failover_fixture_run(&w, 4000);
         ck_assert_uint_eq(w.nodes[0].handovers_delayed, 0);
@@ -301,9 +301,9 @@ END_TEST
 
 /* Only n0 knows that it is no longer a candidate. Its successor n1 dies, and n2 still considers n0 the
  * elected node. */
-START_TEST(whom_it_is_kept_for_dies)
+START_TEST(successor_dies_during_delayed_handover)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
         failover_fixture_run(&w, 10000);
         failover_fixture_kill(&w, 1);
@@ -318,9 +318,9 @@ END_TEST
 
 /* n1 would announce on a different LAN, so n0 cannot hear whether n1 has taken over. n0 stops after a
  * timeout. */
-START_TEST(nothing_is_kept_for_who_is_not_heard)
+START_TEST(handover_to_other_subnet_times_out)
 {
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.nodes[1].other_subnet = w.nodes[2].other_subnet = true;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
@@ -337,9 +337,9 @@ END_TEST
 
 /* The LAN is partitioned, but gossip is not. When the LAN heals, each of the two nodes is yielding the VIP
  * to the other. */
-START_TEST(two_who_keep_it_for_each_other)
+START_TEST(two_nodes_yield_to_each_other)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].lan = 2;
         failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
         failover_fixture_set_candidates(&w, 1, N0_EXCLUDED);
@@ -364,31 +364,31 @@ END_TEST
 
 /* An update of n0's metadata was lost, so n1 wrongly believes that n0 is leaving. A push/pull resolves the
  * disagreement. */
-START_TEST(two_who_differ_compare)
+START_TEST(outdated_metadata_is_fixed_by_push_pull)
 {
         const struct node_meta m = { .native = true, .leaving = true };
-        struct failover_blocked_vip held;
+        struct failover_blocked_vip blocked;
         uint8_t bytes[NODE_META_MAX];
 
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE,
                                  node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
                 0);
         failover_fixture_run(&w, 500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
-        ck_assert_str_eq(held.node, "n0");
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 1);
+        ck_assert_str_eq(blocked.node, "n0");
         failover_fixture_run(&w, 4000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &held, 1), 0);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 0);
 }
 END_TEST
 
 /* Two owners meet that cannot rank each other, as happens when both were beyond the end of the truncated
  * candidate list and all other candidates died. */
-START_TEST(two_without_a_place_meet)
+START_TEST(unranked_owners_break_the_tie)
 {
-        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, CANDIDATES);
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
@@ -415,7 +415,7 @@ START_TEST(two_without_a_place_meet)
 END_TEST
 
 /* The machine of n0 is reinstalled, and returns as n2 with the same MAC address. */
-START_TEST(a_machine_gets_another_name)
+START_TEST(mac_moves_to_a_renamed_node)
 {
         const char *owner;
 
@@ -446,7 +446,7 @@ END_TEST
 
 /* n1 is on a different LAN, so its unanswered probes prove nothing about n0. n1 takes over only when
  * memberlist declares n0 dead. */
-START_TEST(who_cannot_hear_does_not_judge)
+START_TEST(node_on_other_lan_waits_for_memberlist)
 {
         const char *owner;
 
@@ -471,7 +471,7 @@ END_TEST
 
 /* If two nodes share any subnet, the successor can probe for the owner, even if it is not on the VIP's
  * subnet. */
-START_TEST(a_common_lan_is_enough)
+START_TEST(any_shared_subnet_allows_probing)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
         struct node_meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 };
@@ -497,7 +497,7 @@ END_TEST
 
 /* n0 has flapped and has a failback delay of one minute. n1 owns n0's VIP, dies and restarts, and n2 has
  * taken the VIP over in the meantime. */
-START_TEST(who_has_come_hears_who_has_it)
+START_TEST(restarted_node_learns_the_current_owner)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         w.conf.failback_ms = 2000;
@@ -527,7 +527,7 @@ START_TEST(who_has_come_hears_who_has_it)
 }
 END_TEST
 
-static void knows_mac(size_t at, const char *node)
+static void assign_n0_mac(size_t at, const char *node)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
 
@@ -536,24 +536,24 @@ static void knows_mac(size_t at, const char *node)
 
 /* A legacy speaker that owns VIPs is cut off from gossip. The other nodes declare it dead and get new
  * candidate lists and VIPs, but know its MAC address from the kernel's neighbor table. */
-START_TEST(a_foreign_owner_is_held_for)
+START_TEST(partitioned_legacy_owner_blocks_takeover)
 {
-        struct failover_blocked_vip held;
+        struct failover_blocked_vip blocked;
 
-        failover_fixture_init(&w, 3, LINES);
+        failover_fixture_init(&w, 3, CANDIDATES);
         w.nodes[0].legacy = true;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         failover_fixture_measure(&w);
-        knows_mac(1, "n0");
-        knows_mac(2, "n0");
-        knows_mac(1, "n2"); /* ignored, because n2 advertises its own MAC addresses */
+        assign_n0_mac(1, "n0");
+        assign_n0_mac(2, "n0");
+        assign_n0_mac(1, "n2"); /* ignored, because n2 advertises its own MAC addresses */
         ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[0].mac));
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 8000);
-        failover_fixture_set_candidates(&w, 0, LINES " 10.0.0.3=n0");
+        failover_fixture_set_candidates(&w, 0, CANDIDATES " 10.0.0.3=n0");
         failover_fixture_run(&w, 1000);
         failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
         failover_fixture_set_candidates(&w, 2, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
@@ -563,9 +563,9 @@ START_TEST(a_foreign_owner_is_held_for)
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
         ck_assert_uint_ge(w.nodes[1].blocked, 1);
-        ck_assert_uint_ge(failover_get_blocked(w.nodes[1].failover, &held, 1), 1);
-        ck_assert(!held.foreign);
-        ck_assert_str_eq(held.node, "n0");
+        ck_assert_uint_ge(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 1);
+        ck_assert(!blocked.foreign);
+        ck_assert_str_eq(blocked.node, "n0");
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 1600);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -573,12 +573,12 @@ START_TEST(a_foreign_owner_is_held_for)
 }
 END_TEST
 
-START_TEST(macs_without_memory)
+START_TEST(set_peer_macs_out_of_memory)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
         struct failover *d;
 
-        failover_fixture_init(&w, 2, LINES);
+        failover_fixture_init(&w, 2, CANDIDATES);
         w.nodes[0].legacy = true;
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
@@ -597,9 +597,9 @@ START_TEST(macs_without_memory)
 END_TEST
 
 /* n0 is a member, but has no desired set because it cannot reach the API server. */
-START_TEST(who_knows_no_lines_is_given_nothing)
+START_TEST(node_without_desired_set_gets_no_vips)
 {
-        failover_fixture_start_three(&w, LINES);
+        failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 1000);
         failover_fixture_measure(&w);
@@ -608,10 +608,10 @@ START_TEST(who_knows_no_lines_is_given_nothing)
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         for (size_t i = 1; i < 3; i++)
-                failover_fixture_set_candidates(&w, i, LINES " 10.0.0.3=n0,n1,n2");
+                failover_fixture_set_candidates(&w, i, CANDIDATES " 10.0.0.3=n0,n1,n2");
         failover_fixture_run(&w, 500);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
-        failover_fixture_set_candidates(&w, 0, LINES " 10.0.0.3=n0,n1,n2");
+        failover_fixture_set_candidates(&w, 0, CANDIDATES " 10.0.0.3=n0,n1,n2");
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
@@ -622,7 +622,7 @@ END_TEST
 
 /* A desired set restored from before a restart counts as a desired set, so the node may resume announcing
  * its VIPs. */
-START_TEST(a_kept_set_is_a_set)
+START_TEST(restored_desired_set_clears_leaving_flag)
 {
         CLEANUP(desired_freep) struct desired *set = NULL;
         struct failover_flags flags;
@@ -648,30 +648,30 @@ static Suite *suite(void)
         Suite *s = suite_create("duty_members");
         TCase *t = tcase_create("duty_members");
 
-        tcase_add_checked_fixture(t, NULL, end);
-        tcase_add_test(t, the_dead_are_no_strangers);
-        tcase_add_test(t, who_answers_is_the_holder);
-        tcase_add_loop_test(t, a_healed_lan_knows_who_was_first, 0, 10);
-        tcase_add_test(t, a_healed_lan_gives_all_back);
-        tcase_add_test(t, the_first_in_line_is_forgotten_last);
-        tcase_add_test(t, an_old_miss_is_forgotten);
-        tcase_add_loop_test(t, who_has_just_come_is_no_stranger, 0, 4);
-        tcase_add_test(t, who_announces_late_is_not_the_owner);
-        tcase_add_test(t, who_is_told_first_goes_on);
-        tcase_add_test(t, whom_it_is_kept_for_dies);
-        tcase_add_test(t, nothing_is_kept_for_who_is_not_heard);
-        tcase_add_loop_test(t, two_who_keep_it_for_each_other, 0, 20);
-        tcase_add_test(t, two_who_differ_compare);
-        tcase_add_test(t, two_without_a_place_meet);
-        tcase_add_loop_test(t, a_stranger_turns_out_to_be_a_member, 0, 10);
-        tcase_add_test(t, a_machine_gets_another_name);
-        tcase_add_test(t, who_cannot_hear_does_not_judge);
-        tcase_add_test(t, a_common_lan_is_enough);
-        tcase_add_test(t, who_has_come_hears_who_has_it);
-        tcase_add_test(t, a_foreign_owner_is_held_for);
-        tcase_add_test(t, macs_without_memory);
-        tcase_add_test(t, who_knows_no_lines_is_given_nothing);
-        tcase_add_test(t, a_kept_set_is_a_set);
+        tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_test(t, dead_peer_is_not_a_foreign_host);
+        tcase_add_test(t, node_that_answers_is_tracked_as_owner);
+        tcase_add_loop_test(t, original_ranking_decides_after_lan_heals, 0, 10);
+        tcase_add_test(t, all_vips_return_after_lan_heals);
+        tcase_add_test(t, first_candidate_is_forgotten_last);
+        tcase_add_test(t, old_ping_miss_expires);
+        tcase_add_loop_test(t, new_peer_is_not_a_foreign_host, 0, 4);
+        tcase_add_test(t, late_announcement_does_not_change_the_owner);
+        tcase_add_test(t, owner_answers_until_successor_learns_of_the_move);
+        tcase_add_test(t, successor_dies_during_delayed_handover);
+        tcase_add_test(t, handover_to_other_subnet_times_out);
+        tcase_add_loop_test(t, two_nodes_yield_to_each_other, 0, 20);
+        tcase_add_test(t, outdated_metadata_is_fixed_by_push_pull);
+        tcase_add_test(t, unranked_owners_break_the_tie);
+        tcase_add_loop_test(t, foreign_host_turns_out_to_be_a_peer, 0, 10);
+        tcase_add_test(t, mac_moves_to_a_renamed_node);
+        tcase_add_test(t, node_on_other_lan_waits_for_memberlist);
+        tcase_add_test(t, any_shared_subnet_allows_probing);
+        tcase_add_test(t, restarted_node_learns_the_current_owner);
+        tcase_add_test(t, partitioned_legacy_owner_blocks_takeover);
+        tcase_add_test(t, set_peer_macs_out_of_memory);
+        tcase_add_test(t, node_without_desired_set_gets_no_vips);
+        tcase_add_test(t, restored_desired_set_clears_leaving_flag);
         suite_add_tcase(s, t);
         return s;
 }
