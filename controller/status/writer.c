@@ -229,6 +229,8 @@ static void handle_response(struct writer_job *j, const struct kube_response *re
                 job_finish(j, WRITER_CONFLICT, res->status, "");
         else if (code == ERR_MISSING || code == ERR_GONE)
                 job_finish(j, WRITER_NOT_FOUND, res->status, "");
+        else if (is_rbac_denial && !j->use_put && w->stopped)
+                job_finish(j, WRITER_CANCELED, res->status, ""); /* A stopped writer starts no fallback. */
         else if (is_rbac_denial && !j->use_put) {
                 j->use_put = j->patch_denied = true;
                 job_move(j, &w->ready);

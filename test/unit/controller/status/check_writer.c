@@ -491,6 +491,28 @@ START_TEST(stop_lets_in_flight_jobs_finish)
 }
 END_TEST
 
+static int stop_and_deny(void *ctx, const struct fake_cluster_request *q UNUSED)
+{
+        writer_stop(((struct fixture *)ctx)->w);
+        return 403;
+}
+
+/* A stopped writer may belong to a former leader, so a denied PATCH must not start the PUT fallback. */
+START_TEST(stop_prevents_the_put_fallback)
+{
+        struct fixture s;
+
+        fixture_init(&s);
+        put_service(&s, "s0");
+        fake_cluster_set_fault(s.api, stop_and_deny, &s);
+        (void)send_job(&s, "s0");
+        fake_run_for(&s.loop, 1000);
+        ck_assert_uint_eq(fake_cluster_requests(s.api, NULL, NULL), 1);
+        ck_assert_uint_eq(s.n[WRITER_CANCELED], 1);
+        fixture_fini(&s);
+}
+END_TEST
+
 static const int close_faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
         FAKE_CLUSTER_LOSE_RESPONSE, 403, 500, 503 };
 
@@ -535,6 +557,7 @@ static Suite *suite(void)
         tcase_add_test(tc, nothing_is_sent_while_may_send_is_false);
         tcase_add_test(tc, in_flight_job_cannot_be_dropped);
         tcase_add_test(tc, stop_lets_in_flight_jobs_finish);
+        tcase_add_test(tc, stop_prevents_the_put_fallback);
         tcase_add_loop_test(tc, closes_at_every_step, 0, (int)ARRAY_LEN(close_faults));
         suite_add_tcase(s, tc);
         return s;
