@@ -479,8 +479,10 @@ static bool print_batch(struct buf *out, struct metrics_family *f, struct buf *l
         size_t at = 0, end;
 
         pthread_mutex_lock(&f->lock);
-        if (!*first)
-                at = table_find(f, last->p, last->len, &equal) + equal;
+        if (!*first) {
+                at = table_find(f, last->p, last->len, &equal);
+                at += equal;
+        }
         if (*first && (f->n_series > 0 || f->n_labels == 0))
                 print_family_header(out, f);
         *first = false;
