@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static int replay_file(const char *path)
 {
-        uint8_t *data = malloc(1 << 20);
+        uint8_t *data = malloc(1 << 20), *exact;
         FILE *f = fopen(path, "rb");
         size_t len;
 
@@ -25,8 +25,13 @@ static int replay_file(const char *path)
         }
         len = fread(data, 1, 1 << 20, f);
         (void)fclose(f);
-        (void)LLVMFuzzerTestOneInput(data, len);
-        free(data);
+        exact = realloc(data, len > 0 ? len : 1); /* With no spare bytes, ASan detects reads past the end. */
+        if (!exact) {
+                free(data);
+                return 1;
+        }
+        (void)LLVMFuzzerTestOneInput(exact, len);
+        free(exact);
         return 0;
 }
 
