@@ -119,7 +119,8 @@ struct ipam_range {
         uint8_t family;
 };
 
-struct ipam_pool_spec { /* One version of a pool's configuration. The struct is stored in the arena that it owns. */
+/* One version of a pool's configuration. The struct is stored in the arena that it owns. */
+struct ipam_pool_spec {
         struct arena *arena;
         const char *name;
         /* Canonical text of the spec; two specs are equal if their fingerprints are equal. */
@@ -142,7 +143,8 @@ struct ipam_pool_spec { /* One version of a pool's configuration. The struct is 
 
 struct ipam_pool {
         struct ipam_pool_spec *spec;
-        struct ipam_pool_spec *last_valid_spec; /* The last valid spec while the pool is invalid, or NULL. */
+        /* While the pool is invalid: the spec that its first invalid edit replaced, or NULL. */
+        struct ipam_pool_spec *last_valid_spec;
         /* Why the pool is invalid; NULL if it is valid. Points into spec->arena or to error_text. */
         const char *error;
         char *error_text; /* Message that describes an overlap; owned by the pool. */
@@ -171,7 +173,7 @@ struct ipam_orphan_pool {
         struct ipam_pool pool; /* Must be the first member. */
         struct ipam_pool_spec spec; /* Only the name is set. */
         struct ipam_orphan_pool *next;
-        uint64_t until_ms;
+        uint64_t until_ms; /* End of the grace period. */
         char name[];
 };
 
@@ -183,7 +185,7 @@ static inline bool ipam_pool_is_orphan(const struct ipam_pool *p)
 struct ipam_free_range {
         struct tree_node node;
         struct u128 first, last; /* Inclusive; both ends are allocatable addresses. */
-        uint32_t order;
+        uint32_t order; /* ipam_range.order of the range that contains this one. */
 };
 
 /* ---- allocations, reservations and wait queues ---- */
@@ -226,12 +228,13 @@ struct ipam_reservation {
         enum ipam_reservation_kind kind;
         bool is_stuck; /* Set by ipam_set_release_stuck(). */
         bool change_reported; /* Set by ipam_take_external_ips_changed(). */
-        uint64_t serial;
+        uint64_t serial; /* Unique and not 0; ipam_reserved_hash() adds these up. */
         const char *key; /* Service key; stored after @ports in the same block. */
         size_t n_ports;
         uint32_t ports[]; /* The Service's ports; only for IPAM_KIND_EXTERNAL_IP. */
 };
 
+/* A block that can hold any of these, so that one can become another without allocating memory. */
 union ipam_cell {
         struct ipam_free_range free_range;
         struct ipam_alloc alloc;
@@ -288,8 +291,8 @@ struct ipam_waitqueue {
         /* A Service that needs a queue of its own, because its current addresses or external IPs make its
          * request unique; otherwise NULL. */
         const struct ipam_svc *private_to;
-        uint64_t
-                checked_seq; /* Value of ipam.event_seq when the request was last found to be unsatisfiable. */
+        /* Value of ipam.event_seq when the request was last found to be unsatisfiable. */
+        uint64_t checked_seq;
         struct ipam_need need;
         /* Hash of the Services that blocked the watched addresses when the request was rejected. */
         uint64_t blockers_hash;
@@ -305,8 +308,8 @@ struct ipam_waiter {
         struct tree_node by_age; /* Node in ipam_waitqueue.waiters. */
         struct ipam_svc *svc;
         struct ipam_waitqueue *queue;
-        uint64_t
-                returned_seq; /* Value of ipam.event_seq when ipam_next_runnable() last returned the Service. */
+        /* Value of ipam.event_seq when ipam_next_runnable() last returned the Service. */
+        uint64_t returned_seq;
         bool request_is_stale; /* Set by ipam_invalidate_request(). */
 };
 
@@ -318,7 +321,8 @@ struct ipam_svc {
         struct ipam_slot slot[2]; /* The Service's addresses. slot[0] is filled first. */
         struct ipam_share_group *group;
         uint32_t *ports; /* Stored only if the Service is in a share group. */
-        bool is_dirty, has_priority;
+        bool is_dirty; /* The Service is in ipam.dirty. */
+        bool has_priority; /* While dirty: the Service is planned before those without this flag. */
         bool must_clear_status; /* See ipam_must_clear_status(). */
         uint8_t previous4[4], previous6[16]; /* See ipam_svc_previous_ip(); all zero if there is none. */
         struct ipam_waiter *waiter;
@@ -345,13 +349,13 @@ struct ipam {
         size_t n_pools;
         struct ip *nodes; /* Node addresses, ascending and unique. */
         size_t n_nodes;
-        struct tree reservations,
-                reserved_ips; /* Reservations by (kind, Service key), and their addresses by address. */
-        struct ipam_alloc *reuse_queue,
-                **reuse_queue_tail; /* Allocations in their reuse delay, oldest first. */
+        /* Reservations by (kind, Service key), and their addresses in ascending order. */
+        struct tree reservations, reserved_ips;
+        /* Allocations in their reuse delay, oldest first. */
+        struct ipam_alloc *reuse_queue, **reuse_queue_tail;
         size_t n_reuse_delayed;
         struct ipam_orphan_pool *orphan_pools;
-        struct tree dirty;
+        struct tree dirty; /* Services that must be planned again, in the order of ipam_next_runnable(). */
         /* Two indexes of all wait queues. The first is sorted by acceptable pools and families, then by
          * oldest waiter. The second is sorted by the complete request, starting with the share group. */
         struct tree queues_by_age, queues_by_need;
@@ -371,10 +375,11 @@ struct ipam {
         /* Members of the last swap that ipam_next_swapped() has not returned yet. */
         struct ipam_svc *swapped[IPAM_SWAP_MAX];
         size_t n_swapped;
-        uint64_t version;
+        uint64_t version; /* Source of pool versions and reservation serials; only ever increases. */
 };
 
 /* ---- free_ranges.c ---- */
+/* Counts the addresses from @first to @last, without those that avoidBuggyIPs excludes. */
 struct u128 ipam_count_usable(
         const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last);
 /* Builds the free ranges of the pool spec @d in @free and their address counts in @n_free; both must be
@@ -408,8 +413,8 @@ bool ipam_spec_covers(const struct ipam_pool_spec *d, const struct ip *ip);
 void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be left. */
 
 /* ---- orphan.c ---- */
-struct ipam_orphan_pool *ipam_orphan_new(
-        const char *name, uint64_t until_ms); /* Returns NULL if out of memory. */
+/* Returns NULL if out of memory. */
+struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms);
 void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *f);
 /* True if @p belongs to a struct ipam_orphan_pool and is not a real pool. */
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p);

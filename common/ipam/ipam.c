@@ -126,6 +126,7 @@ bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret)
         return !ip_equal(ret, &none[f]);
 }
 
+/* An all-zero @ip clears the previous address of its family. */
 static void set_previous_ip(struct ipam_svc *s, const struct ip *ip)
 {
         memcpy(ip->family == IP_V6 ? s->previous6 : s->previous4, ip->b,
@@ -285,7 +286,8 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
 }
 
 /* Adds @delta to the Service count of the slot's pool. A Service counts once per pool, even if both its
- * addresses are from that pool. */
+ * addresses are from that pool. During a pool update the count may wrap around, until ipam_recount_services()
+ * corrects it. */
 static void count_service(struct ipam *m, const struct ipam_slot *u, size_t delta)
 {
         const struct ipam_svc *s = u->svc;
@@ -512,7 +514,7 @@ static void slots_fill(struct ipam *m, struct svc_update *c, const struct ipam_t
                 if (!h) {
                         h = alloc_new(m, &to[i], &c->cell[i], &c->spare[i]);
                 } else if (h->reuse_at_ms > 0) {
-                        /* The last owner takes the address back during its reuse delay. */
+                        /* A claim, or a request by the last owner, ends the reuse delay. */
                         ipam_reuse_queue_remove(m, h);
                         h->reuse_at_ms = 0;
                         h->pool->n_assigned[ipam_family_index(h->ip.family)]++;
@@ -530,8 +532,7 @@ static void alloc_owner_removed(struct ipam *m, struct ipam_svc *s, struct ipam_
 {
         if (!h->owners)
                 alloc_release(m, s, h, now_ms);
-        /* The ports of @s on this address are free now. */
-        else if (!ipam_svc_slot_for(s, h))
+        else if (!ipam_svc_slot_for(s, h)) /* The ports of @s on this address are free now. */
                 ipam_wait_notify_ip(m, h->pool, &h->ip);
 }
 
@@ -580,9 +581,9 @@ static void commit_sharing(struct ipam *m, struct svc_update *c, const struct re
         s->ports = TAKE(c->ports);
         s->n_ports = s->group ? (uint32_t)q->n_ports : 0;
         c->has_group = false;
+        /* A port may have become free. */
         for (size_t i = 0; i < 2 && s->slot[i].alloc; i++)
-                ipam_wait_notify_ip(
-                        m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip); /* A port may have become free. */
+                ipam_wait_notify_ip(m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip);
 }
 
 static void commit_update(struct ipam *m, struct svc_update *c, const struct request *q,
@@ -669,10 +670,8 @@ int ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, ui
         for (size_t i = 0; r == 0 && i < n; i++)
                 slots_clear(m, v[i].svc, x[i].old);
         for (size_t i = 0; r == 0 && i < n; i++) {
-                for (size_t k = 0; k < v[i].need->n_ips;
-                        /* Look the address up again: an earlier member that shares it may have allocated it
-                         * by now. */
-                        k++)
+                /* Look the addresses up again: an earlier member that shares one may have allocated it. */
+                for (size_t k = 0; k < v[i].need->n_ips; k++)
                         x[i].update.alloc[k] = ipam_alloc_find(m, &x[i].to[k].ip);
                 slots_fill(m, &x[i].update, x[i].to, v[i].need->n_ips);
         }

@@ -17,6 +17,7 @@
  * - A reserved address cannot be allocated although it may have no owner, for example the address of a node.
  * - An orphaned address still has an owner, but is no longer in any pool.
  * - A Service key is "namespace/name".
+ * - A dirty Service must be planned again, because something other than the Service itself has changed.
  *
  * Order of calls in a program:
  *   ipam_set_pools(), ipam_set_nodes()   at startup and after every change of pools or nodes
@@ -43,8 +44,8 @@
  *   accepts a single family (the primary family first) rather than none.
  * - Services can share an address if they have the same non-empty sharing key, the same backend key and no
  *   port in common. The sole owner of an address may change its keys and ports freely.
- * - A Service that lost an address and got no replacement receives the same address again when it is next
- *   served from that pool.
+ * - A Service that lost an address and got no replacement receives the same address again, if that is still
+ *   available, when it is next served from that pool.
  * - Node addresses, addresses reserved by the pool, and addresses in their reuse delay are never allocated,
  *   even on request. An existing owner keeps such an address, and the last owner of an address in its reuse
  *   delay may request it again.

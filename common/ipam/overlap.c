@@ -227,8 +227,8 @@ int overlap_check(struct overlap *ret, const struct object *const *stored, size_
         if (r < 0)
                 return r;
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
-                (void)find_invalidated_pool(
-                        ret, p->meta.name); /* If there is no such pool, the change is fine. */
+                /* The change is acceptable unless it invalidates another pool. */
+                (void)find_invalidated_pool(ret, p->meta.name);
                 return 0;
         }
         ret->error = info.error;

@@ -11,8 +11,8 @@ struct overlap {
         /* Name of another pool that would become invalid; NULL if the error applies to the checked pool
          * itself. */
         const char *invalidated_pool;
-        const char *
-                overlaps_with; /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
+        /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
+        const char *overlaps_with;
         /* The overlap is probably intended and temporary. The checked pool is new (or was already invalid),
          * and either it takes only single addresses from other pools and leaves them some, or it has exactly
          * the ranges of another pool. A user who moves an address to its own pool, or renames a pool, may

@@ -484,8 +484,8 @@ static void report_annotation_problems(struct plan_builder *b)
                 add_event(b, true, "unknownAnnotation", typo);
         if (!b->p->ingress_differs && !b->p->pool_differs)
                 return;
+        /* Skip typos, which are reported above, and the old pool annotation, which the user did not write. */
         for (size_t i = 0; i < l->n; i++)
-                /* The controller wrote that annotation, not the user. */
                 if (strncmp(l->v[i].key, OLD_PREFIX, strlen(OLD_PREFIX)) == 0 &&
                         !request_suggest_annotation(l->v[i].key + strlen(OLD_PREFIX)) &&
                         strcmp(l->v[i].key, PLAN_OLD_POOL_ANNOTATION) != 0)
@@ -797,7 +797,8 @@ int plan_allocate_only(
 
         if (r < 0 || !is_managed(conf, in->service) || q.error != REQUEST_OK)
                 return r;
-        /* Such a Service is served last, and only plan_service() reports the takeover. */
+        /* Leave a Service with another load balancer's address to plan_service(), which reports the
+         * takeover. */
         if (has_foreign_status(m, in->service) && has_no_ips(m, q.key))
                 return 0;
         r = ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);

@@ -417,8 +417,8 @@ static void commit(struct pool_update *e)
         size_t n_old = m->n_pools;
 
         for (size_t i = 0; i < n_old; i++) {
-                old[i]->marked =
-                        true; /* Assume that the pool was removed, until it is found in the new set. */
+                /* Assume that the pool was removed, until it is found in the new set. */
+                old[i]->marked = true;
                 old[i]->orphan_pool = e->orphan_pools[i] ? &e->orphan_pools[i]->pool : NULL;
                 if (!old[i]->error)
                         unlink_ranges(m, old[i]->spec);

@@ -73,7 +73,7 @@ uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const cha
 /* Returns the next reservation of @ip that blocks the Service @self, searching from *@at and advancing *@at
  * past it. Two kinds of reservation are skipped because the sharing rules already cover them: one whose
  * Service also owns the address, and a pending release of an address that has other owners. In the second
- * case, the status of the joining Service is simply written later. */
+ * case, the reconciler delays the status update of @self until the release is complete. */
 static const struct ipam_reservation *next_blocking_reservation(
         const struct ipam *m, struct tree_node **at, const struct ip *ip, const char *self)
 {

@@ -534,8 +534,8 @@ int ipam_allocate(
         int r, set = 0;
 
         assert(q->error == REQUEST_OK);
-        local.n = local.n_omitted =
-                0; /* Leave the array uninitialized: it is large and usually not needed. */
+        /* Leave the array uninitialized: it is large and usually not needed. */
+        local.n = local.n_omitted = 0;
         r = q->n_ips > 0 ? allocate_addresses(&k, &need, to, &n) : allocate_any(&k, &need, to, &n);
         if (local.n > 0)
                 set = ipam_waiter_new(&waiter, m, &need);
