@@ -269,7 +269,8 @@ static void close_begin(struct controller *c)
                 return;
         c->closing = true;
         uv_timer_stop(&c->timer);
-        c->n_term_closing++; /* Take an extra reference, so that shutdown also continues if no term is running. */
+        /* Take an extra reference, so that shutdown also continues if no term is running. */
+        c->n_term_closing++;
         term_end(c);
         on_term_closed(c);
 }

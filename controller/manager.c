@@ -3,7 +3,7 @@
  * allocator together, by the timer or before the next batch of Services is planned.
  *
  * Closing has three steps, because each group of components uses the later ones: first the writer, then the
- * reconciler and the pool status, then the informers and the timer. */
+ * reconciler and the status controllers, then the informers and the timer. */
 #include "controller/manager.h"
 
 #include <errno.h>
@@ -28,8 +28,7 @@
 #define NODES_DENIED_RETRY_MS 600000 /* Retry interval if Nodes cannot be listed. */
 #define RETRY_MS              500
 #define LOG_INTERVAL_MS       60000
-/* Batches changes, so that a thousand new Services make a thousand pools recheck their selectors only
- * once. */
+/* Delay before selectors are rechecked, so that a burst of Service changes causes one check per pool. */
 #define SELECTOR_DEBOUNCE_MS 500
 /* Covers the gap while a pool is split or replaced. The speaker's grace period is longer. */
 #define ORPHAN_GRACE_MS 3000
@@ -67,7 +66,7 @@ struct manager {
         struct log_limit failure_log_limit;
         struct series *config_loaded;
         bool stopped, closing;
-        unsigned n_open;
+        unsigned n_open; /* The timer, informers and announced_status that have not finished closing. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -264,8 +263,8 @@ static void on_timer(uv_timer_t *t)
                 at_ms = maybe_start(mgr);
         } else if (mgr->pools_dirty || mgr->nodes_dirty) {
                 apply_changes(mgr);
-                if (mgr->pools_dirty ||
-                        mgr->nodes_dirty) { /* The flags are still set only if memory ran out. */
+                /* The flags are still set only if memory ran out. */
+                if (mgr->pools_dirty || mgr->nodes_dirty) {
                         uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
                         return;
                 }
@@ -485,13 +484,13 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
                 on_nodes_denied(s, message);
                 return;
         }
-        /* If the API server is unreachable, all informers fail together, so the log message below is
-         * rate-limited. */
         if (s->kind == L2ADVS && !s->initialized) {
                 /* Startup does not wait for L2Advertisements that cannot be listed. */
                 s->initialized = true;
                 arm_timer(mgr, now(mgr));
         }
+        /* If the API server is unreachable, all informers fail together, so limit the rate of this
+         * message. */
         s->failure_logged = code == ERR_DENIED || code == ERR_MISSING ||
                 log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
         if (s->failure_logged)

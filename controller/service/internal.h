@@ -20,10 +20,12 @@ enum reconciler_wait_reason {
         /* The cache has a newer version of the Service than the one that the last write was based on. */
         RECONCILER_WAIT_OBSERVED,
         RECONCILER_WAIT_NAMESPACE, /* The Service's namespace, which was missing, appears in the cache. */
-        RECONCILER_WAIT_RELEASE, /* An address is removed from another Service's status, or this Service changes. */
+        /* An address is removed from another Service's status, or this Service changes. */
+        RECONCILER_WAIT_RELEASE,
         /* The user edits the Service. Changes by the client that reverts the status do not count. */
         RECONCILER_WAIT_USER_EDIT,
-        /* The Service changes, after which the API server may accept the update that it rejected. */
+        /* The Service changes, after which the API server may accept the update that it rejected. The wait
+ * does not end at once, but is shortened to CHANGED_RETRY_MS. */
         RECONCILER_WAIT_CHANGE,
 };
 
@@ -51,9 +53,9 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         /* This field and @due_ms keep their values while the item is queued after the wait. */
         enum reconciler_wait_reason wait_reason;
         uint64_t due_ms;
-        uint64_t since_ms; /* When the item last left the idle state. */
-        uint64_t
-                rejection_event_ms; /* If n_rejections > 0: when to record an event about the rejected writes. */
+        uint64_t since_ms; /* When the item last left the idle state; the start of the reconcile duration. */
+        /* If n_rejections > 0: when to record an event about the rejected writes. */
+        uint64_t rejection_event_ms;
         struct drift_tracker drift;
         uint64_t inputs_hash; /* reconciler_hash_user_inputs() at the last attempt to write. */
         uint64_t base_rv_hash; /* Hash of the resourceVersion that the last write was based on. */
@@ -84,9 +86,11 @@ struct reconciler {
         struct tree waiting_for_release, waiting;
         size_t n_queued, n_writing;
         uint64_t second; /* The current second, by reconciler_now(). */
-        unsigned n_plans,
-                n_plans_previous; /* Number of plans in the current second and in the previous second. */
-        bool started, check_runnable, in_batch, closing;
+        /* Number of plans in the current second and in the previous second. */
+        unsigned n_plans, n_plans_previous;
+        bool started;
+        bool check_runnable; /* ipam_next_runnable() may have Services to return. */
+        bool in_batch, closing;
         struct rng rng;
         struct reconciler_metrics metrics;
         void (*closed)(void *ctx);

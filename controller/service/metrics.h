@@ -28,11 +28,11 @@ struct reconciler_metrics { /* A zeroed struct is valid and exports nothing. */
                 *queue_duration, *retries;
 };
 
-void reconciler_metrics_init(
-        struct reconciler_metrics *t, struct metrics *m, unsigned max_writing); /* @m may be NULL. */
+/* @m may be NULL. */
+void reconciler_metrics_init(struct reconciler_metrics *t, struct metrics *m, unsigned max_writing);
 void reconciler_metrics_set_load(struct reconciler_metrics *t, size_t queued, size_t writing);
-void reconciler_metrics_count_plan(
-        struct reconciler_metrics *t, uint64_t waited_ms); /* Call when a Service is taken from the queue. */
+/* Call when a Service is taken from the queue. */
+void reconciler_metrics_count_plan(struct reconciler_metrics *t, uint64_t waited_ms);
 /* @took_ms is recorded only for a success. */
 void reconciler_metrics_count_result(
         struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms);

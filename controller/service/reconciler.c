@@ -14,9 +14,9 @@
 #define HIGH_RATE_PLANS    64 /* Plans per second from which watch reads are batched. */
 #define NO_MEMORY_RETRY_MS 200
 #define EVENT_PAUSE_MS     300 /* Time for which Kubernetes events are postponed when the writer is full. */
-#define NAMESPACE_WAIT_MS \
-        3000 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
-#define CHANGED_RETRY_MS 1000 /* Retry delay for a rejected write once the Service has changed. */
+/* Maximum wait for the namespace of a Service that arrived before its namespace. */
+#define NAMESPACE_WAIT_MS 3000
+#define CHANGED_RETRY_MS  1000 /* Retry delay for a rejected write once the Service has changed. */
 
 /* ---- work items and their queues ---- */
 
@@ -210,8 +210,8 @@ static void plan_one(struct reconciler_item *item)
         else if (a)
                 code = plan_deleted(&p, a, s->conf.ipam, item->key, reconciler_now(s));
         s->check_runnable = true;
-        if (reconciler_release_track_swapped(s) <
-                0) /* A swap may have happened even if planning failed afterwards. */
+        /* A swap may have happened even if planning failed afterwards. */
+        if (reconciler_release_track_swapped(s) < 0)
                 code = -ENOMEM;
         if (code == 0)
                 code = reconciler_apply_plan(item, service, &p);
@@ -235,7 +235,7 @@ static void allocate_only(struct reconciler_item *item)
         const struct plan_input in = { .service = reconciler_item_service(item),
                 .ns_labels = ns ? &ns->labels : NULL };
 
-        /* Out of memory: the Service has to wait for the next released address. */
+        /* If memory runs out, the Service has to wait for the next released address. */
         if (in.service &&
                 (plan_allocate_only(s->conf.ipam, &conf, &in, reconciler_now(s)) < 0 ||
                         reconciler_release_track_swapped(s) < 0 ||
@@ -365,9 +365,8 @@ void reconciler_enqueue_namespace(struct reconciler *s, const char *ns)
 {
         struct reconciler_item probe = { .reconciler = s, .ns = ns }, *at = &probe;
 
-        if (s->started)
-                (void)informer_each(
-                        s->conf.services, enqueue_if_in_namespace, &at); /* The callback always returns 0. */
+        if (s->started) /* The callback always returns 0. */
+                (void)informer_each(s->conf.services, enqueue_if_in_namespace, &at);
 }
 
 void reconciler_resume(struct reconciler *s)

@@ -6,9 +6,9 @@
 
 #include "controller/service/internal.h"
 
-#define RELEASE_WAIT_MS \
-        10000 /* Time to wait for another Service's status update before reporting the delay. */
-#define EVENT_REPEAT_MS 600000
+/* Time to wait for another Service's status update before reporting the delay. */
+#define RELEASE_WAIT_MS 10000
+#define EVENT_REPEAT_MS 600000 /* Interval between further reports of the same delay. */
 /* Maximum number of addresses tracked per status. The controller itself writes at most two. */
 #define TRACKED_IPS_MAX 4
 
@@ -124,8 +124,7 @@ bool reconciler_release_blocks_write(
         item->wait_reason = RECONCILER_WAIT_TIMEOUT;
         if (blocker && left_ms > 0)
                 wait_for_release(item, blocker, left_ms);
-        else if (
-                blocker) /* The wait has expired. The next plan runs immediately and reports the rejection. */
+        else if (blocker) /* The wait has expired. The item stays queued; its next plan reports that. */
                 ipam_set_release_stuck(s->conf.ipam, blocker->key);
         if (blocker)
                 return true;

@@ -11,8 +11,8 @@
 #define OBSERVE_TIMEOUT_MS 30000
 #define CONFLICT_WAIT_MS   2000 /* Time to wait for the newer version of the Service after a conflict. */
 #define CONFLICTS_MAX      3 /* Consecutive conflicts allowed before backing off. */
-#define REJECTION_EVENT_DELAY_MS \
-        30000 /* Writes must be rejected for this long before an event is recorded. */
+/* Writes must be rejected for this long before an event is recorded. */
+#define REJECTION_EVENT_DELAY_MS  30000
 #define REJECTION_EVENT_REPEAT_MS 3600000 /* The API server keeps events for an hour. */
 #define REVERT_BACKOFF_MAX_MS     60000 /* Maximum interval between writes that another client keeps reverting. */
 #define THROTTLE_MS               2000 /* Interval between other writes, once there are too many. */
@@ -250,7 +250,7 @@ int reconciler_apply_plan(struct reconciler_item *item, const struct service *se
                 return code;
         reconciler_metrics_set_pending(&s->metrics, &item->pending_label, p->pending_reason);
         pending_events_log_plan(item->key, p);
-        /* The pending events describe a write that will never happen. */
+        /* Drop pending events that describe a write which will never happen. */
         if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN ||
                 (p->n_events == 0 && item->planned_ingress_hash != ingress_hash))
                 item->pending_events = pending_events_free(item->pending_events);
