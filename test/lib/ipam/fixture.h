@@ -66,14 +66,14 @@ void ipam_fixture_init(struct ipam_fixture *w, uint64_t reuse_delay_ms);
 void ipam_fixture_fini(struct ipam_fixture *w);
 /* Runs one of the commands listed above. Returns false for an unknown command. */
 bool ipam_fixture_exec(struct ipam_fixture *w, const char *line);
-int ipam_fixture_set_pools(
-        struct ipam_fixture *w); /* Passes the pools to the allocator. Every pool command does this. */
+/* Passes the pools to the allocator. Every pool command does this. */
+int ipam_fixture_set_pools(struct ipam_fixture *w);
 /* Runs a "pool" command without passing the pools to the allocator. */
 void ipam_fixture_describe_pool(struct ipam_fixture *w, const char *line);
 /* Renames a pool in a single update of the allocator. */
 void ipam_fixture_rename_pool(struct ipam_fixture *w, const char *name, const char *new_name);
-struct ipam_fixture_svc *ipam_fixture_find_svc(
-        struct ipam_fixture *w, const char *key); /* Returns NULL if there is no such Service. */
+/* Returns NULL if there is no such Service. */
+struct ipam_fixture_svc *ipam_fixture_find_svc(struct ipam_fixture *w, const char *key);
 const struct service *ipam_fixture_service(struct ipam_fixture_svc *s);
 /* Returns NULL if the namespace is unknown. */
 const struct kv_list *ipam_fixture_ns_labels(const struct ipam_fixture *w, const char *ns);

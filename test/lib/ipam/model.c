@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the reference model of the allocation rules. */
+/* Implements the reference model of the allocation rules that common/ipam/ipam.h lists. */
 #include "test/lib/ipam/model.h"
 
 #include <stdio.h>

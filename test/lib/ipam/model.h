@@ -31,8 +31,8 @@ enum model_policy { MODEL_SINGLE, MODEL_PREFER, MODEL_REQUIRE };
 enum model_families { MODEL_4, MODEL_6, MODEL_46, MODEL_64, MODEL_UNKNOWN, MODEL_EMPTY };
 
 struct model_svc {
-        bool exists, is_lb,
-                is_other_class; /* @is_other_class: the Service has a different loadBalancerClass. */
+        bool exists, is_lb;
+        bool is_other_class; /* The Service has a different loadBalancerClass. */
         int age, ns, label;
         enum model_families families;
         enum model_policy policy;
@@ -64,8 +64,8 @@ struct model {
 };
 
 void model_validate_pools(struct model *m);
-int model_pool_of(
-        const struct model *m, int ip); /* Returns the valid pool that contains @ip, or MODEL_NONE. */
+/* Returns the valid pool that contains @ip, or MODEL_NONE. */
+int model_pool_of(const struct model *m, int ip);
 bool model_is_buggy(int ip);
 bool model_pool_allows(const struct model *m, const struct model_pool *p, const struct model_svc *s);
 bool model_is_managed(const struct model_svc *s);
