@@ -18,47 +18,47 @@ struct free_range_key {
 static int free_range_key_cmp(const void *key, struct tree_node *node)
 {
         const struct free_range_key *k = key;
-        const struct ipam_free_range *s = container_of(node, struct ipam_free_range, node);
+        const struct ipam_free_range *range = container_of(node, struct ipam_free_range, node);
 
-        if (k->order != s->order)
-                return k->order < s->order ? -1 : 1;
-        return ipam_u128_cmp(k->at, s->first);
+        if (k->order != range->order)
+                return k->order < range->order ? -1 : 1;
+        return ipam_u128_cmp(k->at, range->first);
 }
 
 static int free_range_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_free_range *s = container_of(a, struct ipam_free_range, node);
-        const struct free_range_key k = { s->order, s->first };
+        const struct ipam_free_range *range = container_of(a, struct ipam_free_range, node);
+        const struct free_range_key k = { range->order, range->first };
 
         return free_range_key_cmp(&k, b);
 }
 
-static bool is_buggy(const struct ipam_pool_spec *d, enum ip_family family, struct u128 at)
+static bool is_buggy(const struct ipam_pool_spec *spec, enum ip_family family, struct u128 at)
 {
-        return d->avoid_buggy && family == IP_V4 && ((at.lo & 0xff) == 0 || (at.lo & 0xff) == 0xff);
+        return spec->avoid_buggy && family == IP_V4 && ((at.lo & 0xff) == 0 || (at.lo & 0xff) == 0xff);
 }
 
 /* Moves both ends inwards past buggy addresses. Returns false if the interval has no usable address. */
 static bool trim_buggy_ends(
-        const struct ipam_pool_spec *d, enum ip_family family, struct u128 *first, struct u128 *last)
+        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 *first, struct u128 *last)
 {
-        while (is_buggy(d, family, *first)) {
+        while (is_buggy(spec, family, *first)) {
                 if (ipam_u128_cmp(*first, *last) >= 0)
                         return false;
                 *first = ipam_u128_add(*first, ipam_u128_of(1));
         }
-        while (is_buggy(d, family, *last)) /* Ends at @first at the latest, which is usable. */
+        while (is_buggy(spec, family, *last)) /* Ends at @first at the latest, which is usable. */
                 *last = ipam_u128_sub(*last, ipam_u128_of(1));
         return true;
 }
 
 struct u128 ipam_count_usable(
-        const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last)
+        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last)
 {
         struct u128 n = ipam_u128_add_sat(ipam_u128_sub(last, first), ipam_u128_of(1));
         struct ip_range r = { ip_from_u128(family, first), ip_from_u128(family, last) };
 
-        return d->avoid_buggy ? ipam_u128_sub(n, ipam_u128_of(ip_range_count_buggy(&r))) : n;
+        return spec->avoid_buggy ? ipam_u128_sub(n, ipam_u128_of(ip_range_count_buggy(&r))) : n;
 }
 
 void ipam_free_ranges_clear(struct tree free_[2])
@@ -102,7 +102,7 @@ static size_t search_nodes(const struct ip *nodes, size_t n, const struct ip *ip
         return lo;
 }
 
-static struct blocked_iter blocked_iter_start(const struct ipam *m, const struct ipam_pool_spec *d,
+static struct blocked_iter blocked_iter_start(const struct ipam *m, const struct ipam_pool_spec *spec,
         const struct ipam_range *r, const struct ip *nodes, size_t n_nodes)
 {
         size_t f = ipam_family_index(r->family);
@@ -114,8 +114,8 @@ static struct blocked_iter blocked_iter_start(const struct ipam *m, const struct
                 .nodes = nodes,
                 .i_node = search_nodes(nodes, n_nodes, &first),
                 .n_nodes = n_nodes,
-                .reserved = d->reserved[f],
-                .n_reserved = d->n_reserved[f],
+                .reserved = spec->reserved[f],
+                .n_reserved = spec->n_reserved[f],
         };
 
         b.i_reserved = ipam_bounds_search(b.reserved, b.n_reserved, r->first);
@@ -153,12 +153,12 @@ static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
         return true;
 }
 
-static int add_free_range(const struct ipam_pool_spec *d, const struct ipam_range *r, struct u128 first,
+static int add_free_range(const struct ipam_pool_spec *spec, const struct ipam_range *r, struct u128 first,
         struct u128 last, struct tree *free_, struct u128 *n_free)
 {
         union ipam_cell *c;
 
-        if (!trim_buggy_ends(d, r->family, &first, &last))
+        if (!trim_buggy_ends(spec, r->family, &first, &last))
                 return 0;
         c = malloc(sizeof(*c));
         if (!c)
@@ -166,21 +166,22 @@ static int add_free_range(const struct ipam_pool_spec *d, const struct ipam_rang
         c->free_range = (struct ipam_free_range){ .first = first, .last = last, .order = r->order };
         /* Cannot collide, because free ranges are disjoint. */
         (void)tree_insert(free_, &c->free_range.node, free_range_cmp);
-        *n_free = ipam_u128_add_sat(*n_free, ipam_count_usable(d, r->family, first, last));
+        *n_free = ipam_u128_add_sat(*n_free, ipam_count_usable(spec, r->family, first, last));
         return 0;
 }
 
-static int build_range(const struct ipam *m, const struct ipam_pool_spec *d, const struct ipam_range *r,
+static int build_range(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ipam_range *r,
         const struct ip *nodes, size_t n_nodes, struct tree *free_, struct u128 *n_free)
 {
-        struct blocked_iter b = blocked_iter_start(m, d, r, nodes, n_nodes);
+        struct blocked_iter b = blocked_iter_start(m, spec, r, nodes, n_nodes);
         struct u128 at = r->first;
         struct ipam_bounds x;
         int e;
 
         while (blocked_iter_next(&b, &x) && ipam_u128_cmp(x.first, r->last) <= 0) {
                 if (ipam_u128_cmp(x.first, at) > 0) {
-                        e = add_free_range(d, r, at, ipam_u128_sub(x.first, ipam_u128_of(1)), free_, n_free);
+                        e = add_free_range(
+                                spec, r, at, ipam_u128_sub(x.first, ipam_u128_of(1)), free_, n_free);
                         if (e < 0)
                                 return e;
                 }
@@ -189,15 +190,15 @@ static int build_range(const struct ipam *m, const struct ipam_pool_spec *d, con
                 if (ipam_u128_cmp(x.last, at) >= 0)
                         at = ipam_u128_add(x.last, ipam_u128_of(1));
         }
-        return add_free_range(d, r, at, r->last, free_, n_free);
+        return add_free_range(spec, r, at, r->last, free_, n_free);
 }
 
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes,
+int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
         size_t n_nodes, struct tree free_[2], struct u128 n_free[2])
 {
-        for (size_t i = 0; i < d->n_ranges; i++) {
-                size_t f = ipam_family_index(d->ranges[i].family);
-                int e = build_range(m, d, &d->ranges[i], nodes, n_nodes, &free_[f], &n_free[f]);
+        for (size_t i = 0; i < spec->n_ranges; i++) {
+                size_t f = ipam_family_index(spec->ranges[i].family);
+                int e = build_range(m, spec, &spec->ranges[i], nodes, n_nodes, &free_[f], &n_free[f]);
 
                 if (e < 0) {
                         ipam_free_ranges_clear(free_);
@@ -224,30 +225,30 @@ static struct ipam_free_range *free_range_at(
         const struct ipam_range *r = ipam_range_at(m, ip);
         struct free_range_key k = { r && r->pool == p ? r->order : UINT32_MAX, ipam_ip_to_u128(ip) };
         struct tree_node *n = tree_at_most(&p->free[ipam_family_index(ip->family)], &k, free_range_key_cmp);
-        struct ipam_free_range *s = n ? container_of(n, struct ipam_free_range, node) : NULL;
+        struct ipam_free_range *range = n ? container_of(n, struct ipam_free_range, node) : NULL;
 
-        return s && s->order == k.order && ipam_u128_cmp(k.at, s->last) <= 0 ? s : NULL;
+        return range && range->order == k.order && ipam_u128_cmp(k.at, range->last) <= 0 ? range : NULL;
 }
 
 bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_free_range *s = free_range_at(m, p, ip);
+        const struct ipam_free_range *range = free_range_at(m, p, ip);
         struct u128 at = ipam_ip_to_u128(ip);
 
-        return s && ipam_u128_cmp(s->first, at) < 0 && ipam_u128_cmp(at, s->last) < 0;
+        return range && ipam_u128_cmp(range->first, at) < 0 && ipam_u128_cmp(at, range->last) < 0;
 }
 
-/* Removes the first address of @s. The tree order stays valid, because the start only moves within the range.
- * Trimming stops at the last address at the latest, because that address is usable. */
-static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_free_range *s)
+/* Removes the first address of @range. The tree order stays valid, because the start only moves within the
+ * range. Trimming stops at the last address at the latest, because that address is usable. */
+static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_free_range *range)
 {
-        if (ipam_u128_cmp(s->first, s->last) == 0) {
-                tree_remove(&p->free[f], &s->node);
-                free(container_of(s, union ipam_cell, free_range));
+        if (ipam_u128_cmp(range->first, range->last) == 0) {
+                tree_remove(&p->free[f], &range->node);
+                free(container_of(range, union ipam_cell, free_range));
                 return;
         }
-        s->first = ipam_u128_add(s->first, ipam_u128_of(1));
-        (void)trim_buggy_ends(p->spec, ipam_family_at(f), &s->first, &s->last);
+        range->first = ipam_u128_add(range->first, ipam_u128_of(1));
+        (void)trim_buggy_ends(p->spec, ipam_family_at(f), &range->first, &range->last);
 }
 
 void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f)
@@ -258,25 +259,27 @@ void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f)
 
 void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare)
 {
-        struct ipam_free_range *s = free_range_at(m, p, ip), *high;
+        struct ipam_free_range *range = free_range_at(m, p, ip), *high;
         struct u128 at = ipam_ip_to_u128(ip), one = ipam_u128_of(1), last;
         size_t f = ipam_family_index(ip->family);
 
-        if (!s)
+        if (!range)
                 return;
         p->n_free[f] = ipam_u128_sub(p->n_free[f], one);
-        last = s->last;
-        if (ipam_u128_cmp(s->first, at) == 0) {
-                take_first_of(p, f, s);
+        last = range->last;
+        if (ipam_u128_cmp(range->first, at) == 0) {
+                take_first_of(p, f, range);
                 return;
         }
-        s->last = ipam_u128_sub(at, one);
-        (void)trim_buggy_ends(p->spec, ip->family, &s->first, &s->last);
+        range->last = ipam_u128_sub(at, one);
+        (void)trim_buggy_ends(p->spec, ip->family, &range->first, &range->last);
         if (ipam_u128_cmp(at, last) == 0)
                 return;
         high = &(*spare)->free_range;
         *spare = NULL;
-        *high = (struct ipam_free_range){ .first = ipam_u128_add(at, one), .last = last, .order = s->order };
+        *high = (struct ipam_free_range){
+                .first = ipam_u128_add(at, one), .last = last, .order = range->order
+        };
         (void)trim_buggy_ends(p->spec, ip->family, &high->first, &high->last);
         /* Cannot collide, because free ranges are disjoint. */
         (void)tree_insert(&p->free[f], &high->node, free_range_cmp);
@@ -284,11 +287,11 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
 
 /* True if there is no usable address between @low and @high. */
 static bool are_adjacent(
-        const struct ipam_pool_spec *d, enum ip_family family, struct u128 low, struct u128 high)
+        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 low, struct u128 high)
 {
         do
                 low = ipam_u128_add(low, ipam_u128_of(1));
-        while (ipam_u128_cmp(low, high) < 0 && is_buggy(d, family, low));
+        while (ipam_u128_cmp(low, high) < 0 && is_buggy(spec, family, low));
         return ipam_u128_cmp(low, high) == 0;
 }
 
@@ -297,7 +300,7 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
         const struct ipam_range *r = ipam_range_at(m, ip);
         size_t f = ipam_family_index(ip->family);
         struct u128 at = ipam_ip_to_u128(ip);
-        struct ipam_free_range *low, *high, *s = &cell->free_range;
+        struct ipam_free_range *low, *high, *range = &cell->free_range;
         struct tree_node *n;
 
         if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) ||
@@ -306,22 +309,23 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
                 return;
         }
         p->n_free[f] = ipam_u128_add(p->n_free[f], ipam_u128_of(1));
-        *s = (struct ipam_free_range){ .first = at, .last = at, .order = r->order };
+        *range = (struct ipam_free_range){ .first = at, .last = at, .order = r->order };
         /* Cannot collide, because the address was not free before. */
-        (void)tree_insert(&p->free[f], &s->node, free_range_cmp);
-        n = tree_prev(&s->node);
+        (void)tree_insert(&p->free[f], &range->node, free_range_cmp);
+        n = tree_prev(&range->node);
         low = n ? container_of(n, struct ipam_free_range, node) : NULL;
-        if (low && low->order == s->order && are_adjacent(p->spec, ip->family, low->last, s->first)) {
-                tree_remove(&p->free[f], &s->node);
+        if (low && low->order == range->order && are_adjacent(p->spec, ip->family, low->last, range->first)) {
+                tree_remove(&p->free[f], &range->node);
                 free(cell);
                 low->last = at;
-                s = low;
+                range = low;
         }
-        n = tree_next(&s->node);
+        n = tree_next(&range->node);
         high = n ? container_of(n, struct ipam_free_range, node) : NULL;
-        if (high && high->order == s->order && are_adjacent(p->spec, ip->family, s->last, high->first)) {
+        if (high && high->order == range->order &&
+                are_adjacent(p->spec, ip->family, range->last, high->first)) {
                 tree_remove(&p->free[f], &high->node);
-                s->last = high->last;
+                range->last = high->last;
                 free(container_of(high, union ipam_cell, free_range));
         }
 }

@@ -381,10 +381,10 @@ struct ipam {
 /* ---- free_ranges.c ---- */
 /* Counts the addresses from @first to @last, without those that avoidBuggyIPs excludes. */
 struct u128 ipam_count_usable(
-        const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last);
-/* Builds the free ranges of the pool spec @d in @free and their address counts in @n_free; both must be
+        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last);
+/* Builds the free ranges of the pool spec @spec in @free and their address counts in @n_free; both must be
  * zeroed. Returns 0, or -ENOMEM with @free empty. */
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes,
+int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
         size_t n_nodes, struct tree free[2], struct u128 n_free[2]);
 void ipam_free_ranges_clear(struct tree free[2]);
 /* Finds the first free address of the family with index @f. Returns false if there is none. */
@@ -406,8 +406,8 @@ bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at);
  * caller frees it. */
 char *ipam_spec_fingerprint(const struct pool *in);
 int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint);
-void ipam_spec_free(struct ipam_pool_spec *d); /* Accepts NULL. */
-bool ipam_spec_covers(const struct ipam_pool_spec *d, const struct ip *ip);
+void ipam_spec_free(struct ipam_pool_spec *spec); /* Accepts NULL. */
+bool ipam_spec_covers(const struct ipam_pool_spec *spec, const struct ip *ip);
 
 /* ---- pool_update.c ---- */
 void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be left. */
@@ -415,7 +415,7 @@ void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be 
 /* ---- orphan.c ---- */
 /* Returns NULL if out of memory. */
 struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms);
-void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *f);
+void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *orphan);
 /* True if @p belongs to a struct ipam_orphan_pool and is not a real pool. */
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p);
 struct ipam_orphan_pool *ipam_orphan_find(const struct ipam *m, const char *name);
@@ -449,16 +449,16 @@ struct tree_node *ipam_group_first(const struct ipam *m, const char *share);
 /* Finds or creates the share group of @q and takes a reference. *@ret is NULL if @q has no sharing key. */
 int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct request *q);
 void ipam_group_put(struct ipam *m, struct ipam_share_group *g);
-void ipam_group_unlink(struct ipam_alloc *h); /* Does nothing if @h is in no group. */
-void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *h);
-/* Checks whether @self (NULL for an unregistered Service), with the share group @g and @ports, may share @h
- * with its other owners. Returns 0 if so. Otherwise returns the reason and stores the conflicting Service in
- * @blocker. */
-enum ipam_reason ipam_share_check(const struct ipam_alloc *h, const struct ipam_svc *self,
+void ipam_group_unlink(struct ipam_alloc *alloc); /* Does nothing if @alloc is in no group. */
+void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc);
+/* Checks whether @self (NULL for an unregistered Service), with the share group @g and @ports, may share
+ * @alloc with its other owners. Returns 0 if so. Otherwise returns the reason and stores the conflicting
+ * Service in @blocker. */
+enum ipam_reason ipam_share_check(const struct ipam_alloc *alloc, const struct ipam_svc *self,
         const struct ipam_share_group *g, const uint32_t *ports, size_t n_ports,
         const struct ipam_svc **blocker, uint32_t *port);
 /* Like ipam_share_check(), for a request whose share group may not exist yet. */
-enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipam_alloc *h,
+enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipam_alloc *alloc,
         const struct ipam_svc *self, const struct request *q, const struct ipam_svc **blocker,
         uint32_t *port);
 
@@ -470,8 +470,8 @@ bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b);
 /* ---- ipam.c ---- */
 struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key);
 struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip);
-/* Returns NULL if @s does not own @h. */
-struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *h);
+/* Returns NULL if @s does not own @alloc. */
+struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *alloc);
 /* Finds the address of the family with index @f that @s lost and has not replaced yet. When @s is next served
  * from the same pool, it gets this address again. */
 bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret);
@@ -501,9 +501,9 @@ void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s);
 /* Recounts the Services of every pool, after allocations have moved between pools. */
 void ipam_recount_services(struct ipam *m);
 /* Removes an allocation that no longer belongs to any pool, and marks its owners dirty. */
-void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *h);
+void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc);
 void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s);
-void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *h);
+void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc);
 
 /* ---- swap.c ---- */
 /* Tries to satisfy the rejected request of @s by swapping addresses with other Services. Returns 1 after a
@@ -524,7 +524,7 @@ const struct ipam_reservation *ipam_reserved_by_other(
  * spec.externalIPs then counts only if it has one of @ports. */
 const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports);
-enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *u);
+enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation);
 /* Finds an address of the @missing families, in a marked pool, that a Service other than @self has
  * reserved. */
 bool ipam_hint_reserved_ip(
@@ -575,8 +575,8 @@ bool ipam_hint_node_ip(
 
 /* ---- reason.c ---- */
 /* Inserts @r in order. The rejections closest to success come first and are kept if the list is full. Pools
- * that are restricted to other namespaces or Services are merged into one entry per reason. @w may be
+ * that are restricted to other namespaces or Services are merged into one entry per reason. @list may be
  * NULL. */
-void ipam_rejections_add(struct ipam_rejection_list *w, const struct ipam_rejection *r);
+void ipam_rejections_add(struct ipam_rejection_list *list, const struct ipam_rejection *r);
 /* Inserts @r directly after the first entry. */
-void ipam_rejections_add_hint(struct ipam_rejection_list *w, const struct ipam_rejection *r);
+void ipam_rejections_add_hint(struct ipam_rejection_list *list, const struct ipam_rejection *r);

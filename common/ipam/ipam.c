@@ -163,103 +163,104 @@ void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s)
 struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip)
 {
         for (struct tree_node *n = m->allocs.root; n;) {
-                struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
-                int c = ipam_ip_cmp(ip, &h->ip);
+                struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
+                int c = ipam_ip_cmp(ip, &alloc->ip);
 
                 if (c == 0)
-                        return h;
+                        return alloc;
                 n = n->child[c > 0];
         }
         return NULL;
 }
 
-/* Links @h directly after the last inserted allocation if it belongs there, and returns false otherwise. This
- * usually saves the search, because most addresses are allocated in ascending order. */
-static bool alloc_insert_at_hint(struct ipam *m, struct ipam_alloc *h)
+/* Links @alloc directly after the last inserted allocation if it belongs there, and returns false otherwise.
+ * This usually saves the search, because most addresses are allocated in ascending order. */
+static bool alloc_insert_at_hint(struct ipam *m, struct ipam_alloc *alloc)
 {
         struct ipam_alloc *last = m->last_inserted, *next = m->after_last_inserted;
 
-        if (!last || ipam_ip_cmp(&h->ip, &last->ip) < 0 || (next && ipam_ip_cmp(&h->ip, &next->ip) > 0))
+        if (!last || ipam_ip_cmp(&alloc->ip, &last->ip) < 0 ||
+                (next && ipam_ip_cmp(&alloc->ip, &next->ip) > 0))
                 return false;
         /* If @last has a right subtree, its successor is in that subtree and has no left child. */
         if (last->by_ip.child[1])
-                tree_link(&m->allocs, &h->by_ip, &next->by_ip, 0);
+                tree_link(&m->allocs, &alloc->by_ip, &next->by_ip, 0);
         else
-                tree_link(&m->allocs, &h->by_ip, &last->by_ip, 1);
-        m->last_inserted = h;
+                tree_link(&m->allocs, &alloc->by_ip, &last->by_ip, 1);
+        m->last_inserted = alloc;
         return true;
 }
 
-/* The address of @h must not be in the tree yet. */
-static void alloc_insert(struct ipam *m, struct ipam_alloc *h)
+/* The address of @alloc must not be in the tree yet. */
+static void alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
 {
         struct tree_node *parent = NULL, *next;
         int child = 0;
 
-        if (alloc_insert_at_hint(m, h))
+        if (alloc_insert_at_hint(m, alloc))
                 return;
         for (struct tree_node *n = m->allocs.root; n; n = n->child[child]) {
                 parent = n;
-                child = ipam_ip_cmp(&h->ip, &container_of(n, struct ipam_alloc, by_ip)->ip) > 0;
+                child = ipam_ip_cmp(&alloc->ip, &container_of(n, struct ipam_alloc, by_ip)->ip) > 0;
         }
-        tree_link(&m->allocs, &h->by_ip, parent, child);
-        next = tree_next(&h->by_ip);
-        m->last_inserted = h;
+        tree_link(&m->allocs, &alloc->by_ip, parent, child);
+        next = tree_next(&alloc->by_ip);
+        m->last_inserted = alloc;
         m->after_last_inserted = next ? container_of(next, struct ipam_alloc, by_ip) : NULL;
 }
 
-static void alloc_unlink(struct ipam *m, struct ipam_alloc *h)
+static void alloc_unlink(struct ipam *m, struct ipam_alloc *alloc)
 {
-        if (m->last_inserted == h || m->after_last_inserted == h)
+        if (m->last_inserted == alloc || m->after_last_inserted == alloc)
                 m->last_inserted = NULL;
-        tree_remove(&m->allocs, &h->by_ip);
+        tree_remove(&m->allocs, &alloc->by_ip);
 }
 
-struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *h)
+struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *alloc)
 {
-        for (size_t i = 0; s && h && i < ARRAY_LEN(s->slot); i++)
-                if (s->slot[i].alloc == h)
+        for (size_t i = 0; s && alloc && i < ARRAY_LEN(s->slot); i++)
+                if (s->slot[i].alloc == alloc)
                         return &s->slot[i];
         return NULL;
 }
 
-/* Removes @h from the tree and returns its address to the pool's free ranges. */
-static void alloc_free(struct ipam *m, struct ipam_alloc *h)
+/* Removes @alloc from the tree and returns its address to the pool's free ranges. */
+static void alloc_free(struct ipam *m, struct ipam_alloc *alloc)
 {
-        struct ipam_pool *p = h->pool;
-        struct ip ip = h->ip;
+        struct ipam_pool *p = alloc->pool;
+        struct ip ip = alloc->ip;
 
-        alloc_unlink(m, h);
-        ipam_free_ranges_put(m, p, &ip, container_of(h, union ipam_cell, alloc));
+        alloc_unlink(m, alloc);
+        ipam_free_ranges_put(m, p, &ip, container_of(alloc, union ipam_cell, alloc));
         ipam_wait_notify_ip(m, p, &ip);
 }
 
-/* Releases @h after its last owner @s has been removed. Starts the reuse delay if one applies. */
-static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_alloc *h, uint64_t now_ms)
+/* Releases @alloc after its last owner @s has been removed. Starts the reuse delay if one applies. */
+static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_alloc *alloc, uint64_t now_ms)
 {
-        ipam_group_unlink(h);
-        h->pool->n_assigned[ipam_family_index(h->ip.family)]--;
-        ipam_pool_bump_version(m, h->pool);
-        if (m->conf.reuse_delay_ms == 0 || h->pool->error) {
-                alloc_free(m, h);
+        ipam_group_unlink(alloc);
+        alloc->pool->n_assigned[ipam_family_index(alloc->ip.family)]--;
+        ipam_pool_bump_version(m, alloc->pool);
+        if (m->conf.reuse_delay_ms == 0 || alloc->pool->error) {
+                alloc_free(m, alloc);
                 return;
         }
-        h->reuse_at_ms = now_ms + m->conf.reuse_delay_ms;
-        h->last_owner_hash = fnv_text(FNV_BASIS, s->key);
-        h->next = NULL;
-        h->prev = m->reuse_queue_tail;
-        *m->reuse_queue_tail = h;
-        m->reuse_queue_tail = &h->next;
+        alloc->reuse_at_ms = now_ms + m->conf.reuse_delay_ms;
+        alloc->last_owner_hash = fnv_text(FNV_BASIS, s->key);
+        alloc->next = NULL;
+        alloc->prev = m->reuse_queue_tail;
+        *m->reuse_queue_tail = alloc;
+        m->reuse_queue_tail = &alloc->next;
         m->n_reuse_delayed++;
 }
 
-void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *h)
+void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc)
 {
-        *h->prev = h->next;
-        if (h->next)
-                h->next->prev = h->prev;
+        *alloc->prev = alloc->next;
+        if (alloc->next)
+                alloc->next->prev = alloc->prev;
         else
-                m->reuse_queue_tail = h->prev;
+                m->reuse_queue_tail = alloc->prev;
         m->n_reuse_delayed--;
 }
 
@@ -267,19 +268,19 @@ uint64_t ipam_deadline(const struct ipam *m)
 {
         uint64_t due = m->reuse_queue ? m->reuse_queue->reuse_at_ms : UINT64_MAX;
 
-        for (const struct ipam_orphan_pool *f = m->orphan_pools; f; f = f->next)
-                due = MIN(due, f->until_ms);
+        for (const struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next)
+                due = MIN(due, orphan->until_ms);
         return due;
 }
 
 void ipam_tick(struct ipam *m, uint64_t now_ms)
 {
         while (m->reuse_queue && m->reuse_queue->reuse_at_ms <= now_ms) {
-                struct ipam_alloc *h = m->reuse_queue;
+                struct ipam_alloc *alloc = m->reuse_queue;
 
-                ipam_reuse_queue_remove(m, h);
-                ipam_pool_bump_version(m, h->pool);
-                alloc_free(m, h);
+                ipam_reuse_queue_remove(m, alloc);
+                ipam_pool_bump_version(m, alloc->pool);
+                alloc_free(m, alloc);
         }
         if (m->orphan_pools)
                 ipam_orphan_expire(m, now_ms);
@@ -288,11 +289,11 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
 /* Adds @delta to the Service count of the slot's pool. A Service counts once per pool, even if both its
  * addresses are from that pool. During a pool update the count may wrap around, until ipam_recount_services()
  * corrects it. */
-static void count_service(struct ipam *m, const struct ipam_slot *u, size_t delta)
+static void count_service(struct ipam *m, const struct ipam_slot *slot, size_t delta)
 {
-        const struct ipam_svc *s = u->svc;
-        const struct ipam_alloc *other = s->slot[u == &s->slot[0]].alloc;
-        struct ipam_pool *p = u->alloc->pool;
+        const struct ipam_svc *s = slot->svc;
+        const struct ipam_alloc *other = s->slot[slot == &s->slot[0]].alloc;
+        struct ipam_pool *p = slot->alloc->pool;
 
         if (other && other->pool == p)
                 return;
@@ -315,39 +316,39 @@ void ipam_recount_services(struct ipam *m)
                 }
 }
 
-static void slot_detach(struct ipam *m, struct ipam_slot *u)
+static void slot_detach(struct ipam *m, struct ipam_slot *slot)
 {
-        count_service(m, u, (size_t)-1);
-        *u->prev = u->next;
-        if (u->next)
-                u->next->prev = u->prev;
-        u->alloc = NULL;
+        count_service(m, slot, (size_t)-1);
+        *slot->prev = slot->next;
+        if (slot->next)
+                slot->next->prev = slot->prev;
+        slot->alloc = NULL;
 }
 
-static void slot_attach(struct ipam *m, struct ipam_slot *u, struct ipam_alloc *h)
+static void slot_attach(struct ipam *m, struct ipam_slot *slot, struct ipam_alloc *alloc)
 {
-        u->alloc = h;
-        u->next = h->owners;
-        u->prev = &h->owners;
-        if (u->next)
-                u->next->prev = &u->next;
-        h->owners = u;
-        set_previous_ip(u->svc, &(struct ip){ .family = h->ip.family });
-        count_service(m, u, 1);
+        slot->alloc = alloc;
+        slot->next = alloc->owners;
+        slot->prev = &alloc->owners;
+        if (slot->next)
+                slot->next->prev = &slot->next;
+        alloc->owners = slot;
+        set_previous_ip(slot->svc, &(struct ip){ .family = alloc->ip.family });
+        count_service(m, slot, 1);
 }
 
-void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *h)
+void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc)
 {
-        if (h->reuse_at_ms > 0)
-                ipam_reuse_queue_remove(m, h);
-        while (h->owners) {
-                struct ipam_slot *u = h->owners;
-                struct ipam_svc *s = u->svc;
+        if (alloc->reuse_at_ms > 0)
+                ipam_reuse_queue_remove(m, alloc);
+        while (alloc->owners) {
+                struct ipam_slot *slot = alloc->owners;
+                struct ipam_svc *s = slot->svc;
 
                 ipam_svc_mark_dirty(m, s);
-                slot_detach(m, u);
-                set_previous_ip(s, &h->ip);
-                if (u == &s->slot[0] && s->slot[1].alloc) {
+                slot_detach(m, slot);
+                set_previous_ip(s, &alloc->ip);
+                if (slot == &s->slot[0] && s->slot[1].alloc) {
                         /* Move the remaining address to slot[0], which must be filled first. */
                         struct ipam_alloc *other = s->slot[1].alloc;
 
@@ -355,9 +356,9 @@ void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *h)
                         slot_attach(m, &s->slot[0], other);
                 }
         }
-        ipam_group_unlink(h);
-        alloc_unlink(m, h);
-        free(container_of(h, union ipam_cell, alloc));
+        ipam_group_unlink(alloc);
+        alloc_unlink(m, alloc);
+        free(container_of(alloc, union ipam_cell, alloc));
 }
 
 /* ---- ipam_svc_assign(): allocate all memory first, then apply changes that cannot fail ---- */
@@ -373,24 +374,24 @@ struct svc_update {
         union ipam_cell *cell[2], *spare[2];
 };
 
-static void update_fini(struct ipam *m, struct svc_update *c)
+static void update_fini(struct ipam *m, struct svc_update *update)
 {
-        if (c->has_group)
-                ipam_group_put(m, c->group);
-        free(c->new_svc);
-        free(c->ports);
+        if (update->has_group)
+                ipam_group_put(m, update->group);
+        free(update->new_svc);
+        free(update->ports);
         for (size_t i = 0; i < 2; i++) {
-                free(c->cell[i]);
-                free(c->spare[i]);
+                free(update->cell[i]);
+                free(update->spare[i]);
         }
 }
 
-static int prepare_service(struct ipam *m, struct svc_update *c, const struct request *q)
+static int prepare_service(struct ipam *m, struct svc_update *update, const struct request *q)
 {
         size_t len = strlen(q->key) + 1;
         struct ipam_svc *s;
 
-        if (c->svc)
+        if (update->svc)
                 return 0;
         if (2 * m->n_svcs >= m->n_buckets)
                 grow_buckets(m);
@@ -402,48 +403,49 @@ static int prepare_service(struct ipam *m, struct svc_update *c, const struct re
         memcpy(s->key, q->key, len);
         s->hash = hash_key(s->key);
         s->slot[0].svc = s->slot[1].svc = s;
-        c->svc = c->new_svc = s;
+        update->svc = update->new_svc = s;
         return 0;
 }
 
-static int prepare_sharing(struct ipam *m, struct svc_update *c, const struct request *q)
+static int prepare_sharing(struct ipam *m, struct svc_update *update, const struct request *q)
 {
-        const struct ipam_svc *s = c->svc;
+        const struct ipam_svc *s = update->svc;
         int r;
 
-        c->same_sharing = !c->new_svc && s->group == ipam_group_find(m, q) && !s->group == !*q->share_key &&
+        update->same_sharing = !update->new_svc && s->group == ipam_group_find(m, q) &&
+                !s->group == !*q->share_key &&
                 (!s->group ||
                         (s->n_ports == q->n_ports &&
                                 (q->n_ports == 0 ||
                                         memcmp(s->ports, q->ports, q->n_ports * sizeof(*q->ports)) == 0)));
-        if (c->same_sharing)
+        if (update->same_sharing)
                 return 0;
-        r = ipam_group_get(&c->group, m, q);
+        r = ipam_group_get(&update->group, m, q);
         if (r < 0)
                 return r;
-        c->has_group = true;
-        if (!c->group || q->n_ports == 0)
+        update->has_group = true;
+        if (!update->group || q->n_ports == 0)
                 return 0;
-        c->ports = malloc(q->n_ports * sizeof(*c->ports));
-        if (!c->ports)
+        update->ports = malloc(q->n_ports * sizeof(*update->ports));
+        if (!update->ports)
                 return -ENOMEM;
-        memcpy(c->ports, q->ports, q->n_ports * sizeof(*c->ports));
+        memcpy(update->ports, q->ports, q->n_ports * sizeof(*update->ports));
         return 0;
 }
 
-static int prepare_cells(struct ipam *m, struct svc_update *c, const struct ipam_target *to, size_t n)
+static int prepare_cells(struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n)
 {
         for (size_t i = 0; i < n; i++) {
-                c->alloc[i] = to[i].is_first_free ? NULL : ipam_alloc_find(m, &to[i].ip);
-                if (c->alloc[i])
+                update->alloc[i] = to[i].is_first_free ? NULL : ipam_alloc_find(m, &to[i].ip);
+                if (update->alloc[i])
                         continue;
-                c->cell[i] = malloc(sizeof(*c->cell[i]));
-                if (!c->cell[i])
+                update->cell[i] = malloc(sizeof(*update->cell[i]));
+                if (!update->cell[i])
                         return -ENOMEM;
                 if (to[i].is_first_free || !ipam_free_ranges_would_split(m, to[i].pool, &to[i].ip))
                         continue;
-                c->spare[i] = malloc(sizeof(*c->spare[i]));
-                if (!c->spare[i])
+                update->spare[i] = malloc(sizeof(*update->spare[i]));
+                if (!update->spare[i])
                         return -ENOMEM;
         }
         return 0;
@@ -452,29 +454,30 @@ static int prepare_cells(struct ipam *m, struct svc_update *c, const struct ipam
 static struct ipam_alloc *alloc_new(
         struct ipam *m, const struct ipam_target *to, union ipam_cell **cell, union ipam_cell **spare)
 {
-        struct ipam_alloc *h = &(*cell)->alloc;
+        struct ipam_alloc *alloc = &(*cell)->alloc;
 
         *cell = NULL;
-        *h = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip };
+        *alloc = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip };
         if (to->is_first_free)
                 ipam_free_ranges_take_first(to->pool, ipam_family_index(to->ip.family));
         else
                 ipam_free_ranges_take(m, to->pool, &to->ip, spare);
-        alloc_insert(m, h);
+        alloc_insert(m, alloc);
         to->pool->n_assigned[ipam_family_index(to->ip.family)]++;
         ipam_pool_bump_version(m, to->pool);
-        return h;
+        return alloc;
 }
 
-/* Moves @h to the share group @g, which all its owners have in common, after one of the owners changed. */
-static void alloc_set_group(struct ipam *m, struct ipam_alloc *h, struct ipam_share_group *g)
+/* Moves @alloc to the share group @g, which all its owners have in common, after one of the owners
+ * changed. */
+static void alloc_set_group(struct ipam *m, struct ipam_alloc *alloc, struct ipam_share_group *g)
 {
-        if (h->group == g)
+        if (alloc->group == g)
                 return;
-        ipam_group_unlink(h);
+        ipam_group_unlink(alloc);
         if (g)
-                ipam_group_link(g, h);
-        ipam_wait_notify_ip(m, h->pool, &h->ip);
+                ipam_group_link(g, alloc);
+        ipam_wait_notify_ip(m, alloc->pool, &alloc->ip);
 }
 
 static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *old[static 2])
@@ -486,54 +489,54 @@ static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *o
         }
 }
 
-/* Moves @h from an orphan placeholder to the real pool @p. The first Service to claim the address did not
+/* Moves @alloc from an orphan placeholder to the real pool @p. The first Service to claim the address did not
  * know its pool (see claim_orphan()), but a later Service does, and the pool then applies to both. */
-static void alloc_adopt_pool(struct ipam *m, struct ipam_alloc *h, struct ipam_pool *p)
+static void alloc_adopt_pool(struct ipam *m, struct ipam_alloc *alloc, struct ipam_pool *p)
 {
-        size_t f = ipam_family_index(h->ip.family);
+        size_t f = ipam_family_index(alloc->ip.family);
 
-        if (!ipam_orphan_is_placeholder(h->pool) || ipam_orphan_is_placeholder(p))
+        if (!ipam_orphan_is_placeholder(alloc->pool) || ipam_orphan_is_placeholder(p))
                 return;
-        for (const struct ipam_slot *u = h->owners; u; u = u->next)
-                count_service(m, u, (size_t)-1);
-        h->pool->n_assigned[f]--;
-        h->pool = p;
+        for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next)
+                count_service(m, slot, (size_t)-1);
+        alloc->pool->n_assigned[f]--;
+        alloc->pool = p;
         p->n_assigned[f]++;
-        for (const struct ipam_slot *u = h->owners; u; u = u->next)
-                count_service(m, u, 1);
+        for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next)
+                count_service(m, slot, 1);
         ipam_pool_bump_version(m, p);
 }
 
-static void slots_fill(struct ipam *m, struct svc_update *c, const struct ipam_target *to, size_t n)
+static void slots_fill(struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n)
 {
-        struct ipam_svc *s = c->svc;
+        struct ipam_svc *s = update->svc;
 
         for (size_t i = 0; i < n; i++) {
-                struct ipam_alloc *h = c->alloc[i];
+                struct ipam_alloc *alloc = update->alloc[i];
 
-                if (!h) {
-                        h = alloc_new(m, &to[i], &c->cell[i], &c->spare[i]);
-                } else if (h->reuse_at_ms > 0) {
+                if (!alloc) {
+                        alloc = alloc_new(m, &to[i], &update->cell[i], &update->spare[i]);
+                } else if (alloc->reuse_at_ms > 0) {
                         /* A claim, or a request by the last owner, ends the reuse delay. */
-                        ipam_reuse_queue_remove(m, h);
-                        h->reuse_at_ms = 0;
-                        h->pool->n_assigned[ipam_family_index(h->ip.family)]++;
-                        ipam_pool_bump_version(m, h->pool);
+                        ipam_reuse_queue_remove(m, alloc);
+                        alloc->reuse_at_ms = 0;
+                        alloc->pool->n_assigned[ipam_family_index(alloc->ip.family)]++;
+                        ipam_pool_bump_version(m, alloc->pool);
                 } else {
-                        alloc_adopt_pool(m, h, to[i].pool);
+                        alloc_adopt_pool(m, alloc, to[i].pool);
                 }
-                slot_attach(m, &s->slot[i], h);
-                alloc_set_group(m, h, s->group);
+                slot_attach(m, &s->slot[i], alloc);
+                alloc_set_group(m, alloc, s->group);
         }
 }
 
-/* Call after @s was detached from @h. Releases @h if it has no owner left. */
-static void alloc_owner_removed(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *h, uint64_t now_ms)
+/* Call after @s was detached from @alloc. Releases @alloc if it has no owner left. */
+static void alloc_owner_removed(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *alloc, uint64_t now_ms)
 {
-        if (!h->owners)
-                alloc_release(m, s, h, now_ms);
-        else if (!ipam_svc_slot_for(s, h)) /* The ports of @s on this address are free now. */
-                ipam_wait_notify_ip(m, h->pool, &h->ip);
+        if (!alloc->owners)
+                alloc_release(m, s, alloc, now_ms);
+        else if (!ipam_svc_slot_for(s, alloc)) /* The ports of @s on this address are free now. */
+                ipam_wait_notify_ip(m, alloc->pool, &alloc->ip);
 }
 
 static bool has_family(const struct ipam_svc *s, uint8_t family)
@@ -545,84 +548,84 @@ static bool has_family(const struct ipam_svc *s, uint8_t family)
 /* Takes the new addresses before releasing the old ones. Releasing first could merge free ranges, and taking
  * an address might then need a spare cell that was not prepared. */
 static void commit_slots(
-        struct ipam *m, struct svc_update *c, const struct ipam_target *to, size_t n, uint64_t now_ms)
+        struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
         struct ipam_alloc *old[2];
 
-        slots_clear(m, c->svc, old);
-        slots_fill(m, c, to, n);
+        slots_clear(m, update->svc, old);
+        slots_fill(m, update, to, n);
         for (size_t i = 0; i < 2; i++) {
                 if (!old[i])
                         continue;
-                if (!has_family(c->svc, old[i]->ip.family))
-                        set_previous_ip(c->svc, &old[i]->ip);
-                alloc_owner_removed(m, c->svc, old[i], now_ms);
+                if (!has_family(update->svc, old[i]->ip.family))
+                        set_previous_ip(update->svc, &old[i]->ip);
+                alloc_owner_removed(m, update->svc, old[i], now_ms);
         }
 }
 
 static bool has_exactly(const struct ipam_svc *s, const struct ipam_target *to, size_t n)
 {
         for (size_t i = 0; i < 2; i++) {
-                const struct ipam_alloc *h = s->slot[i].alloc;
+                const struct ipam_alloc *alloc = s->slot[i].alloc;
 
-                if ((h != NULL) != (i < n) || (h && !ip_equal(&h->ip, &to[i].ip)))
+                if ((alloc != NULL) != (i < n) || (alloc && !ip_equal(&alloc->ip, &to[i].ip)))
                         return false;
         }
         return true;
 }
 
-static void commit_sharing(struct ipam *m, struct svc_update *c, const struct request *q)
+static void commit_sharing(struct ipam *m, struct svc_update *update, const struct request *q)
 {
-        struct ipam_svc *s = c->svc;
+        struct ipam_svc *s = update->svc;
 
         ipam_wait_remove(m, s); /* All Services in a wait queue must have the same keys. */
         free(s->ports);
-        s->group = c->group;
-        s->ports = TAKE(c->ports);
+        s->group = update->group;
+        s->ports = TAKE(update->ports);
         s->n_ports = s->group ? (uint32_t)q->n_ports : 0;
-        c->has_group = false;
+        update->has_group = false;
         /* A port may have become free. */
         for (size_t i = 0; i < 2 && s->slot[i].alloc; i++)
                 ipam_wait_notify_ip(m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip);
 }
 
-static void commit_update(struct ipam *m, struct svc_update *c, const struct request *q,
+static void commit_update(struct ipam *m, struct svc_update *update, const struct request *q,
         const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
-        struct ipam_svc *s = c->svc;
-        struct ipam_share_group *old = c->same_sharing ? NULL : s->group;
-        bool same = c->same_sharing && has_exactly(s, to, n);
+        struct ipam_svc *s = update->svc;
+        struct ipam_share_group *old = update->same_sharing ? NULL : s->group;
+        bool same = update->same_sharing && has_exactly(s, to, n);
 
-        if (c->new_svc)
+        if (update->new_svc)
                 svc_insert(m, s);
-        c->new_svc = NULL;
+        update->new_svc = NULL;
         if (s->created_s != q->created_s) { /* The Service is new, or was recreated under the same name. */
                 ipam_svc_clear_dirty(m, s);
                 ipam_wait_remove(m, s);
                 s->created_s = q->created_s;
         }
-        if (!c->same_sharing)
-                commit_sharing(m, c, q);
+        if (!update->same_sharing)
+                commit_sharing(m, update, q);
         if (!same)
-                commit_slots(m, c, to, n, now_ms);
+                commit_slots(m, update, to, n, now_ms);
         ipam_group_put(m, old);
 }
 
 int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q,
         const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
-        struct svc_update c = { .svc = *s };
-        int r = prepare_service(m, &c, q);
+        struct svc_update update = { .svc = *s };
+        int r = prepare_service(m, &update, q);
 
         if (r == 0)
-                r = prepare_sharing(m, &c, q);
+                r = prepare_sharing(m, &update, q);
         if (r == 0)
-                r = prepare_cells(m, &c, to, n);
+                r = prepare_cells(m, &update, to, n);
         if (r == 0) {
-                commit_update(m, &c, q, to, n, now_ms);
-                *s = c.svc;
+                commit_update(m, &update, q, to, n, now_ms);
+                *s = update.svc;
         }
-        update_fini(m, &c);
+        update_fini(m, &update);
         return r;
 }
 
@@ -637,10 +640,10 @@ static int swap_prepare(struct ipam *m, struct swap_update *x, const struct ipam
         x->update.svc = v->svc;
         for (size_t i = 0; i < v->need->n_ips; i++) {
                 const struct ip *ip = &v->need->ips[i];
-                const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+                const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
 
-                x->to[i] =
-                        (struct ipam_target){ .ip = *ip, .pool = h ? h->pool : ipam_range_at(m, ip)->pool };
+                x->to[i] = (struct ipam_target){ .ip = *ip,
+                        .pool = alloc ? alloc->pool : ipam_range_at(m, ip)->pool };
         }
         return prepare_cells(m, &x->update, x->to, v->need->n_ips);
 }
@@ -650,13 +653,13 @@ static int swap_prepare(struct ipam *m, struct swap_update *x, const struct ipam
 static void swap_release_old(struct ipam *m, struct swap_update *x, size_t n, uint64_t now_ms)
 {
         for (size_t i = 0; i < 2 * n; i++) {
-                struct ipam_alloc *h = x[i / 2].old[i % 2];
+                struct ipam_alloc *alloc = x[i / 2].old[i % 2];
 
-                for (size_t j = i + 1; h && !h->owners && j < 2 * n; j++)
-                        if (x[j / 2].old[j % 2] == h)
+                for (size_t j = i + 1; alloc && !alloc->owners && j < 2 * n; j++)
+                        if (x[j / 2].old[j % 2] == alloc)
                                 x[j / 2].old[j % 2] = NULL;
-                if (h)
-                        alloc_owner_removed(m, x[i / 2].update.svc, h, now_ms);
+                if (alloc)
+                        alloc_owner_removed(m, x[i / 2].update.svc, alloc, now_ms);
         }
 }
 
@@ -717,27 +720,27 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
         const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
-        struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
         const struct ipam_svc *blocker = NULL;
         enum ipam_reason reason = 0;
 
         *to = (struct ipam_target){ .ip = *ip };
-        to->pool = r ? r->pool : ipam_svc_slot_for(s, h) ? h->pool : invalid_pool_for(m, s, q, ip);
+        to->pool = r ? r->pool : ipam_svc_slot_for(s, alloc) ? alloc->pool : invalid_pool_for(m, s, q, ip);
         *rejection = (struct ipam_rejection){ .ip = *ip };
         if (!to->pool) {
                 rejection->pool = ipam_pool_nearest(m, ip);
                 return IPAM_NOT_COVERED;
         }
         rejection->pool = to->pool->spec->name;
-        if (!*q->current_pool && !q->current_is_confirmed && !ipam_svc_slot_for(s, h) &&
+        if (!*q->current_pool && !q->current_is_confirmed && !ipam_svc_slot_for(s, alloc) &&
                 ipam_is_node_ip(m, ip))
                 return IPAM_NODE_IP;
         if (r && r->pool->spec->avoid_buggy && ip_is_buggy(ip))
                 return IPAM_BUGGY_IP;
         if (r)
                 reason = ipam_pool_check_allowed(r->pool, q);
-        if (!reason && h)
-                reason = ipam_share_check_request(m, h, s, q, &blocker, &rejection->port);
+        if (!reason && alloc)
+                reason = ipam_share_check_request(m, alloc, s, q, &blocker, &rejection->port);
         if (blocker)
                 rejection->other = blocker->key;
         return reason;
@@ -748,22 +751,22 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
 static int claim_orphan(
         struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_target *to, uint64_t now_ms)
 {
-        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
         const struct ipam_svc *blocker;
-        struct ipam_orphan_pool *f;
+        struct ipam_orphan_pool *orphan;
         uint32_t port;
 
         if (m->conf.orphan_grace_ms == 0 || !*q->current_pool ||
-                (h && ipam_share_check_request(m, h, NULL, q, &blocker, &port)))
+                (alloc && ipam_share_check_request(m, alloc, NULL, q, &blocker, &port)))
                 return 0;
-        f = ipam_orphan_find(m, q->current_pool);
-        if (!f) {
-                f = ipam_orphan_new(q->current_pool, now_ms + m->conf.orphan_grace_ms);
-                if (!f)
+        orphan = ipam_orphan_find(m, q->current_pool);
+        if (!orphan) {
+                orphan = ipam_orphan_new(q->current_pool, now_ms + m->conf.orphan_grace_ms);
+                if (!orphan)
                         return -ENOMEM;
-                ipam_orphan_add(m, f);
+                ipam_orphan_add(m, orphan);
         }
-        to->pool = h ? h->pool : &f->pool;
+        to->pool = alloc ? alloc->pool : &orphan->pool;
         return 1;
 }
 
@@ -819,11 +822,11 @@ bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip
 
 const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self)
 {
-        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
 
-        for (const struct ipam_slot *u = h ? h->owners : NULL; u; u = u->next)
-                if (strcmp(u->svc->key, self) != 0)
-                        return u->svc->key;
+        for (const struct ipam_slot *slot = alloc ? alloc->owners : NULL; slot; slot = slot->next)
+                if (strcmp(slot->svc->key, self) != 0)
+                        return slot->svc->key;
         return NULL;
 }
 
@@ -833,15 +836,15 @@ static void svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms)
         ipam_svc_clear_dirty(m, s);
         ipam_swap_forget(m, s);
         for (size_t i = 0; i < 2; i++) {
-                struct ipam_alloc *h = s->slot[i].alloc;
+                struct ipam_alloc *alloc = s->slot[i].alloc;
 
-                if (!h)
+                if (!alloc)
                         continue;
                 slot_detach(m, &s->slot[i]);
-                if (h->owners)
-                        ipam_wait_notify_ip(m, h->pool, &h->ip);
+                if (alloc->owners)
+                        ipam_wait_notify_ip(m, alloc->pool, &alloc->ip);
                 else
-                        alloc_release(m, s, h, now_ms);
+                        alloc_release(m, s, alloc, now_ms);
         }
         ipam_group_put(m, s->group);
         free(s->ports);

@@ -176,11 +176,11 @@ struct ipam_rejection_list {
 #define IPAM_MESSAGE_MAX 1024
 /* Formats the rejections as a one-line message for users, of at most IPAM_MESSAGE_MAX bytes including the
  * terminator. A longer list is truncated between two items and ends like "and 7 more". */
-const char *ipam_format_rejections(const struct ipam_rejection_list *w, char out[static IPAM_MESSAGE_MAX]);
+const char *ipam_format_rejections(const struct ipam_rejection_list *list, char out[static IPAM_MESSAGE_MAX]);
 /* Returns a metric label for the rejection that the user can most likely fix: "full", "conflict",
  * "notAllowed", "notAuto", "noFamily", "notCovered", "badPool", "noPool", "withheld", "invalid" or
  * "other". */
-const char *ipam_rejection_label(const struct ipam_rejection_list *w);
+const char *ipam_rejection_label(const struct ipam_rejection_list *list);
 
 /* ---- Services ---- */
 

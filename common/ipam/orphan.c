@@ -12,23 +12,23 @@
 struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms)
 {
         size_t len = strlen(name) + 1;
-        struct ipam_orphan_pool *f = calloc(1, sizeof(*f) + len);
+        struct ipam_orphan_pool *orphan = calloc(1, sizeof(*orphan) + len);
 
-        if (!f)
+        if (!orphan)
                 return NULL;
-        memcpy(f->name, name, len);
-        f->spec.name = f->name;
-        f->pool.spec = &f->spec;
-        f->pool.error = "no longer has this address";
-        f->pool.index = SIZE_MAX; /* Placeholders have no index, because no queue waits for them. */
-        f->until_ms = until_ms;
-        return f;
+        memcpy(orphan->name, name, len);
+        orphan->spec.name = orphan->name;
+        orphan->pool.spec = &orphan->spec;
+        orphan->pool.error = "no longer has this address";
+        orphan->pool.index = SIZE_MAX; /* Placeholders have no index, because no queue waits for them. */
+        orphan->until_ms = until_ms;
+        return orphan;
 }
 
-void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *f)
+void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *orphan)
 {
-        f->next = m->orphan_pools;
-        m->orphan_pools = f;
+        orphan->next = m->orphan_pools;
+        m->orphan_pools = orphan;
 }
 
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p)
@@ -38,30 +38,30 @@ bool ipam_orphan_is_placeholder(const struct ipam_pool *p)
 
 struct ipam_orphan_pool *ipam_orphan_find(const struct ipam *m, const char *name)
 {
-        struct ipam_orphan_pool *f = m->orphan_pools;
+        struct ipam_orphan_pool *orphan = m->orphan_pools;
 
-        while (f && strcmp(f->name, name) != 0)
-                f = f->next;
-        return f;
+        while (orphan && strcmp(orphan->name, name) != 0)
+                orphan = orphan->next;
+        return orphan;
 }
 
 void ipam_orphan_reset_counts(struct ipam *m)
 {
-        for (struct ipam_orphan_pool *f = m->orphan_pools; f; f = f->next) {
-                f->pool.n_assigned[0] = f->pool.n_assigned[1] = 0;
-                f->pool.n_services = 0;
+        for (struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next) {
+                orphan->pool.n_assigned[0] = orphan->pool.n_assigned[1] = 0;
+                orphan->pool.n_services = 0;
         }
 }
 
 void ipam_orphan_free_unused(struct ipam *m)
 {
-        for (struct ipam_orphan_pool **at = &m->orphan_pools, *f; (f = *at) != NULL;) {
-                if (f->pool.n_assigned[0] > 0 || f->pool.n_assigned[1] > 0) {
-                        at = &f->next;
+        for (struct ipam_orphan_pool **at = &m->orphan_pools, *orphan; (orphan = *at) != NULL;) {
+                if (orphan->pool.n_assigned[0] > 0 || orphan->pool.n_assigned[1] > 0) {
+                        at = &orphan->next;
                         continue;
                 }
-                *at = f->next;
-                free(f);
+                *at = orphan->next;
+                free(orphan);
         }
 }
 
@@ -79,13 +79,13 @@ static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
         struct tree_node *next;
 
         for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
-                struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
+                struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
 
                 next = tree_next(n);
-                if (h->pool != p)
+                if (alloc->pool != p)
                         continue;
-                p->n_assigned[ipam_family_index(h->ip.family)]--;
-                ipam_alloc_revoke(m, h);
+                p->n_assigned[ipam_family_index(alloc->ip.family)]--;
+                ipam_alloc_revoke(m, alloc);
         }
 }
 
@@ -93,10 +93,11 @@ void ipam_orphan_expire(struct ipam *m, uint64_t now_ms)
 {
         bool any = false;
 
-        for (struct ipam_orphan_pool *f = m->orphan_pools; f; f = f->next) {
-                any |= f->until_ms <= now_ms || (f->pool.n_assigned[0] == 0 && f->pool.n_assigned[1] == 0);
-                if (f->until_ms <= now_ms)
-                        revoke_allocs(m, &f->pool);
+        for (struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next) {
+                any |= orphan->until_ms <= now_ms ||
+                        (orphan->pool.n_assigned[0] == 0 && orphan->pool.n_assigned[1] == 0);
+                if (orphan->until_ms <= now_ms)
+                        revoke_allocs(m, &orphan->pool);
         }
         ipam_orphan_free_unused(m);
         /* Free addresses no longer need to be kept for the owners of these orphans, so retry the waiting

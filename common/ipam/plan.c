@@ -58,26 +58,27 @@ struct ip_list_text {
 };
 
 /* Formats addresses as ["10.0.0.1" "fd00::1"], like MetalLB's events. */
-static const char *format_ip_list(const struct ipam_assignment *h, struct ip_list_text *out)
+static const char *format_ip_list(const struct ipam_assignment *assigned, struct ip_list_text *out)
 {
         char ip[2][IP_TEXT_MAX] = { "", "" };
 
-        for (size_t i = 0; i < h->n; i++)
-                ip_format(&h->ips[i], ip[i]);
-        if (h->n == 2)
+        for (size_t i = 0; i < assigned->n; i++)
+                ip_format(&assigned->ips[i], ip[i]);
+        if (assigned->n == 2)
                 (void)snprintf(out->v, sizeof(out->v), "[\"%s\" \"%s\"]", ip[0], ip[1]);
         else
-                (void)snprintf(out->v, sizeof(out->v), h->n ? "[\"%s\"]" : "[]%s", ip[0]);
+                (void)snprintf(out->v, sizeof(out->v), assigned->n ? "[\"%s\"]" : "[]%s", ip[0]);
         return out->v;
 }
 
 static const char *format_pools(struct plan_builder *b)
 {
-        const struct ipam_assignment *h = &b->assigned;
+        const struct ipam_assignment *assigned = &b->assigned;
 
-        if (h->n == 2 && strcmp(h->pools[0], h->pools[1]) != 0)
-                return format_message(b->a, "pools \"%s\" and \"%s\"", h->pools[0], h->pools[1]);
-        return format_message(b->a, "pool \"%s\"", h->n ? h->pools[0] : "");
+        if (assigned->n == 2 && strcmp(assigned->pools[0], assigned->pools[1]) != 0)
+                return format_message(
+                        b->a, "pools \"%s\" and \"%s\"", assigned->pools[0], assigned->pools[1]);
+        return format_message(b->a, "pool \"%s\"", assigned->n ? assigned->pools[0] : "");
 }
 
 static void add_event(struct plan_builder *b, bool is_warning, const char *reason, const char *message)
@@ -92,19 +93,19 @@ static void add_log(struct plan_builder *b, enum plan_level level, const char *e
         const char *error, const char *msg)
 {
         struct plan *p = b->p;
-        const struct ipam_assignment *h = &b->assigned;
+        const struct ipam_assignment *assigned = &b->assigned;
         char ip[2][IP_TEXT_MAX] = { "", "" };
 
-        for (size_t i = 0; i < h->n; i++)
-                ip_format(&h->ips[i], ip[i]);
+        for (size_t i = 0; i < assigned->n; i++)
+                ip_format(&assigned->ips[i], ip[i]);
         if (p->n_logs < PLAN_LOGS_MAX)
                 p->logs[p->n_logs++] = (struct plan_log){
                         .level = level,
                         .event = event,
                         .op = strcmp(event, "allocationFailed") == 0 ? "allocateIPs" : NULL,
                         .reason = reason,
-                        .ips = arena_printf(b->a, "%s%s%s", ip[0], h->n == 2 ? "," : "", ip[1]),
-                        .pool = h->n ? arena_dup(b->a, h->pools[0]) : "",
+                        .ips = arena_printf(b->a, "%s%s%s", ip[0], assigned->n == 2 ? "," : "", ip[1]),
+                        .pool = assigned->n ? arena_dup(b->a, assigned->pools[0]) : "",
                         .error = error,
                         .msg = msg,
                 };
@@ -380,12 +381,12 @@ static void report_swap(struct plan_builder *b)
 
 /* ---- the desired status and annotation ---- */
 
-static bool same_ips(const struct request *q, const struct ipam_assignment *h)
+static bool same_ips(const struct request *q, const struct ipam_assignment *assigned)
 {
-        bool same = !q->current_is_malformed && q->n_current == h->n;
+        bool same = !q->current_is_malformed && q->n_current == assigned->n;
 
-        for (size_t i = 0; same && i < h->n; i++)
-                same = ip_equal(&q->current[i], &h->ips[i]);
+        for (size_t i = 0; same && i < assigned->n; i++)
+                same = ip_equal(&q->current[i], &assigned->ips[i]);
         return same;
 }
 

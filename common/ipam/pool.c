@@ -53,15 +53,15 @@ struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name)
 
 enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q)
 {
-        const struct ipam_pool_spec *d = p->spec;
-        bool by_name = str_list_has(&d->namespaces, q->ns);
+        const struct ipam_pool_spec *spec = p->spec;
+        bool by_name = str_list_has(&spec->namespaces, q->ns);
         /* An empty selector list normally matches everything, but here it selects no namespace. */
-        bool by_label = d->ns_selectors.n > 0 && q->ns_labels &&
-                selector_list_matches(&d->ns_selectors, q->ns_labels);
+        bool by_label = spec->ns_selectors.n > 0 && q->ns_labels &&
+                selector_list_matches(&spec->ns_selectors, q->ns_labels);
 
-        if ((d->namespaces.n > 0 || d->ns_selectors.n > 0) && !by_name && !by_label)
+        if ((spec->namespaces.n > 0 || spec->ns_selectors.n > 0) && !by_name && !by_label)
                 return IPAM_NAMESPACE_NOT_ALLOWED;
-        return selector_list_matches(&d->service_selectors, q->labels) ? 0 : IPAM_SERVICE_NOT_SELECTED;
+        return selector_list_matches(&spec->service_selectors, q->labels) ? 0 : IPAM_SERVICE_NOT_SELECTED;
 }
 
 bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
@@ -72,12 +72,12 @@ bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
 enum ipam_reason ipam_pool_check_reserved(
         const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_pool_spec *d = p->spec;
+        const struct ipam_pool_spec *spec = p->spec;
         size_t f = ipam_family_index(ip->family);
 
         if (ipam_is_node_ip(m, ip))
                 return IPAM_NODE_IP;
-        return ipam_bounds_contain(d->reserved[f], d->n_reserved[f], ipam_ip_to_u128(ip))
+        return ipam_bounds_contain(spec->reserved[f], spec->n_reserved[f], ipam_ip_to_u128(ip))
                 ? IPAM_RESERVED_BY_POOL
                 : 0;
 }

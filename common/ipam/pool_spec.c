@@ -97,65 +97,65 @@ bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at)
         return i < n && ipam_u128_cmp(v[i].first, at) <= 0;
 }
 
-static void copy_ranges(struct ipam_pool_spec *d, const struct pool *in)
+static void copy_ranges(struct ipam_pool_spec *spec, const struct pool *in)
 {
-        d->ranges = arena_calloc(d->arena, in->n_ranges, sizeof(*d->ranges));
-        for (size_t i = 0; d->ranges && i < in->n_ranges; i++) {
-                struct ipam_range *r = &d->ranges[i];
+        spec->ranges = arena_calloc(spec->arena, in->n_ranges, sizeof(*spec->ranges));
+        for (size_t i = 0; spec->ranges && i < in->n_ranges; i++) {
+                struct ipam_range *r = &spec->ranges[i];
                 size_t f = ipam_family_index(in->ranges[i].first.family);
 
                 r->first = ipam_ip_to_u128(&in->ranges[i].first);
                 r->last = ipam_ip_to_u128(&in->ranges[i].last);
                 r->family = in->ranges[i].first.family;
                 r->order = (uint32_t)i;
-                d->n_ranges++;
-                d->has_family[f] = true;
-                d->capacity[f] = ipam_u128_add_sat(
-                        d->capacity[f], ipam_count_usable(d, ipam_family_at(f), r->first, r->last));
+                spec->n_ranges++;
+                spec->has_family[f] = true;
+                spec->capacity[f] = ipam_u128_add_sat(
+                        spec->capacity[f], ipam_count_usable(spec, ipam_family_at(f), r->first, r->last));
         }
 }
 
 int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512 + in->n_ranges * sizeof(struct ipam_range));
-        struct ipam_pool_spec *d = a ? arena_calloc(a, 1, sizeof(*d)) : NULL;
+        struct ipam_pool_spec *spec = a ? arena_calloc(a, 1, sizeof(*spec)) : NULL;
 
-        if (!d)
+        if (!spec)
                 return -ENOMEM;
-        d->arena = a;
-        d->name = arena_dup(a, in->meta.name);
-        d->fingerprint = arena_dup(a, fingerprint);
-        d->created_s = in->meta.created_s;
-        d->error = arena_dup(a, in->error);
-        d->auto_assign = in->auto_assign;
-        d->avoid_buggy = in->avoid_buggy_ips;
-        d->pinned = in->has_service_allocation;
-        d->priority = in->priority > 0 ? in->priority : INT64_MAX;
-        d->namespaces.v = arena_calloc(a, in->namespaces.n, sizeof(*d->namespaces.v));
-        for (size_t i = 0; d->namespaces.v && i < in->namespaces.n; i++)
-                d->namespaces.v[d->namespaces.n++] = arena_dup(a, in->namespaces.v[i]);
-        copy_ranges(d, in);
+        spec->arena = a;
+        spec->name = arena_dup(a, in->meta.name);
+        spec->fingerprint = arena_dup(a, fingerprint);
+        spec->created_s = in->meta.created_s;
+        spec->error = arena_dup(a, in->error);
+        spec->auto_assign = in->auto_assign;
+        spec->avoid_buggy = in->avoid_buggy_ips;
+        spec->pinned = in->has_service_allocation;
+        spec->priority = in->priority > 0 ? in->priority : INT64_MAX;
+        spec->namespaces.v = arena_calloc(a, in->namespaces.n, sizeof(*spec->namespaces.v));
+        for (size_t i = 0; spec->namespaces.v && i < in->namespaces.n; i++)
+                spec->namespaces.v[spec->namespaces.n++] = arena_dup(a, in->namespaces.v[i]);
+        copy_ranges(spec, in);
         for (size_t f = 0; f < 2; f++) {
-                d->reserved[f] = copy_bounds(a, in->reserved, in->n_reserved, f, &d->n_reserved[f]);
-                d->covered[f] = copy_bounds(a, in->ranges, in->n_ranges, f, &d->n_covered[f]);
+                spec->reserved[f] = copy_bounds(a, in->reserved, in->n_reserved, f, &spec->n_reserved[f]);
+                spec->covered[f] = copy_bounds(a, in->ranges, in->n_ranges, f, &spec->n_covered[f]);
         }
-        if (selector_list_dup(&d->ns_selectors, a, &in->ns_selectors) < 0 ||
-                selector_list_dup(&d->service_selectors, a, &in->service_selectors) < 0 || !arena_ok(a))
+        if (selector_list_dup(&spec->ns_selectors, a, &in->ns_selectors) < 0 ||
+                selector_list_dup(&spec->service_selectors, a, &in->service_selectors) < 0 || !arena_ok(a))
                 return -ENOMEM;
-        *ret = d;
+        *ret = spec;
         a = NULL; /* The spec owns the arena from here on. */
         return 0;
 }
 
-void ipam_spec_free(struct ipam_pool_spec *d)
+void ipam_spec_free(struct ipam_pool_spec *spec)
 {
-        if (d)
-                arena_free(d->arena);
+        if (spec)
+                arena_free(spec->arena);
 }
 
-bool ipam_spec_covers(const struct ipam_pool_spec *d, const struct ip *ip)
+bool ipam_spec_covers(const struct ipam_pool_spec *spec, const struct ip *ip)
 {
         size_t f = ipam_family_index(ip->family);
 
-        return ipam_bounds_contain(d->covered[f], d->n_covered[f], ipam_ip_to_u128(ip));
+        return ipam_bounds_contain(spec->covered[f], spec->n_covered[f], ipam_ip_to_u128(ip));
 }

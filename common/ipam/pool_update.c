@@ -45,10 +45,10 @@ struct pool_update {
         uint64_t *freed_pools;
 };
 
-static void pool_update_fini(struct pool_update *e)
+static void pool_update_fini(struct pool_update *update)
 {
-        for (size_t i = 0; e->v && i < e->n; i++) {
-                struct staged_pool *x = &e->v[i];
+        for (size_t i = 0; update->v && i < update->n; i++) {
+                struct staged_pool *x = &update->v[i];
 
                 if (x->spec_is_new)
                         ipam_spec_free(x->spec);
@@ -58,14 +58,14 @@ static void pool_update_fini(struct pool_update *e)
                 free(x->error_text);
                 ipam_free_ranges_clear(x->free);
         }
-        for (size_t i = 0; e->orphan_pools && i < e->n_old; i++)
-                free(e->orphan_pools[i]);
-        free(e->orphan_pools);
-        free(e->v);
-        free(e->accepted);
-        free(e->by_name);
-        free(e->by_order);
-        free(e->freed_pools);
+        for (size_t i = 0; update->orphan_pools && i < update->n_old; i++)
+                free(update->orphan_pools[i]);
+        free(update->orphan_pools);
+        free(update->v);
+        free(update->accepted);
+        free(update->by_name);
+        free(update->by_order);
+        free(update->freed_pools);
 }
 
 static int age_cmp(const void *a, const void *b)
@@ -85,10 +85,10 @@ static int name_cmp(const void *a, const void *b)
         return c ? c : age_cmp(a, b);
 }
 
-static int stage_pool(struct pool_update *e, struct staged_pool *x)
+static int stage_pool(struct pool_update *update, struct staged_pool *x)
 {
         CLEANUP(freep) char *fingerprint = ipam_spec_fingerprint(x->in);
-        struct ipam_pool *old = ipam_pool_find(e->m, x->in->meta.name);
+        struct ipam_pool *old = ipam_pool_find(update->m, x->in->meta.name);
         int r;
 
         if (!fingerprint)
@@ -102,30 +102,30 @@ static int stage_pool(struct pool_update *e, struct staged_pool *x)
         if (r < 0)
                 return r;
         x->spec_is_new = true;
-        e->is_changed = true;
+        update->is_changed = true;
         x->pool = old ? old : calloc(1, sizeof(*x->pool));
         x->is_new = !old;
         return x->pool ? 0 : -ENOMEM;
 }
 
-static int stage_pools(struct pool_update *e, const struct pool *const *pools, size_t n)
+static int stage_pools(struct pool_update *update, const struct pool *const *pools, size_t n)
 {
-        e->v = calloc(n ? n : 1, sizeof(*e->v));
-        if (!e->v)
+        update->v = calloc(n ? n : 1, sizeof(*update->v));
+        if (!update->v)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++)
-                e->v[i].in = pools[i];
+                update->v[i].in = pools[i];
         if (n > 1)
-                qsort(e->v, n, sizeof(*e->v), name_cmp);
+                qsort(update->v, n, sizeof(*update->v), name_cmp);
         /* If names are duplicated, which an API server never allows, keep the oldest pool. */
         for (size_t i = 0; i < n; i++)
-                if (i == 0 || strcmp(e->v[i].in->meta.name, e->v[e->n - 1].in->meta.name) != 0)
-                        e->v[e->n++].in = e->v[i].in;
-        if (e->n > 1)
-                qsort(e->v, e->n, sizeof(*e->v), age_cmp);
-        e->is_changed = e->n != e->m->n_pools;
-        for (size_t i = 0; i < e->n; i++) {
-                int r = stage_pool(e, &e->v[i]);
+                if (i == 0 || strcmp(update->v[i].in->meta.name, update->v[update->n - 1].in->meta.name) != 0)
+                        update->v[update->n++].in = update->v[i].in;
+        if (update->n > 1)
+                qsort(update->v, update->n, sizeof(*update->v), age_cmp);
+        update->is_changed = update->n != update->m->n_pools;
+        for (size_t i = 0; i < update->n; i++) {
+                int r = stage_pool(update, &update->v[i]);
 
                 if (r < 0)
                         return r;
@@ -157,10 +157,10 @@ static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u
 }
 
 static int set_overlap_error(
-        struct pool_update *e, size_t i, const struct ipam_range *r, const struct accepted_range *t)
+        struct pool_update *update, size_t i, const struct ipam_range *r, const struct accepted_range *t)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct staged_pool *x = &e->v[i];
+        struct staged_pool *x = &update->v[i];
 
         buf_adds(&b, "CIDR ");
         add_range(&b, r->family, r->first, r->last);
@@ -169,7 +169,7 @@ static int set_overlap_error(
         if (t->pool_index == i) {
                 buf_adds(&b, " of the same pool");
         } else {
-                x->overlaps_with = e->v[t->pool_index].spec->name;
+                x->overlaps_with = update->v[t->pool_index].spec->name;
                 buf_addf(&b, " of the older pool \"%s\"", x->overlaps_with);
         }
         x->error_text = buf_take(&b);
@@ -177,55 +177,55 @@ static int set_overlap_error(
 }
 
 /* Returns the accepted range that overlaps @r, or NULL. */
-static struct accepted_range *find_overlap(const struct pool_update *e, const struct ipam_range *r)
+static struct accepted_range *find_overlap(const struct pool_update *update, const struct ipam_range *r)
 {
         struct tree_node *n =
-                tree_at_most(&e->tree[ipam_family_index(r->family)], &r->last, accepted_key_cmp);
+                tree_at_most(&update->tree[ipam_family_index(r->family)], &r->last, accepted_key_cmp);
         struct accepted_range *t = n ? container_of(n, struct accepted_range, node) : NULL;
 
         return t && ipam_u128_cmp(t->last, r->first) >= 0 ? t : NULL;
 }
 
-static int accept_ranges(struct pool_update *e, size_t i)
+static int accept_ranges(struct pool_update *update, size_t i)
 {
-        const struct ipam_pool_spec *d = e->v[i].spec;
-        size_t before = e->n_accepted;
+        const struct ipam_pool_spec *spec = update->v[i].spec;
+        size_t before = update->n_accepted;
 
-        for (size_t j = 0; j < d->n_ranges; j++) {
-                const struct ipam_range *r = &d->ranges[j];
-                struct accepted_range *t = find_overlap(e, r);
+        for (size_t j = 0; j < spec->n_ranges; j++) {
+                const struct ipam_range *r = &spec->ranges[j];
+                struct accepted_range *t = find_overlap(update, r);
 
                 if (t) {
-                        int err = set_overlap_error(e, i, r, t);
+                        int err = set_overlap_error(update, i, r, t);
 
-                        while (e->n_accepted > before) {
-                                e->n_accepted--;
-                                t = &e->accepted[e->n_accepted];
-                                tree_remove(&e->tree[ipam_family_index(t->family)], &t->node);
+                        while (update->n_accepted > before) {
+                                update->n_accepted--;
+                                t = &update->accepted[update->n_accepted];
+                                tree_remove(&update->tree[ipam_family_index(t->family)], &t->node);
                         }
                         return err;
                 }
-                t = &e->accepted[e->n_accepted++];
+                t = &update->accepted[update->n_accepted++];
                 *t = (struct accepted_range){
                         .first = r->first, .last = r->last, .family = r->family, .pool_index = i
                 };
-                (void)tree_insert(&e->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
+                (void)tree_insert(&update->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
         }
-        e->v[i].is_valid = true;
+        update->v[i].is_valid = true;
         return 0;
 }
 
-static int accept_all(struct pool_update *e)
+static int accept_all(struct pool_update *update)
 {
         size_t n = 0;
 
-        for (size_t i = 0; i < e->n; i++)
-                n += e->v[i].spec->n_ranges;
-        e->accepted = calloc(n ? n : 1, sizeof(*e->accepted));
-        if (!e->accepted)
+        for (size_t i = 0; i < update->n; i++)
+                n += update->v[i].spec->n_ranges;
+        update->accepted = calloc(n ? n : 1, sizeof(*update->accepted));
+        if (!update->accepted)
                 return -ENOMEM;
-        for (size_t i = 0; i < e->n; i++) {
-                int r = e->v[i].spec->error ? 0 : accept_ranges(e, i);
+        for (size_t i = 0; i < update->n; i++) {
+                int r = update->v[i].spec->error ? 0 : accept_ranges(update, i);
 
                 if (r < 0)
                         return r;
@@ -256,20 +256,20 @@ static int by_order_cmp(const void *a, const void *b)
 }
 
 static int sort_pools(
-        struct ipam_pool ***ret, const struct pool_update *e, int (*cmp)(const void *, const void *))
+        struct ipam_pool ***ret, const struct pool_update *update, int (*cmp)(const void *, const void *))
 {
-        CLEANUP(freep) const struct staged_pool **v = calloc(e->n ? e->n : 1, sizeof(*v));
-        struct ipam_pool **out = calloc(e->n ? e->n : 1, sizeof(*out));
+        CLEANUP(freep) const struct staged_pool **v = calloc(update->n ? update->n : 1, sizeof(*v));
+        struct ipam_pool **out = calloc(update->n ? update->n : 1, sizeof(*out));
 
         if (!v || !out) {
                 free(out);
                 return -ENOMEM;
         }
-        for (size_t i = 0; i < e->n; i++)
-                v[i] = &e->v[i];
-        if (e->n > 1)
-                qsort(v, e->n, sizeof(*v), cmp);
-        for (size_t i = 0; i < e->n; i++)
+        for (size_t i = 0; i < update->n; i++)
+                v[i] = &update->v[i];
+        if (update->n > 1)
+                qsort(v, update->n, sizeof(*v), cmp);
+        for (size_t i = 0; i < update->n; i++)
                 out[i] = v[i]->pool;
         *ret = out;
         return 0;
@@ -277,41 +277,41 @@ static int sort_pools(
 
 /* Allocates an orphan placeholder for every pool that has allocations, because the update may orphan any of
  * them. */
-static int prepare_orphan_pools(struct pool_update *e, uint64_t now_ms)
+static int prepare_orphan_pools(struct pool_update *update, uint64_t now_ms)
 {
-        const struct ipam *m = e->m;
+        const struct ipam *m = update->m;
 
-        e->orphan_pools = calloc(m->n_pools + 1, sizeof(struct ipam_orphan_pool *));
-        if (!e->orphan_pools)
+        update->orphan_pools = calloc(m->n_pools + 1, sizeof(struct ipam_orphan_pool *));
+        if (!update->orphan_pools)
                 return -ENOMEM;
-        e->n_old = m->n_pools;
-        for (size_t i = 0; m->conf.orphan_grace_ms > 0 && i < e->n_old; i++) {
+        update->n_old = m->n_pools;
+        for (size_t i = 0; m->conf.orphan_grace_ms > 0 && i < update->n_old; i++) {
                 if (m->by_name[i]->n_services == 0)
                         continue;
-                e->orphan_pools[i] =
+                update->orphan_pools[i] =
                         ipam_orphan_new(m->by_name[i]->spec->name, now_ms + m->conf.orphan_grace_ms);
-                if (!e->orphan_pools[i])
+                if (!update->orphan_pools[i])
                         return -ENOMEM;
         }
         return 0;
 }
 
-static int prepare(struct pool_update *e)
+static int prepare(struct pool_update *update)
 {
-        int r = sort_pools(&e->by_name, e, by_name_cmp);
+        int r = sort_pools(&update->by_name, update, by_name_cmp);
 
         if (r == 0)
-                r = sort_pools(&e->by_order, e, by_order_cmp);
-        e->freed_pools = calloc(e->n / 64 + 1, sizeof(*e->freed_pools));
-        if (!e->freed_pools)
+                r = sort_pools(&update->by_order, update, by_order_cmp);
+        update->freed_pools = calloc(update->n / 64 + 1, sizeof(*update->freed_pools));
+        if (!update->freed_pools)
                 r = -ENOMEM;
-        for (size_t i = 0; r == 0 && i < e->n; i++) {
-                struct staged_pool *x = &e->v[i];
+        for (size_t i = 0; r == 0 && i < update->n; i++) {
+                struct staged_pool *x = &update->v[i];
 
                 x->is_rebuilt = x->is_valid && (x->spec_is_new || x->pool->error);
                 if (x->is_rebuilt)
                         r = ipam_free_ranges_build(
-                                e->m, x->spec, e->m->nodes, e->m->n_nodes, x->free, x->n_free);
+                                update->m, x->spec, update->m->nodes, update->m->n_nodes, x->free, x->n_free);
         }
         return r;
 }
@@ -324,10 +324,10 @@ static int range_cmp(struct tree_node *a, struct tree_node *b)
                 container_of(b, struct ipam_range, by_addr)->first);
 }
 
-static void unlink_ranges(struct ipam *m, struct ipam_pool_spec *d)
+static void unlink_ranges(struct ipam *m, struct ipam_pool_spec *spec)
 {
-        for (size_t i = 0; i < d->n_ranges; i++)
-                tree_remove(&m->ranges[ipam_family_index(d->ranges[i].family)], &d->ranges[i].by_addr);
+        for (size_t i = 0; i < spec->n_ranges; i++)
+                tree_remove(&m->ranges[ipam_family_index(spec->ranges[i].family)], &spec->ranges[i].by_addr);
 }
 
 static void link_ranges(struct ipam *m, struct ipam_pool *p)
@@ -366,26 +366,26 @@ static void reassign_allocs(struct ipam *m)
         struct tree_node *next;
 
         for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
-                struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
-                const struct ipam_range *r = ipam_range_at(m, &h->ip);
-                struct ipam_pool *old = h->pool, *to = r ? r->pool : NULL;
+                struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
+                const struct ipam_range *r = ipam_range_at(m, &alloc->ip);
+                struct ipam_pool *old = alloc->pool, *to = r ? r->pool : NULL;
 
                 next = tree_next(n);
-                if (to && to->spec->avoid_buggy && ip_is_buggy(&h->ip))
+                if (to && to->spec->avoid_buggy && ip_is_buggy(&alloc->ip))
                         to = NULL;
-                else if (!to && h->owners)
+                else if (!to && alloc->owners)
                         to = !old->marked && old->error ? old : old->orphan_pool;
                 if (!to) {
-                        ipam_alloc_revoke(m, h);
+                        ipam_alloc_revoke(m, alloc);
                         continue;
                 }
-                h->pool = to;
-                if (!h->owners)
+                alloc->pool = to;
+                if (!alloc->owners)
                         continue;
-                to->n_assigned[ipam_family_index(h->ip.family)]++;
+                to->n_assigned[ipam_family_index(alloc->ip.family)]++;
                 if ((to != old && to != old->orphan_pool) || to->changed)
-                        for (struct ipam_slot *u = h->owners; u; u = u->next)
-                                ipam_svc_mark_dirty(m, u->svc);
+                        for (struct ipam_slot *slot = alloc->owners; slot; slot = slot->next)
+                                ipam_svc_mark_dirty(m, slot->svc);
         }
         ipam_recount_services(m);
 }
@@ -400,31 +400,31 @@ static void pool_free(struct ipam_pool *p)
 }
 
 /* Hands the placeholders that received allocations over to the allocator, and frees the others. */
-static void install_orphan_pools(struct pool_update *e, struct ipam_pool **old)
+static void install_orphan_pools(struct pool_update *update, struct ipam_pool **old)
 {
-        for (size_t i = 0; i < e->n_old; i++) {
+        for (size_t i = 0; i < update->n_old; i++) {
                 old[i]->orphan_pool = NULL;
-                if (e->orphan_pools[i])
-                        ipam_orphan_add(e->m, TAKE(e->orphan_pools[i]));
+                if (update->orphan_pools[i])
+                        ipam_orphan_add(update->m, TAKE(update->orphan_pools[i]));
         }
-        ipam_orphan_free_unused(e->m);
+        ipam_orphan_free_unused(update->m);
 }
 
-static void commit(struct pool_update *e)
+static void commit(struct pool_update *update)
 {
-        struct ipam *m = e->m;
+        struct ipam *m = update->m;
         struct ipam_pool **old = m->by_name;
         size_t n_old = m->n_pools;
 
         for (size_t i = 0; i < n_old; i++) {
                 /* Assume that the pool was removed, until it is found in the new set. */
                 old[i]->marked = true;
-                old[i]->orphan_pool = e->orphan_pools[i] ? &e->orphan_pools[i]->pool : NULL;
+                old[i]->orphan_pool = update->orphan_pools[i] ? &update->orphan_pools[i]->pool : NULL;
                 if (!old[i]->error)
                         unlink_ranges(m, old[i]->spec);
         }
-        for (size_t i = 0; i < e->n; i++) {
-                struct staged_pool *x = &e->v[i];
+        for (size_t i = 0; i < update->n; i++) {
+                struct staged_pool *x = &update->v[i];
                 struct ipam_pool *p = x->pool;
 
                 p->marked = false;
@@ -446,16 +446,16 @@ static void commit(struct pool_update *e)
                         link_ranges(m, p);
                 ipam_pool_bump_version(m, p);
         }
-        m->by_name = TAKE(e->by_name);
+        m->by_name = TAKE(update->by_name);
         free(m->by_order);
-        m->by_order = TAKE(e->by_order);
-        m->n_pools = e->n;
+        m->by_order = TAKE(update->by_order);
+        m->n_pools = update->n;
         for (size_t i = 0; i < m->n_pools; i++)
                 m->by_order[i]->index = i;
         ipam_orphan_reset_counts(m);
         reassign_allocs(m);
-        install_orphan_pools(e, old);
-        ipam_wait_pools_changed(m, TAKE(e->freed_pools), (e->n + 63) / 64);
+        install_orphan_pools(update, old);
+        ipam_wait_pools_changed(m, TAKE(update->freed_pools), (update->n + 63) / 64);
         for (size_t i = 0; i < n_old; i++)
                 if (old[i]->marked)
                         pool_free(old[i]);
@@ -464,21 +464,21 @@ static void commit(struct pool_update *e)
 
 int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms)
 {
-        struct pool_update e = { .m = m };
-        int r = stage_pools(&e, pools, n);
+        struct pool_update update = { .m = m };
+        int r = stage_pools(&update, pools, n);
 
         ipam_tick(m, now_ms);
-        if (r == 0 && e.is_changed)
-                r = accept_all(&e);
-        if (r == 0 && e.is_changed)
-                r = prepare(&e);
-        if (r == 0 && e.is_changed)
-                r = prepare_orphan_pools(&e, now_ms);
-        if (r == 0 && e.is_changed) {
-                commit(&e);
+        if (r == 0 && update.is_changed)
+                r = accept_all(&update);
+        if (r == 0 && update.is_changed)
+                r = prepare(&update);
+        if (r == 0 && update.is_changed)
+                r = prepare_orphan_pools(&update, now_ms);
+        if (r == 0 && update.is_changed) {
+                commit(&update);
                 r = 1;
         }
-        pool_update_fini(&e);
+        pool_update_fini(&update);
         return r;
 }
 

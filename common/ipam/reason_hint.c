@@ -30,43 +30,47 @@ static size_t common_prefix_len(const char *a, const char *b)
 
 /* Scores a candidate address. The same sharing key and traffic policy scores highest, then the same sharing
  * key alone, then the key with the longest common prefix. */
-static size_t match_score(const struct hint_search *k, const struct ipam_alloc *h, enum ipam_reason r)
+static size_t match_score(
+        const struct hint_search *search, const struct ipam_alloc *alloc, enum ipam_reason r)
 {
         if (r == IPAM_PORT_TAKEN)
                 return SIZE_MAX;
-        return r == IPAM_BACKEND_DIFFERS ? SIZE_MAX - 1
-                                         : 1 + common_prefix_len(k->q->share_key, h->group->share_key);
+        return r == IPAM_BACKEND_DIFFERS
+                ? SIZE_MAX - 1
+                : 1 + common_prefix_len(search->q->share_key, alloc->group->share_key);
 }
 
-static void scan_group(struct hint_search *k, const struct ipam_share_group *g)
+static void scan_group(struct hint_search *search, const struct ipam_share_group *g)
 {
-        for (const struct ipam_alloc *h = g->allocs; h && k->n_remaining > 0; h = h->next, k->n_remaining--) {
-                struct ipam_rejection r = { .ip = h->ip };
+        for (const struct ipam_alloc *alloc = g->allocs; alloc && search->n_remaining > 0;
+                alloc = alloc->next, search->n_remaining--) {
+                struct ipam_rejection r = { .ip = alloc->ip };
                 const struct ipam_svc *blocker;
                 size_t score;
 
-                if (!h->pool->marked || !k->missing[ipam_family_index(h->ip.family)] ||
-                        ipam_pool_check_reserved(k->m, h->pool, &h->ip) ||
-                        ipam_reserved_by_other(k->m, &h->ip, k->q->key))
+                if (!alloc->pool->marked || !search->missing[ipam_family_index(alloc->ip.family)] ||
+                        ipam_pool_check_reserved(search->m, alloc->pool, &alloc->ip) ||
+                        ipam_reserved_by_other(search->m, &alloc->ip, search->q->key))
                         continue;
-                r.reason = ipam_share_check_request(k->m, h, k->self, k->q, &blocker, &r.port);
+                r.reason = ipam_share_check_request(
+                        search->m, alloc, search->self, search->q, &blocker, &r.port);
                 if (!r.reason)
                         continue;
-                score = match_score(k, h, r.reason);
-                if (score < k->best_score ||
-                        (score == k->best_score && ipam_ip_cmp(&h->ip, &k->best->ip) > 0))
+                score = match_score(search, alloc, r.reason);
+                if (score < search->best_score ||
+                        (score == search->best_score && ipam_ip_cmp(&alloc->ip, &search->best->ip) > 0))
                         continue;
-                r.pool = h->pool->spec->name;
+                r.pool = alloc->pool->spec->name;
                 r.other = blocker->key;
-                k->best_score = score;
-                *k->best = r;
+                search->best_score = score;
+                *search->best = r;
         }
 }
 
 bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
         const bool missing[2], struct ipam_rejection *ret)
 {
-        struct hint_search k = {
+        struct hint_search search = {
                 .m = m, .q = q, .self = self, .missing = missing, .n_remaining = SCAN_MAX, .best = ret
         };
 
@@ -77,12 +81,12 @@ bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const st
 
                 if (strcmp(g->share_key, q->share_key) != 0)
                         break;
-                scan_group(&k, g);
+                scan_group(&search, g);
         }
-        k.n_remaining = k.best_score > 0 ? 0 : SCAN_MAX;
-        for (struct tree_node *n = tree_first(&m->groups); n && k.n_remaining > 0; n = tree_next(n))
-                scan_group(&k, container_of(n, struct ipam_share_group, by_key));
-        return k.best_score > 0;
+        search.n_remaining = search.best_score > 0 ? 0 : SCAN_MAX;
+        for (struct tree_node *n = tree_first(&m->groups); n && search.n_remaining > 0; n = tree_next(n))
+                scan_group(&search, container_of(n, struct ipam_share_group, by_key));
+        return search.best_score > 0;
 }
 
 bool ipam_hint_node_ip(

@@ -20,16 +20,17 @@ struct reservation_key {
 
 static int reservation_key_cmp(const void *key, struct tree_node *node)
 {
-        const struct ipam_reservation *u = container_of(node, struct ipam_reservation, by_key);
+        const struct ipam_reservation *reservation = container_of(node, struct ipam_reservation, by_key);
         const struct reservation_key *k = key;
 
-        return k->kind != u->kind ? (k->kind > u->kind) - (k->kind < u->kind) : strcmp(k->key, u->key);
+        return k->kind != reservation->kind ? (k->kind > reservation->kind) - (k->kind < reservation->kind)
+                                            : strcmp(k->key, reservation->key);
 }
 
 static int reservation_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_reservation *u = container_of(a, struct ipam_reservation, by_key);
-        const struct reservation_key k = { u->kind, u->key };
+        const struct ipam_reservation *reservation = container_of(a, struct ipam_reservation, by_key);
+        const struct reservation_key k = { reservation->kind, reservation->key };
 
         return reservation_key_cmp(&k, b);
 }
@@ -78,13 +79,14 @@ static const struct ipam_reservation *next_blocking_reservation(
         const struct ipam *m, struct tree_node **at, const struct ip *ip, const char *self)
 {
         while (*at && ip_equal(&reserved_ip_of(*at)->ip, ip)) {
-                const struct ipam_reservation *u = reserved_ip_of(*at)->reservation;
-                const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+                const struct ipam_reservation *reservation = reserved_ip_of(*at)->reservation;
+                const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
 
                 *at = tree_next(*at);
-                if (strcmp(u->key, self) != 0 && !ipam_svc_slot_for(ipam_svc_find(m, u->key), h) &&
-                        !(u->kind == IPAM_KIND_PENDING_RELEASE && h && h->owners))
-                        return u;
+                if (strcmp(reservation->key, self) != 0 &&
+                        !ipam_svc_slot_for(ipam_svc_find(m, reservation->key), alloc) &&
+                        !(reservation->kind == IPAM_KIND_PENDING_RELEASE && alloc && alloc->owners))
+                        return reservation;
         }
         return NULL;
 }
@@ -101,21 +103,22 @@ const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports)
 {
         struct tree_node *at = ipam_reserved_search(m, ip);
-        const struct ipam_reservation *u;
+        const struct ipam_reservation *reservation;
 
-        while ((u = next_blocking_reservation(m, &at, ip, self)))
-                if (u->kind != IPAM_KIND_EXTERNAL_IP ||
-                        ipam_common_port(u->ports, u->n_ports, ports, n_ports))
-                        return u;
+        while ((reservation = next_blocking_reservation(m, &at, ip, self)))
+                if (reservation->kind != IPAM_KIND_EXTERNAL_IP ||
+                        ipam_common_port(reservation->ports, reservation->n_ports, ports, n_ports))
+                        return reservation;
         return NULL;
 }
 
-enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *u)
+enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation)
 {
-        if (u->kind == IPAM_KIND_EXTERNAL_IP)
+        if (reservation->kind == IPAM_KIND_EXTERNAL_IP)
                 return IPAM_EXTERNAL_IP;
-        return u->kind == IPAM_KIND_PENDING_RELEASE && !u->is_stuck ? IPAM_PENDING_RELEASE
-                                                                    : IPAM_IN_OTHER_STATUS;
+        return reservation->kind == IPAM_KIND_PENDING_RELEASE && !reservation->is_stuck
+                ? IPAM_PENDING_RELEASE
+                : IPAM_IN_OTHER_STATUS;
 }
 
 bool ipam_hint_reserved_ip(
@@ -128,16 +131,16 @@ bool ipam_hint_reserved_ip(
                 const struct ip *ip = &reserved_ip_of(n)->ip;
                 const struct ipam_range *r =
                         missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
-                const struct ipam_reservation *u = r && r->pool->marked && !ipam_alloc_find(m, ip)
+                const struct ipam_reservation *reservation = r && r->pool->marked && !ipam_alloc_find(m, ip)
                         ? ipam_reserved_by_other(m, ip, self)
                         : NULL;
 
-                if (!u || ipam_pool_check_reserved(m, r->pool, ip))
+                if (!reservation || ipam_pool_check_reserved(m, r->pool, ip))
                         continue;
-                *ret = (struct ipam_rejection){ .reason = ipam_reservation_reason(u),
+                *ret = (struct ipam_rejection){ .reason = ipam_reservation_reason(reservation),
                         .ip = *ip,
                         .pool = r->pool->spec->name,
-                        .other = u->key };
+                        .other = reservation->key };
                 return true;
         }
         return false;
@@ -160,9 +163,9 @@ bool ipam_has_external_ips(const struct ipam *m, const char *key)
 bool ipam_own_external_ip(
         const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret)
 {
-        const struct ipam_reservation *u = reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
+        const struct ipam_reservation *reservation = reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
 
-        for (const struct ipam_reserved_ip *x = u ? u->ips : NULL; x; x = x->next)
+        for (const struct ipam_reserved_ip *x = reservation ? reservation->ips : NULL; x; x = x->next)
                 if (ipam_family_index(x->ip.family) == f && ipam_available_from_pool(m, s, p, &x->ip)) {
                         *ret = x->ip;
                         return true;
@@ -172,16 +175,16 @@ bool ipam_own_external_ip(
 
 /* ---- adding and removing reservations ---- */
 
-static void reservation_free(struct ipam_reservation *u)
+static void reservation_free(struct ipam_reservation *reservation)
 {
-        struct ipam_reserved_ip *x = u ? u->ips : NULL, *next;
+        struct ipam_reserved_ip *x = reservation ? reservation->ips : NULL, *next;
 
         for (; x; x = next) {
                 next = x->next;
                 free(x->spare);
                 free(container_of(x, union ipam_cell, reserved_ip));
         }
-        free(u);
+        free(reservation);
 }
 
 static int reservation_new(struct ipam_reservation **ret, const struct reservation_key *k,
@@ -189,18 +192,18 @@ static int reservation_new(struct ipam_reservation **ret, const struct reservati
 {
         size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
         CLEANUP(freep) struct ip *sorted = calloc(n, sizeof(*sorted));
-        struct ipam_reservation *u =
-                sorted ? calloc(1, sizeof(*u) + n_ports * sizeof(*u->ports) + len) : NULL;
+        struct ipam_reservation *reservation =
+                sorted ? calloc(1, sizeof(*reservation) + n_ports * sizeof(*reservation->ports) + len) : NULL;
 
-        if (!u)
+        if (!reservation)
                 return -ENOMEM;
         memcpy(sorted, ips, n * sizeof(*sorted));
         qsort(sorted, n, sizeof(*sorted), ip_cmp_v);
-        u->kind = k->kind;
-        u->n_ports = n_ports;
+        reservation->kind = k->kind;
+        reservation->n_ports = n_ports;
         if (n_ports > 0)
-                memcpy(u->ports, q->ports, n_ports * sizeof(*u->ports));
-        u->key = memcpy(u->ports + n_ports, k->key, len);
+                memcpy(reservation->ports, q->ports, n_ports * sizeof(*reservation->ports));
+        reservation->key = memcpy(reservation->ports + n_ports, k->key, len);
         for (size_t i = n; i-- > 0;) {
                 union ipam_cell *c, *spare;
 
@@ -211,15 +214,15 @@ static int reservation_new(struct ipam_reservation **ret, const struct reservati
                 if (!c || !spare) {
                         free(c);
                         free(spare);
-                        reservation_free(u);
+                        reservation_free(reservation);
                         return -ENOMEM;
                 }
                 c->reserved_ip = (struct ipam_reserved_ip){
-                        .ip = sorted[i], .reservation = u, .next = u->ips, .spare = spare
+                        .ip = sorted[i], .reservation = reservation, .next = reservation->ips, .spare = spare
                 };
-                u->ips = &c->reserved_ip;
+                reservation->ips = &c->reserved_ip;
         }
-        *ret = u;
+        *ret = reservation;
         return 0;
 }
 
@@ -235,12 +238,12 @@ static bool reservation_equal(const struct ipam_reservation *a, const struct ipa
                 memcmp(a->ports, b->ports, a->n_ports * sizeof(*a->ports)) == 0;
 }
 
-static void reservation_link(struct ipam *m, struct ipam_reservation *u)
+static void reservation_link(struct ipam *m, struct ipam_reservation *reservation)
 {
         /* Cannot collide: the caller has removed the previous reservation with this key. */
-        (void)tree_insert(&m->reservations, &u->by_key, reservation_cmp);
-        u->serial = ++m->version;
-        for (struct ipam_reserved_ip *x = u->ips; x; x = x->next) {
+        (void)tree_insert(&m->reservations, &reservation->by_key, reservation_cmp);
+        reservation->serial = ++m->version;
+        for (struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
 
                 if (r && !(r->pool->spec->avoid_buggy && ip_is_buggy(&x->ip))) {
@@ -252,9 +255,9 @@ static void reservation_link(struct ipam *m, struct ipam_reservation *u)
         }
 }
 
-static void reservation_unlink(struct ipam *m, struct ipam_reservation *u)
+static void reservation_unlink(struct ipam *m, struct ipam_reservation *reservation)
 {
-        struct ipam_reserved_ip *x = TAKE(u->ips), *next;
+        struct ipam_reserved_ip *x = TAKE(reservation->ips), *next;
 
         for (; x; x = next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
@@ -272,7 +275,7 @@ static void reservation_unlink(struct ipam *m, struct ipam_reservation *u)
                 ipam_pool_bump_version(m, r->pool);
                 ipam_wait_notify_ip(m, r->pool, &ip);
         }
-        free(u);
+        free(reservation);
 }
 
 /* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
@@ -317,11 +320,11 @@ int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, 
 
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key)
 {
-        struct ipam_reservation *u = reservation_find(m, IPAM_KIND_EXTERNAL_IP, key);
-        bool is_new = u && !u->change_reported;
+        struct ipam_reservation *reservation = reservation_find(m, IPAM_KIND_EXTERNAL_IP, key);
+        bool is_new = reservation && !reservation->change_reported;
 
-        if (u)
-                u->change_reported = true;
+        if (reservation)
+                reservation->change_reported = true;
         return is_new;
 }
 
@@ -335,12 +338,12 @@ void ipam_reservations_clear(struct ipam *m)
 
 void ipam_set_release_stuck(struct ipam *m, const char *key)
 {
-        struct ipam_reservation *u = reservation_find(m, IPAM_KIND_PENDING_RELEASE, key);
+        struct ipam_reservation *reservation = reservation_find(m, IPAM_KIND_PENDING_RELEASE, key);
 
-        if (!u || u->is_stuck)
+        if (!reservation || reservation->is_stuck)
                 return;
-        u->is_stuck = true;
-        for (const struct ipam_reserved_ip *x = u->ips; x; x = x->next) {
+        reservation->is_stuck = true;
+        for (const struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
 
                 if (!r)
@@ -354,10 +357,10 @@ const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip
 {
         for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip);
                 n = tree_next(n)) {
-                const struct ipam_reservation *u = reserved_ip_of(n)->reservation;
+                const struct ipam_reservation *reservation = reserved_ip_of(n)->reservation;
 
-                if (u->kind == IPAM_KIND_PENDING_RELEASE && strcmp(u->key, self) != 0)
-                        return u->key;
+                if (reservation->kind == IPAM_KIND_PENDING_RELEASE && strcmp(reservation->key, self) != 0)
+                        return reservation->key;
         }
         return NULL;
 }

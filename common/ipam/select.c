@@ -26,24 +26,25 @@ struct selection {
 
 enum pool_tier { TIER_PINNED = 1, TIER_UNPINNED = 2, TIER_ANY = TIER_PINNED | TIER_UNPINNED };
 
-static enum ipam_reason pool_reason(const struct selection *k, const struct ipam_pool *p)
+static enum ipam_reason pool_reason(const struct selection *sel, const struct ipam_pool *p)
 {
         enum ipam_reason r;
 
         if (p->error)
                 return IPAM_INVALID_POOL;
-        r = ipam_pool_check_allowed(p, k->q);
-        if (!r && !*k->q->pool && !p->spec->auto_assign)
+        r = ipam_pool_check_allowed(p, sel->q);
+        if (!r && !*sel->q->pool && !p->spec->auto_assign)
                 r = IPAM_NO_AUTO_ASSIGN;
         return r;
 }
 
-static void mark_candidate_pools(struct selection *k)
+static void mark_candidate_pools(struct selection *sel)
 {
-        for (size_t i = 0; i < k->m->n_pools; i++) {
-                struct ipam_pool *p = k->m->by_order[i];
+        for (size_t i = 0; i < sel->m->n_pools; i++) {
+                struct ipam_pool *p = sel->m->by_order[i];
 
-                p->marked = (!*k->q->pool || strcmp(p->spec->name, k->q->pool) == 0) && !pool_reason(k, p);
+                p->marked =
+                        (!*sel->q->pool || strcmp(p->spec->name, sel->q->pool) == 0) && !pool_reason(sel, p);
         }
 }
 
@@ -57,22 +58,24 @@ struct candidate {
 /* Finds the lowest address of @p that is allocated under the Service's sharing key and has no conflicting
  * port. */
 static bool find_shared_candidate(
-        const struct selection *k, struct ipam_pool *p, size_t f, struct candidate *o)
+        const struct selection *sel, struct ipam_pool *p, size_t f, struct candidate *cand)
 {
         const struct ipam_alloc *best = NULL;
         const struct ipam_svc *blocker;
         uint32_t port;
 
-        for (struct ipam_alloc *h = k->group ? k->group->allocs : NULL; h; h = h->next)
-                if (h->pool == p && ipam_family_index(h->ip.family) == f &&
-                        (!best || ipam_ip_cmp(&h->ip, &best->ip) < 0) && !ipam_svc_slot_for(k->svc, h) &&
-                        !ipam_pool_check_reserved(k->m, p, &h->ip) &&
-                        !ipam_reserved_by_other(k->m, &h->ip, k->q->key) &&
-                        !ipam_share_check(h, k->svc, k->group, k->q->ports, k->q->n_ports, &blocker, &port))
-                        best = h;
+        for (struct ipam_alloc *alloc = sel->group ? sel->group->allocs : NULL; alloc; alloc = alloc->next)
+                if (alloc->pool == p && ipam_family_index(alloc->ip.family) == f &&
+                        (!best || ipam_ip_cmp(&alloc->ip, &best->ip) < 0) &&
+                        !ipam_svc_slot_for(sel->svc, alloc) &&
+                        !ipam_pool_check_reserved(sel->m, p, &alloc->ip) &&
+                        !ipam_reserved_by_other(sel->m, &alloc->ip, sel->q->key) &&
+                        !ipam_share_check(
+                                alloc, sel->svc, sel->group, sel->q->ports, sel->q->n_ports, &blocker, &port))
+                        best = alloc;
         if (!best)
                 return false;
-        *o = (struct candidate){ { .ip = best->ip, .pool = p }, true };
+        *cand = (struct candidate){ { .ip = best->ip, .pool = p }, true };
         return true;
 }
 
@@ -84,24 +87,24 @@ static bool owns_orphan(const struct ipam_svc *s)
         return false;
 }
 
-static bool find_candidate(const struct selection *k, struct ipam_pool *p, size_t f, struct candidate *o)
+static bool find_candidate(const struct selection *sel, struct ipam_pool *p, size_t f, struct candidate *cand)
 {
         struct ip previous;
 
-        if (k->svc && ipam_svc_previous_ip(k->svc, f, &previous) &&
-                ipam_available_from_pool(k->m, k->svc, p, &previous)) {
-                *o = (struct candidate){ { .ip = previous, .pool = p },
-                        ipam_alloc_find(k->m, &previous) != NULL };
+        if (sel->svc && ipam_svc_previous_ip(sel->svc, f, &previous) &&
+                ipam_available_from_pool(sel->m, sel->svc, p, &previous)) {
+                *cand = (struct candidate){ { .ip = previous, .pool = p },
+                        ipam_alloc_find(sel->m, &previous) != NULL };
                 return true;
         }
-        if (find_shared_candidate(k, p, f, o))
+        if (find_shared_candidate(sel, p, f, cand))
                 return true;
-        *o = (struct candidate){ .target = { .pool = p } };
+        *cand = (struct candidate){ .target = { .pool = p } };
         /* Prefer the Service's own external IP, which its clients already use. */
-        if (k->svc && ipam_own_external_ip(k->m, k->svc, p, f, &o->target.ip))
+        if (sel->svc && ipam_own_external_ip(sel->m, sel->svc, p, f, &cand->target.ip))
                 return true;
-        o->target.is_first_free = true;
-        return ipam_free_ranges_first(p, f, &o->target.ip);
+        cand->target.is_first_free = true;
+        return ipam_free_ranges_first(p, f, &cand->target.ip);
 }
 
 static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
@@ -111,20 +114,20 @@ static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
 
 /* Returns the first shareable address in any pool of @tier, or else the first free address. */
 static bool best_single(
-        const struct selection *k, size_t f, enum pool_tier tier, bool shared_only, struct candidate *ret)
+        const struct selection *sel, size_t f, enum pool_tier tier, bool shared_only, struct candidate *ret)
 {
-        struct candidate o;
+        struct candidate cand;
         bool found = false;
 
-        for (size_t i = 0; i < k->m->n_pools; i++) {
-                struct ipam_pool *p = k->m->by_order[i];
+        for (size_t i = 0; i < sel->m->n_pools; i++) {
+                struct ipam_pool *p = sel->m->by_order[i];
 
-                if (!is_in_tier(p, tier) || !find_candidate(k, p, f, &o) || (found && !o.is_shared) ||
-                        (shared_only && !o.is_shared))
+                if (!is_in_tier(p, tier) || !find_candidate(sel, p, f, &cand) || (found && !cand.is_shared) ||
+                        (shared_only && !cand.is_shared))
                         continue;
-                *ret = o;
+                *ret = cand;
                 found = true;
-                if (o.is_shared || !k->group)
+                if (cand.is_shared || !sel->group)
                         break;
         }
         return found;
@@ -132,20 +135,21 @@ static bool best_single(
 
 /* Selects both families from a single pool. Picks the first pool with the most shareable addresses, and
  * requires at least @min_shared of them. */
-static bool best_pair(const struct selection *k, enum pool_tier tier, int min_shared, struct candidate ret[2])
+static bool best_pair(
+        const struct selection *sel, enum pool_tier tier, int min_shared, struct candidate ret[2])
 {
-        struct candidate o[2];
+        struct candidate cand[2];
         int best = min_shared - 1;
 
-        for (size_t i = 0; i < k->m->n_pools; i++) {
-                struct ipam_pool *p = k->m->by_order[i];
+        for (size_t i = 0; i < sel->m->n_pools; i++) {
+                struct ipam_pool *p = sel->m->by_order[i];
 
-                if (!is_in_tier(p, tier) || !find_candidate(k, p, 0, &o[0]) ||
-                        !find_candidate(k, p, 1, &o[1]) || o[0].is_shared + o[1].is_shared <= best)
+                if (!is_in_tier(p, tier) || !find_candidate(sel, p, 0, &cand[0]) ||
+                        !find_candidate(sel, p, 1, &cand[1]) || cand[0].is_shared + cand[1].is_shared <= best)
                         continue;
-                memcpy(ret, o, sizeof(o));
-                best = o[0].is_shared + o[1].is_shared;
-                if (best == 2 || !k->group)
+                memcpy(ret, cand, sizeof(cand));
+                best = cand[0].is_shared + cand[1].is_shared;
+                if (best == 2 || !sel->group)
                         break;
         }
         return best >= min_shared;
@@ -153,63 +157,64 @@ static bool best_pair(const struct selection *k, enum pool_tier tier, int min_sh
 
 /* ---- dual-stack selection ---- */
 
-/* Selects an address of each family. @has says which entries of @o were filled. */
-static void choose_both(const struct selection *k, struct candidate o[2], bool has[2])
+/* Selects an address of each family. @has says which entries of @cand were filled. */
+static void choose_both(const struct selection *sel, struct candidate cand[2], bool has[2])
 {
         static const enum pool_tier prefer[] = { TIER_PINNED, TIER_UNPINNED };
-        bool require = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
+        bool require = sel->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 
         has[0] = has[1] = true;
-        if (k->group) {
+        if (sel->group) {
                 /* Prefer addresses of Services with the same sharing key, provided that both families are
                  * served. */
-                if (best_pair(k, TIER_ANY, 2, o))
+                if (best_pair(sel, TIER_ANY, 2, cand))
                         return;
-                if (best_single(k, 0, TIER_ANY, true, &o[0]) && best_single(k, 1, TIER_ANY, true, &o[1]))
+                if (best_single(sel, 0, TIER_ANY, true, &cand[0]) &&
+                        best_single(sel, 1, TIER_ANY, true, &cand[1]))
                         return;
-                if (best_pair(k, TIER_ANY, 1, o))
+                if (best_pair(sel, TIER_ANY, 1, cand))
                         return;
         }
         if (require) {
-                if (best_pair(k, TIER_ANY, 0, o))
+                if (best_pair(sel, TIER_ANY, 0, cand))
                         return;
-                has[0] = best_single(k, 0, TIER_ANY, false, &o[0]);
-                has[1] = best_single(k, 1, TIER_ANY, false, &o[1]);
+                has[0] = best_single(sel, 0, TIER_ANY, false, &cand[0]);
+                has[1] = best_single(sel, 1, TIER_ANY, false, &cand[1]);
                 return;
         }
         for (size_t i = 0; i < ARRAY_LEN(prefer); i++) {
                 has[0] = has[1] = true;
-                if (best_pair(k, prefer[i], 0, o))
+                if (best_pair(sel, prefer[i], 0, cand))
                         return;
-                has[0] = best_single(k, 0, prefer[i], false, &o[0]);
-                has[1] = best_single(k, 1, prefer[i], false, &o[1]);
+                has[0] = best_single(sel, 0, prefer[i], false, &cand[0]);
+                has[1] = best_single(sel, 1, prefer[i], false, &cand[1]);
                 if (!has[0] && !has[1])
                         continue;
                 for (size_t f = 0; f < 2; f++)
                         if (!has[f])
-                                has[f] = best_single(k, f, TIER_ANY, false, &o[f]);
+                                has[f] = best_single(sel, f, TIER_ANY, false, &cand[f]);
                 return;
         }
 }
 
 /* Selects the address of one family, preferably from the pool of the address that the Service keeps. */
-static bool choose_one(const struct selection *k, size_t f, struct candidate *o)
+static bool choose_one(const struct selection *sel, size_t f, struct candidate *cand)
 {
-        struct ipam_pool *p = k->kept ? k->kept->pool : NULL;
+        struct ipam_pool *p = sel->kept ? sel->kept->pool : NULL;
 
-        if (p && !p->error && find_candidate(k, p, f, o))
+        if (p && !p->error && find_candidate(sel, p, f, cand))
                 return true;
-        return best_single(k, f, TIER_ANY, false, o);
+        return best_single(sel, f, TIER_ANY, false, cand);
 }
 
 /* ---- collecting rejections ---- */
 
-static enum ipam_reason family_reason(const struct selection *k, const struct ipam_pool *p, size_t f)
+static enum ipam_reason family_reason(const struct selection *sel, const struct ipam_pool *p, size_t f)
 {
         struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
         if (p->free[f].root)
-                return k->deferred[f] ? IPAM_REMAINDER_RESERVED : 0;
+                return sel->deferred[f] ? IPAM_REMAINDER_RESERVED : 0;
         if (!p->spec->has_family[f])
                 return IPAM_NO_FAMILY;
         if (ipam_u128_cmp(p->spec->capacity[f], ipam_u128_of(0)) == 0)
@@ -217,70 +222,71 @@ static enum ipam_reason family_reason(const struct selection *k, const struct ip
         return ipam_u128_cmp(used, p->spec->capacity[f]) < 0 ? IPAM_REMAINDER_RESERVED : IPAM_FULL;
 }
 
-static void add_pool_rejections(const struct selection *k, const struct ipam_pool *p)
+static void add_pool_rejections(const struct selection *sel, const struct ipam_pool *p)
 {
-        struct ipam_rejection r = { .pool = p->spec->name, .reason = pool_reason(k, p) };
+        struct ipam_rejection r = { .pool = p->spec->name, .reason = pool_reason(sel, p) };
         enum ipam_reason by_family[2] = { 0, 0 };
 
-        if (k->kept && k->kept->pool == p && r.reason == IPAM_NO_AUTO_ASSIGN)
+        if (sel->kept && sel->kept->pool == p && r.reason == IPAM_NO_AUTO_ASSIGN)
                 r.reason = 0; /* The pool of the kept address is tried even without autoAssign. */
         if (r.reason) {
-                ipam_rejections_add(k->rejections, &r);
+                ipam_rejections_add(sel->rejections, &r);
                 return;
         }
         for (size_t f = 0; f < 2; f++)
-                by_family[f] = k->missing[f] ? family_reason(k, p, f) : 0;
+                by_family[f] = sel->missing[f] ? family_reason(sel, p, f) : 0;
         if (by_family[0] && by_family[0] == by_family[1]) {
                 r.reason = by_family[0];
-                ipam_rejections_add(k->rejections, &r);
+                ipam_rejections_add(sel->rejections, &r);
                 return;
         }
         for (size_t f = 0; f < 2; f++) {
                 r.reason = by_family[f];
                 r.family = ipam_family_at(f);
                 if (r.reason)
-                        ipam_rejections_add(k->rejections, &r);
+                        ipam_rejections_add(sel->rejections, &r);
         }
 }
 
 /* True if it is worth searching for a node address to mention. The search is slow in clusters with many
  * nodes. */
-static bool node_hint_may_apply(const struct selection *k)
+static bool node_hint_may_apply(const struct selection *sel)
 {
-        bool may = *k->q->share_key;
+        bool may = *sel->q->share_key;
 
-        for (size_t i = 0; k->rejections && i < k->rejections->n; i++)
-                may |= k->rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
+        for (size_t i = 0; sel->rejections && i < sel->rejections->n; i++)
+                may |= sel->rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
         return may;
 }
 
-static void add_rejections(const struct selection *k, struct ipam_need *need)
+static void add_rejections(const struct selection *sel, struct ipam_need *need)
 {
         struct ipam_rejection hint;
 
-        if (k->m->n_pools == 0) {
-                ipam_rejections_add(k->rejections, &(struct ipam_rejection){ .reason = IPAM_NO_POOLS });
-        } else if (*k->q->pool) {
-                const struct ipam_pool *p = ipam_pool_find(k->m, k->q->pool);
+        if (sel->m->n_pools == 0) {
+                ipam_rejections_add(sel->rejections, &(struct ipam_rejection){ .reason = IPAM_NO_POOLS });
+        } else if (*sel->q->pool) {
+                const struct ipam_pool *p = ipam_pool_find(sel->m, sel->q->pool);
 
                 if (p)
-                        add_pool_rejections(k, p);
+                        add_pool_rejections(sel, p);
                 else
-                        ipam_rejections_add(k->rejections,
-                                &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
+                        ipam_rejections_add(sel->rejections,
+                                &(struct ipam_rejection){
+                                        .reason = IPAM_NO_SUCH_POOL, .pool = sel->q->pool });
         } else {
-                for (size_t i = 0; i < k->m->n_pools; i++)
-                        add_pool_rejections(k, k->m->by_order[i]);
+                for (size_t i = 0; i < sel->m->n_pools; i++)
+                        add_pool_rejections(sel, sel->m->by_order[i]);
         }
-        if (ipam_hint_shared_ip(k->m, k->q, k->svc, k->missing, &hint) ||
-                ipam_hint_reserved_ip(k->m, k->q->key, k->missing, &hint) ||
-                (node_hint_may_apply(k) && ipam_hint_node_ip(k->m, k->q, k->missing, &hint))) {
-                ipam_rejections_add_hint(k->rejections, &hint);
+        if (ipam_hint_shared_ip(sel->m, sel->q, sel->svc, sel->missing, &hint) ||
+                ipam_hint_reserved_ip(sel->m, sel->q->key, sel->missing, &hint) ||
+                (node_hint_may_apply(sel) && ipam_hint_node_ip(sel->m, sel->q, sel->missing, &hint))) {
+                ipam_rejections_add_hint(sel->rejections, &hint);
                 need->hint_ip = hint.ip;
         }
 }
 
-static int error_code_of(const struct ipam_rejection_list *w)
+static int error_code_of(const struct ipam_rejection_list *list)
 {
         static const struct {
                 enum ipam_reason from, to;
@@ -296,8 +302,8 @@ static int error_code_of(const struct ipam_rejection_list *w)
         };
 
         for (size_t i = 0; i < ARRAY_LEN(codes); i++)
-                for (size_t j = 0; j < w->n; j++)
-                        if (w->v[j].reason >= codes[i].from && w->v[j].reason <= codes[i].to)
+                for (size_t j = 0; j < list->n; j++)
+                        if (list->v[j].reason >= codes[i].from && list->v[j].reason <= codes[i].to)
                                 return codes[i].code;
         return ERR_REJECTED;
 }
@@ -318,29 +324,29 @@ static struct ipam_pool *invalid_pool_at(const struct ipam *m, const struct ip *
 }
 
 static enum ipam_reason check_address(
-        struct selection *k, const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
+        struct selection *sel, const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
 {
-        const struct ipam_range *r = ipam_range_at(k->m, ip);
-        struct ipam_alloc *h = ipam_alloc_find(k->m, ip);
-        struct ipam_svc *s = k->svc;
+        const struct ipam_range *r = ipam_range_at(sel->m, ip);
+        struct ipam_alloc *alloc = ipam_alloc_find(sel->m, ip);
+        struct ipam_svc *s = sel->svc;
         const struct ipam_svc *blocker = NULL;
         const struct ipam_reservation *reservation =
-                ipam_reserved_for_ports(k->m, ip, k->q->key, k->q->ports, k->q->n_ports);
+                ipam_reserved_for_ports(sel->m, ip, sel->q->key, sel->q->ports, sel->q->n_ports);
         enum ipam_reason reason;
-        bool is_owner = ipam_svc_slot_for(s, h) != NULL;
+        bool is_owner = ipam_svc_slot_for(s, alloc) != NULL;
 
         *rejection = (struct ipam_rejection){ .ip = *ip };
         *to = (struct ipam_target){ .ip = *ip,
-                .pool = is_owner ? h->pool
+                .pool = is_owner ? alloc->pool
                         : r      ? r->pool
-                                 : invalid_pool_at(k->m, ip) };
+                                 : invalid_pool_at(sel->m, ip) };
         if (!to->pool) {
-                rejection->pool = ipam_pool_nearest(k->m, ip);
+                rejection->pool = ipam_pool_nearest(sel->m, ip);
                 return IPAM_NOT_COVERED;
         }
         rejection->pool = to->pool->spec->name;
-        if (*k->q->pool && strcmp(rejection->pool, k->q->pool) != 0) {
-                rejection->other = k->q->pool;
+        if (*sel->q->pool && strcmp(rejection->pool, sel->q->pool) != 0) {
+                rejection->other = sel->q->pool;
                 return IPAM_OTHER_POOL;
         }
         if (is_owner)
@@ -349,13 +355,14 @@ static enum ipam_reason check_address(
                 return IPAM_INVALID_POOL;
         if (to->pool->spec->avoid_buggy && ip_is_buggy(ip))
                 return IPAM_BUGGY_IP;
-        reason = ipam_pool_check_allowed(to->pool, k->q);
+        reason = ipam_pool_check_allowed(to->pool, sel->q);
         if (!reason)
-                reason = ipam_pool_check_reserved(k->m, to->pool, ip);
-        if (!reason && h && h->reuse_at_ms > 0 && h->last_owner_hash != fnv_text(FNV_BASIS, k->q->key))
+                reason = ipam_pool_check_reserved(sel->m, to->pool, ip);
+        if (!reason && alloc && alloc->reuse_at_ms > 0 &&
+                alloc->last_owner_hash != fnv_text(FNV_BASIS, sel->q->key))
                 reason = IPAM_IN_REUSE_DELAY;
-        if (!reason && h)
-                reason = ipam_share_check_request(k->m, h, s, k->q, &blocker, &rejection->port);
+        if (!reason && alloc)
+                reason = ipam_share_check_request(sel->m, alloc, s, sel->q, &blocker, &rejection->port);
         if (blocker)
                 rejection->other = blocker->key;
         if (reason || !reservation)
@@ -372,37 +379,38 @@ static bool may_clear_on_release(enum ipam_reason r)
                 r == IPAM_PORT_TAKEN || (r >= IPAM_NODE_IP && r <= IPAM_IN_OTHER_STATUS);
 }
 
-static int allocate_addresses(struct selection *k, struct ipam_need *need, struct ipam_target *to, size_t *n)
+static int allocate_addresses(
+        struct selection *sel, struct ipam_need *need, struct ipam_target *to, size_t *n)
 {
         struct ip blocked_ip = { .family = IP_NONE };
         bool can_wait = true;
         struct ipam_rejection rejection;
 
-        if (*k->q->pool && !ipam_pool_find(k->m, k->q->pool)) {
-                ipam_rejections_add(k->rejections,
-                        &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
+        if (*sel->q->pool && !ipam_pool_find(sel->m, sel->q->pool)) {
+                ipam_rejections_add(sel->rejections,
+                        &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = sel->q->pool });
                 return ERR_MISSING;
         }
-        for (size_t i = 0; i < k->q->n_ips; i++) {
-                rejection.reason = check_address(k, &k->q->ips[i], &to[i], &rejection);
+        for (size_t i = 0; i < sel->q->n_ips; i++) {
+                rejection.reason = check_address(sel, &sel->q->ips[i], &to[i], &rejection);
                 if (!rejection.reason)
                         continue;
-                ipam_rejections_add(k->rejections, &rejection);
+                ipam_rejections_add(sel->rejections, &rejection);
                 if (may_clear_on_release(rejection.reason))
                         blocked_ip = rejection.ip;
                 else
                         can_wait = false;
         }
-        *n = k->q->n_ips;
-        if (k->rejections->n == 0)
+        *n = sel->q->n_ips;
+        if (sel->rejections->n == 0)
                 return 0;
         if (can_wait) {
-                memcpy(need->ips, k->q->ips, sizeof(need->ips));
-                need->n_ips = (uint8_t)k->q->n_ips;
+                memcpy(need->ips, sel->q->ips, sizeof(need->ips));
+                need->n_ips = (uint8_t)sel->q->n_ips;
         } else {
                 need->hint_ip = blocked_ip;
         }
-        return error_code_of(k->rejections);
+        return error_code_of(sel->rejections);
 }
 
 /* ---- requests for any address, optionally from a specific pool ---- */
@@ -410,57 +418,59 @@ static int allocate_addresses(struct selection *k, struct ipam_need *need, struc
 /* Stores in @to, in their current order, the Service's addresses that satisfy the request, and marks the
  * other families as missing. While the Service owns an orphaned address, its pool may be about to return, so
  * a requested pool does not make the Service give up any address. */
-static size_t find_missing(struct selection *k, struct ipam_target *to)
+static size_t find_missing(struct selection *sel, struct ipam_target *to)
 {
-        bool any_pool = !*k->q->pool || owns_orphan(k->svc);
+        bool any_pool = !*sel->q->pool || owns_orphan(sel->svc);
         size_t n = 0;
 
-        k->missing[0] = k->q->want4;
-        k->missing[1] = k->q->want6;
+        sel->missing[0] = sel->q->want4;
+        sel->missing[1] = sel->q->want6;
         for (size_t i = 0; i < 2; i++) {
-                struct ipam_alloc *h = k->svc ? k->svc->slot[i].alloc : NULL;
+                struct ipam_alloc *alloc = sel->svc ? sel->svc->slot[i].alloc : NULL;
 
-                if (!h || !k->missing[ipam_family_index(h->ip.family)])
+                if (!alloc || !sel->missing[ipam_family_index(alloc->ip.family)])
                         continue;
-                if (!any_pool && strcmp(h->pool->spec->name, k->q->pool) != 0)
+                if (!any_pool && strcmp(alloc->pool->spec->name, sel->q->pool) != 0)
                         continue;
-                to[n++] = (struct ipam_target){ .ip = h->ip, .pool = h->pool };
-                k->missing[ipam_family_index(h->ip.family)] = false;
-                k->kept = h;
+                to[n++] = (struct ipam_target){ .ip = alloc->ip, .pool = alloc->pool };
+                sel->missing[ipam_family_index(alloc->ip.family)] = false;
+                sel->kept = alloc;
         }
         return n;
 }
 
 /* Fills in @need, and leaves only those pools marked in which a released address would help. */
-static void wait_for_pools(const struct selection *k, struct ipam_need *need)
+static void wait_for_pools(const struct selection *sel, struct ipam_need *need)
 {
-        for (size_t i = 0; i < k->m->n_pools; i++) {
-                struct ipam_pool *p = k->m->by_order[i];
-                bool is_candidate = p->marked || (k->kept && k->kept->pool == p && !p->error && !*k->q->pool);
+        for (size_t i = 0; i < sel->m->n_pools; i++) {
+                struct ipam_pool *p = sel->m->by_order[i];
+                bool is_candidate =
+                        p->marked || (sel->kept && sel->kept->pool == p && !p->error && !*sel->q->pool);
 
                 p->marked = is_candidate &&
-                        ((k->missing[0] && p->spec->has_family[0]) ||
-                                (k->missing[1] && p->spec->has_family[1]));
+                        ((sel->missing[0] && p->spec->has_family[0]) ||
+                                (sel->missing[1] && p->spec->has_family[1]));
         }
-        need->family[0] = k->missing[0];
-        need->family[1] = k->missing[1];
-        need->all_families = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
+        need->family[0] = sel->missing[0];
+        need->family[1] = sel->missing[1];
+        need->all_families = sel->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 }
 
 /* While addresses are orphaned, a Service without an address may have to wait briefly. It waits if the owners
  * of the orphans may soon need the last free addresses of a pool, or if it would share an orphaned address.
  * It does not fall back to another pool, because that choice would be permanent. */
-static bool must_defer(const struct selection *k, size_t f)
+static bool must_defer(const struct selection *sel, size_t f)
 {
-        struct u128 n = ipam_u128_of(k->m->orphan_pools ? ipam_orphan_count(k->m, f) : 0);
+        struct u128 n = ipam_u128_of(sel->m->orphan_pools ? ipam_orphan_count(sel->m, f) : 0);
 
-        if (!k->missing[f] || !k->m->orphan_pools || k->q->n_current > 0 || owns_orphan(k->svc))
+        if (!sel->missing[f] || !sel->m->orphan_pools || sel->q->n_current > 0 || owns_orphan(sel->svc))
                 return false;
-        for (const struct ipam_alloc *h = k->group ? k->group->allocs : NULL; h; h = h->next)
-                if (ipam_family_index(h->ip.family) == f && ipam_pool_is_orphan(h->pool))
+        for (const struct ipam_alloc *alloc = sel->group ? sel->group->allocs : NULL; alloc;
+                alloc = alloc->next)
+                if (ipam_family_index(alloc->ip.family) == f && ipam_pool_is_orphan(alloc->pool))
                         return true;
-        for (size_t i = 0; i < k->m->n_pools; i++) {
-                const struct ipam_pool *p = k->m->by_order[i];
+        for (size_t i = 0; i < sel->m->n_pools; i++) {
+                const struct ipam_pool *p = sel->m->by_order[i];
 
                 if (p->marked && p->free[f].root && ipam_u128_cmp(p->n_free[f], n) <= 0)
                         return true;
@@ -468,38 +478,38 @@ static bool must_defer(const struct selection *k, size_t f)
         return false;
 }
 
-static int allocate_any(struct selection *k, struct ipam_need *need, struct ipam_target *to, size_t *n)
+static int allocate_any(struct selection *sel, struct ipam_need *need, struct ipam_target *to, size_t *n)
 {
-        struct candidate o[2];
+        struct candidate cand[2];
         bool has[2] = { false, false }, enough;
-        size_t first = k->q->primary == IP_V6;
+        size_t first = sel->q->primary == IP_V6;
 
-        *n = find_missing(k, to);
-        if (!k->missing[0] && !k->missing[1])
+        *n = find_missing(sel, to);
+        if (!sel->missing[0] && !sel->missing[1])
                 return 0;
-        if (k->q->want4 && k->q->want6 && k->q->policy == SERVICE_SINGLE_STACK) {
+        if (sel->q->want4 && sel->q->want6 && sel->q->policy == SERVICE_SINGLE_STACK) {
                 ipam_rejections_add(
-                        k->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
+                        sel->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
                 return ERR_REJECTED;
         }
-        mark_candidate_pools(k);
+        mark_candidate_pools(sel);
         for (size_t f = 0; f < 2; f++)
-                k->deferred[f] = must_defer(k, f);
-        if (k->deferred[0] || k->deferred[1]) {
+                sel->deferred[f] = must_defer(sel, f);
+        if (sel->deferred[0] || sel->deferred[1]) {
                 /* All waiting Services are retried when the grace period ends. */
-                add_rejections(k, &(struct ipam_need){ .n_ips = 0 });
-                return error_code_of(k->rejections);
+                add_rejections(sel, &(struct ipam_need){ .n_ips = 0 });
+                return error_code_of(sel->rejections);
         }
-        if (k->missing[0] && k->missing[1])
-                choose_both(k, o, has);
+        if (sel->missing[0] && sel->missing[1])
+                choose_both(sel, cand, has);
         else
-                has[k->missing[1]] = choose_one(k, k->missing[1], &o[k->missing[1]]);
+                has[sel->missing[1]] = choose_one(sel, sel->missing[1], &cand[sel->missing[1]]);
         for (size_t i = 0; i < 2; i++) { /* List the primary family first. */
                 size_t f = i ? !first : first;
 
                 if (has[f])
-                        to[(*n)++] = o[f].target;
-                k->missing[f] &= !has[f];
+                        to[(*n)++] = cand[f].target;
+                sel->missing[f] &= !has[f];
         }
         if (*n == 2 && has[first] && !has[!first]) {
                 /* The new address is of the primary family, so move it to the front. */
@@ -508,14 +518,14 @@ static int allocate_any(struct selection *k, struct ipam_need *need, struct ipam
                 to[0] = to[1];
                 to[1] = kept;
         }
-        if (!k->missing[0] && !k->missing[1])
+        if (!sel->missing[0] && !sel->missing[1])
                 return 0;
-        enough = k->q->policy == SERVICE_PREFER_DUAL_STACK && *n > 0;
-        add_rejections(k, need);
+        enough = sel->q->policy == SERVICE_PREFER_DUAL_STACK && *n > 0;
+        add_rejections(sel, need);
         if (!enough) /* Nothing is allocated, so recompute the missing families from the current addresses. */
-                (void)find_missing(k, (struct ipam_target[2]){ 0 });
-        wait_for_pools(k, need);
-        return enough ? 0 : error_code_of(k->rejections);
+                (void)find_missing(sel, (struct ipam_target[2]){ 0 });
+        wait_for_pools(sel, need);
+        return enough ? 0 : error_code_of(sel->rejections);
 }
 
 int ipam_allocate(
@@ -524,7 +534,7 @@ int ipam_allocate(
         CLEANUP(ipam_waiter_freep) struct ipam_waiter *waiter = NULL;
         struct ipam_rejection_list local;
         struct ipam_need need = { .n_ips = 0 };
-        struct selection k = { .m = m,
+        struct selection sel = { .m = m,
                 .q = q,
                 .svc = ipam_svc_find(m, q->key),
                 .group = ipam_group_find(m, q),
@@ -536,24 +546,24 @@ int ipam_allocate(
         assert(q->error == REQUEST_OK);
         /* Leave the array uninitialized: it is large and usually not needed. */
         local.n = local.n_omitted = 0;
-        r = q->n_ips > 0 ? allocate_addresses(&k, &need, to, &n) : allocate_any(&k, &need, to, &n);
+        r = q->n_ips > 0 ? allocate_addresses(&sel, &need, to, &n) : allocate_any(&sel, &need, to, &n);
         if (local.n > 0)
                 set = ipam_waiter_new(&waiter, m, &need);
-        if (set == 0 && (r == 0 || !k.svc))
-                set = ipam_svc_assign(&k.svc, m, q, to, r == 0 ? n : 0, now_ms);
+        if (set == 0 && (r == 0 || !sel.svc))
+                set = ipam_svc_assign(&sel.svc, m, q, to, r == 0 ? n : 0, now_ms);
         if (set == 0 && r == ERR_CONFLICT)
-                set = ipam_swap_try(m, k.svc, &need, now_ms);
+                set = ipam_swap_try(m, sel.svc, &need, now_ms);
         if (set < 0)
                 return set;
-        ipam_svc_clear_dirty(m, k.svc);
+        ipam_svc_clear_dirty(m, sel.svc);
         if (set > 0) { /* A swap has satisfied the whole request. */
                 local.n = local.n_omitted = 0;
                 r = 0;
         }
         if (waiter && set == 0)
-                ipam_wait_add(m, k.svc, TAKE(waiter));
+                ipam_wait_add(m, sel.svc, TAKE(waiter));
         else
-                ipam_wait_remove(m, k.svc);
+                ipam_wait_remove(m, sel.svc);
         if (rejections) {
                 memcpy(rejections->v, local.v, local.n * sizeof(local.v[0]));
                 rejections->n = local.n;

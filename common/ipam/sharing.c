@@ -74,24 +74,24 @@ void ipam_group_put(struct ipam *m, struct ipam_share_group *g)
         free(g);
 }
 
-void ipam_group_unlink(struct ipam_alloc *h)
+void ipam_group_unlink(struct ipam_alloc *alloc)
 {
-        if (!h->group)
+        if (!alloc->group)
                 return;
-        *h->prev = h->next;
-        if (h->next)
-                h->next->prev = h->prev;
-        h->group = NULL;
+        *alloc->prev = alloc->next;
+        if (alloc->next)
+                alloc->next->prev = alloc->prev;
+        alloc->group = NULL;
 }
 
-void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *h)
+void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc)
 {
-        h->group = g;
-        h->next = g->allocs;
-        h->prev = &g->allocs;
-        if (h->next)
-                h->next->prev = &h->next;
-        g->allocs = h;
+        alloc->group = g;
+        alloc->next = g->allocs;
+        alloc->prev = &g->allocs;
+        if (alloc->next)
+                alloc->next->prev = &alloc->next;
+        g->allocs = alloc;
 }
 
 uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size_t n_b)
@@ -113,22 +113,22 @@ bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b)
                 !ipam_common_port(a->ports, a->n_ports, b->ports, b->n_ports);
 }
 
-enum ipam_reason ipam_share_check(const struct ipam_alloc *h, const struct ipam_svc *self,
+enum ipam_reason ipam_share_check(const struct ipam_alloc *alloc, const struct ipam_svc *self,
         const struct ipam_share_group *g, const uint32_t *ports, size_t n_ports,
         const struct ipam_svc **blocker, uint32_t *port)
 {
-        bool keys_fit = g && h->group == g;
+        bool keys_fit = g && alloc->group == g;
 
         *blocker = NULL;
         *port = 0;
-        for (const struct ipam_slot *u = h->owners; u; u = u->next) {
+        for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next) {
                 uint32_t taken;
 
-                if (u->svc == self)
+                if (slot->svc == self)
                         continue;
-                taken = keys_fit ? ipam_common_port(ports, n_ports, u->svc->ports, u->svc->n_ports) : 0;
-                if ((taken || !keys_fit) && (!*blocker || ipam_svc_cmp_age(u->svc, *blocker) < 0)) {
-                        *blocker = u->svc;
+                taken = keys_fit ? ipam_common_port(ports, n_ports, slot->svc->ports, slot->svc->n_ports) : 0;
+                if ((taken || !keys_fit) && (!*blocker || ipam_svc_cmp_age(slot->svc, *blocker) < 0)) {
+                        *blocker = slot->svc;
                         *port = taken;
                 }
         }
@@ -137,13 +137,13 @@ enum ipam_reason ipam_share_check(const struct ipam_alloc *h, const struct ipam_
         return keys_fit ? IPAM_PORT_TAKEN : IPAM_IN_USE;
 }
 
-enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipam_alloc *h,
+enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipam_alloc *alloc,
         const struct ipam_svc *self, const struct request *q, const struct ipam_svc **blocker, uint32_t *port)
 {
         enum ipam_reason r =
-                ipam_share_check(h, self, ipam_group_find(m, q), q->ports, q->n_ports, blocker, port);
+                ipam_share_check(alloc, self, ipam_group_find(m, q), q->ports, q->n_ports, blocker, port);
 
-        if (r != IPAM_IN_USE || !*q->share_key || !h->group)
+        if (r != IPAM_IN_USE || !*q->share_key || !alloc->group)
                 return r;
-        return strcmp(q->share_key, h->group->share_key) == 0 ? IPAM_BACKEND_DIFFERS : IPAM_KEY_DIFFERS;
+        return strcmp(q->share_key, alloc->group->share_key) == 0 ? IPAM_BACKEND_DIFFERS : IPAM_KEY_DIFFERS;
 }

@@ -31,44 +31,45 @@ static bool would_release(const struct ipam_svc *s, const struct ip *ip)
                 !s->is_dirty && !requests_ip(&s->waiter->queue->need, ip);
 }
 
-static bool is_member(const struct swap_cycle *r, const struct ipam_svc *s)
+static bool is_member(const struct swap_cycle *cycle, const struct ipam_svc *s)
 {
-        for (size_t i = 0; i < r->n; i++)
-                if (r->v[i].svc == s)
+        for (size_t i = 0; i < cycle->n; i++)
+                if (cycle->v[i].svc == s)
                         return true;
         return false;
 }
 
 /* Adds all Services that block @s at @ip to the cycle. Returns false if one of them would keep the address,
  * or if the address cannot be allocated at all. */
-static bool add_blockers(struct swap_cycle *r, struct ipam_svc *s, const struct ip *ip)
+static bool add_blockers(struct swap_cycle *cycle, struct ipam_svc *s, const struct ip *ip)
 {
-        const struct ipam_alloc *h = ipam_alloc_find(r->m, ip);
-        const struct ipam_range *range = ipam_range_at(r->m, ip);
+        const struct ipam_alloc *alloc = ipam_alloc_find(cycle->m, ip);
+        const struct ipam_range *range = ipam_range_at(cycle->m, ip);
 
-        if (ipam_svc_slot_for(s, h))
+        if (ipam_svc_slot_for(s, alloc))
                 return true;
-        if (!range || ipam_pool_check_reserved(r->m, range->pool, ip) || (h && !h->owners) ||
-                ipam_reserved_hash(r->m, ip, s->key) > 0)
+        if (!range || ipam_pool_check_reserved(cycle->m, range->pool, ip) || (alloc && !alloc->owners) ||
+                ipam_reserved_hash(cycle->m, ip, s->key) > 0)
                 return false;
-        for (const struct ipam_slot *u = h ? h->owners : NULL; u; u = u->next) {
-                if (ipam_can_share(s, u->svc) || is_member(r, u->svc))
+        for (const struct ipam_slot *slot = alloc ? alloc->owners : NULL; slot; slot = slot->next) {
+                if (ipam_can_share(s, slot->svc) || is_member(cycle, slot->svc))
                         continue;
-                if (!would_release(u->svc, ip) || r->n == IPAM_SWAP_MAX)
+                if (!would_release(slot->svc, ip) || cycle->n == IPAM_SWAP_MAX)
                         return false;
-                r->v[r->n++] = (struct ipam_swap_member){ u->svc, &u->svc->waiter->queue->need };
+                cycle->v[cycle->n++] =
+                        (struct ipam_swap_member){ slot->svc, &slot->svc->waiter->queue->need };
         }
         return true;
 }
 
 /* Checks that any two members that request the same address can share it. */
-static bool requests_are_compatible(const struct swap_cycle *r)
+static bool requests_are_compatible(const struct swap_cycle *cycle)
 {
-        for (size_t i = 0; i < r->n; i++)
+        for (size_t i = 0; i < cycle->n; i++)
                 for (size_t j = 0; j < i; j++)
-                        for (size_t k = 0; k < r->v[i].need->n_ips; k++)
-                                if (requests_ip(r->v[j].need, &r->v[i].need->ips[k]) &&
-                                        !ipam_can_share(r->v[i].svc, r->v[j].svc))
+                        for (size_t k = 0; k < cycle->v[i].need->n_ips; k++)
+                                if (requests_ip(cycle->v[j].need, &cycle->v[i].need->ips[k]) &&
+                                        !ipam_can_share(cycle->v[i].svc, cycle->v[j].svc))
                                         return false;
         return true;
 }
@@ -76,42 +77,42 @@ static bool requests_are_compatible(const struct swap_cycle *r)
 /* Makes all members except the oldest clear their status first. Otherwise each member would wait for its new
  * address to disappear from another member's status. Clearing all statuses but one breaks every circular
  * wait, whatever the shape of the cycle. */
-static void choose_status_clears(struct swap_cycle *r)
+static void choose_status_clears(struct swap_cycle *cycle)
 {
-        const struct ipam_svc *oldest = r->v[0].svc;
+        const struct ipam_svc *oldest = cycle->v[0].svc;
 
-        for (size_t i = 1; i < r->n; i++)
-                if (ipam_svc_cmp_age(r->v[i].svc, oldest) < 0)
-                        oldest = r->v[i].svc;
-        for (size_t i = 0; i < r->n; i++)
-                r->v[i].svc->must_clear_status = r->v[i].svc != oldest;
+        for (size_t i = 1; i < cycle->n; i++)
+                if (ipam_svc_cmp_age(cycle->v[i].svc, oldest) < 0)
+                        oldest = cycle->v[i].svc;
+        for (size_t i = 0; i < cycle->n; i++)
+                cycle->v[i].svc->must_clear_status = cycle->v[i].svc != oldest;
 }
 
-static bool find_cycle(struct swap_cycle *r)
+static bool find_cycle(struct swap_cycle *cycle)
 {
-        for (size_t i = 0; i < r->n; i++) /* r->n grows as blockers are added. */
-                for (size_t k = 0; k < r->v[i].need->n_ips; k++)
-                        if (!add_blockers(r, r->v[i].svc, &r->v[i].need->ips[k]))
+        for (size_t i = 0; i < cycle->n; i++) /* cycle->n grows as blockers are added. */
+                for (size_t k = 0; k < cycle->v[i].need->n_ips; k++)
+                        if (!add_blockers(cycle, cycle->v[i].svc, &cycle->v[i].need->ips[k]))
                                 return false;
-        return r->n > 1 && requests_are_compatible(r);
+        return cycle->n > 1 && requests_are_compatible(cycle);
 }
 
 int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms)
 {
-        struct swap_cycle r = { .m = m, .v = { { s, need } }, .n = 1 };
+        struct swap_cycle cycle = { .m = m, .v = { { s, need } }, .n = 1 };
         int e;
 
-        if (need->n_ips == 0 || !find_cycle(&r))
+        if (need->n_ips == 0 || !find_cycle(&cycle))
                 return 0;
-        e = ipam_svc_swap(m, r.v, r.n, now_ms);
+        e = ipam_svc_swap(m, cycle.v, cycle.n, now_ms);
         if (e < 0)
                 return e;
-        choose_status_clears(&r);
+        choose_status_clears(&cycle);
         m->n_swapped = 0;
-        for (size_t i = 0; i < r.n; i++) {
-                m->swapped[m->n_swapped++] = r.v[i].svc;
-                ipam_wait_remove(m, r.v[i].svc);
-                ipam_svc_mark_dirty(m, r.v[i].svc); /* ipam_allocate() clears the flag again for @s. */
+        for (size_t i = 0; i < cycle.n; i++) {
+                m->swapped[m->n_swapped++] = cycle.v[i].svc;
+                ipam_wait_remove(m, cycle.v[i].svc);
+                ipam_svc_mark_dirty(m, cycle.v[i].svc); /* ipam_allocate() clears the flag again for @s. */
         }
         return 1;
 }

@@ -129,72 +129,73 @@ static bool has_bit(const uint64_t *bitmap, size_t bitmap_len, size_t bit)
         return bit / 64 < bitmap_len && (bitmap[bit / 64] >> bit % 64 & 1);
 }
 
-static bool waits_for(const struct ipam *m, const struct ipam_waitqueue *l, const struct ipam_pool *p)
+static bool waits_for(const struct ipam *m, const struct ipam_waitqueue *queue, const struct ipam_pool *p)
 {
-        return l->epoch == m->epoch && has_bit(l->pools, l->bitmap_len, p->index);
+        return queue->epoch == m->epoch && has_bit(queue->pools, queue->bitmap_len, p->index);
 }
 
 /* Returns a hash of the Services that block @s at @ip. It covers the blocker that the rejection message
  * names, and the number of blockers. */
 static uint64_t blockers_hash_at(const struct ipam *m, const struct ipam_svc *s, const struct ip *ip)
 {
-        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
         const struct ipam_range *r = ipam_range_at(m, ip);
         const struct ipam_svc *blocker;
         uint64_t sum = ipam_reserved_hash(m, ip, s->key);
         uint32_t port;
 
-        if ((h && !h->owners) || (r && ipam_pool_check_reserved(m, r->pool, ip)))
+        if ((alloc && !alloc->owners) || (r && ipam_pool_check_reserved(m, r->pool, ip)))
                 return 1; /* No Service owns the address, but it is reserved. */
-        if (!h || !ipam_share_check(h, s, s->group, s->ports, s->n_ports, &blocker, &port))
+        if (!alloc || !ipam_share_check(alloc, s, s->group, s->ports, s->n_ports, &blocker, &port))
                 return sum;
         sum += ((uint64_t)blocker->hash << 32 | port) + 1;
-        for (const struct ipam_slot *u = h->owners; u; u = u->next)
-                sum += !ipam_can_share(s, u->svc);
+        for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next)
+                sum += !ipam_can_share(s, slot->svc);
         return sum;
 }
 
-static uint64_t blockers_hash(const struct ipam *m, const struct ipam_waitqueue *l)
+static uint64_t blockers_hash(const struct ipam *m, const struct ipam_waitqueue *queue)
 {
-        uint64_t sum = l->need.hint_ip.family ? blockers_hash_at(m, l->oldest, &l->need.hint_ip) : 0;
+        uint64_t sum =
+                queue->need.hint_ip.family ? blockers_hash_at(m, queue->oldest, &queue->need.hint_ip) : 0;
 
-        for (size_t i = 0; i < l->need.n_ips; i++)
-                sum = sum * 31 + blockers_hash_at(m, l->oldest, &l->need.ips[i]);
+        for (size_t i = 0; i < queue->need.n_ips; i++)
+                sum = sum * 31 + blockers_hash_at(m, queue->oldest, &queue->need.ips[i]);
         return sum;
 }
 
-static void set_wake_state(struct ipam *m, struct ipam_waitqueue *l, enum ipam_wake_state state)
+static void set_wake_state(struct ipam *m, struct ipam_waitqueue *queue, enum ipam_wake_state state)
 {
-        if (l->wake_state != IPAM_QUEUE_IDLE)
-                tree_remove(&m->awake_queues, &l->by_wake_state);
-        l->wake_state = state;
+        if (queue->wake_state != IPAM_QUEUE_IDLE)
+                tree_remove(&m->awake_queues, &queue->by_wake_state);
+        queue->wake_state = state;
         if (state != IPAM_QUEUE_IDLE)
                 /* Cannot collide: a Service is in only one queue. */
-                (void)tree_insert(&m->awake_queues, &l->by_wake_state, awake_cmp);
+                (void)tree_insert(&m->awake_queues, &queue->by_wake_state, awake_cmp);
 }
 
-static void wake_queue(struct ipam *m, struct ipam_waitqueue *l, enum ipam_wake_state state)
+static void wake_queue(struct ipam *m, struct ipam_waitqueue *queue, enum ipam_wake_state state)
 {
-        if (l->epoch == m->epoch && l->wake_state < state)
-                set_wake_state(m, l, state);
+        if (queue->epoch == m->epoch && queue->wake_state < state)
+                set_wake_state(m, queue, state);
 }
 
 int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need)
 {
         CLEANUP(ipam_waiter_freep) struct ipam_waiter *w = calloc(1, sizeof(*w));
-        struct ipam_waitqueue *l = calloc(1, sizeof(*l) + m->bitmap_len * sizeof(*l->pools));
+        struct ipam_waitqueue *queue = calloc(1, sizeof(*queue) + m->bitmap_len * sizeof(*queue->pools));
 
-        if (!w || !l) {
-                free(l);
+        if (!w || !queue) {
+                free(queue);
                 return -ENOMEM;
         }
-        w->queue = l;
-        l->need = *need;
-        l->epoch = m->epoch;
-        l->bitmap_len = need->family[0] || need->family[1] ? m->bitmap_len : 0;
-        for (size_t i = 0; l->bitmap_len > 0 && i < m->n_pools; i++)
+        w->queue = queue;
+        queue->need = *need;
+        queue->epoch = m->epoch;
+        queue->bitmap_len = need->family[0] || need->family[1] ? m->bitmap_len : 0;
+        for (size_t i = 0; queue->bitmap_len > 0 && i < m->n_pools; i++)
                 if (m->by_order[i]->marked)
-                        l->pools[i / 64] |= (uint64_t)1 << i % 64;
+                        queue->pools[i / 64] |= (uint64_t)1 << i % 64;
         *ret = TAKE(w);
         return 0;
 }
@@ -207,89 +208,89 @@ struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w)
         return NULL;
 }
 
-/* Repositions @l in the indexes that are sorted by oldest waiter, if its oldest waiter has changed. */
-static void queue_update_oldest(struct ipam *m, struct ipam_waitqueue *l)
+/* Repositions @queue in the indexes that are sorted by oldest waiter, if its oldest waiter has changed. */
+static void queue_update_oldest(struct ipam *m, struct ipam_waitqueue *queue)
 {
-        struct ipam_svc *first = waiter_of(tree_first(&l->waiters))->svc;
-        enum ipam_wake_state state = l->wake_state;
+        struct ipam_svc *first = waiter_of(tree_first(&queue->waiters))->svc;
+        enum ipam_wake_state state = queue->wake_state;
 
-        if (first == l->oldest)
+        if (first == queue->oldest)
                 return;
-        set_wake_state(m, l, IPAM_QUEUE_IDLE);
-        tree_remove(&m->queues_by_age, &l->by_age);
-        l->oldest = first;
+        set_wake_state(m, queue, IPAM_QUEUE_IDLE);
+        tree_remove(&m->queues_by_age, &queue->by_age);
+        queue->oldest = first;
         /* Cannot collide: a Service is in only one queue. */
-        (void)tree_insert(&m->queues_by_age, &l->by_age, queue_age_cmp);
-        set_wake_state(m, l, state);
+        (void)tree_insert(&m->queues_by_age, &queue->by_age, queue_age_cmp);
+        set_wake_state(m, queue, state);
 }
 
-static void queue_link(struct ipam *m, struct ipam_waitqueue *l)
+static void queue_link(struct ipam *m, struct ipam_waitqueue *queue)
 {
-        const struct ip *ips[] = { &l->need.ips[0], &l->need.ips[1], &l->need.hint_ip };
+        const struct ip *ips[] = { &queue->need.ips[0], &queue->need.ips[1], &queue->need.hint_ip };
 
         /* Cannot collide: a Service is in only one queue. */
-        (void)tree_insert(&m->queues_by_age, &l->by_age, queue_age_cmp);
+        (void)tree_insert(&m->queues_by_age, &queue->by_age, queue_age_cmp);
         for (size_t i = 0; i < ARRAY_LEN(ips); i++) {
-                l->watches[i] = (struct ipam_ip_watch){ .queue = l, .ip = ips[i] };
+                queue->watches[i] = (struct ipam_ip_watch){ .queue = queue, .ip = ips[i] };
                 if (ips[i]->family != IP_NONE)
                         /* Cannot collide: watches of the same IP are ordered by memory address. */
-                        (void)tree_insert(&m->watches, &l->watches[i].by_ip, watch_cmp);
+                        (void)tree_insert(&m->watches, &queue->watches[i].by_ip, watch_cmp);
         }
 }
 
-static void queue_free(struct ipam *m, struct ipam_waitqueue *l)
+static void queue_free(struct ipam *m, struct ipam_waitqueue *queue)
 {
-        set_wake_state(m, l, IPAM_QUEUE_IDLE);
-        tree_remove(&m->queues_by_age, &l->by_age);
-        tree_remove(&m->queues_by_need, &l->by_need);
-        for (size_t i = 0; i < ARRAY_LEN(l->watches); i++)
-                if (l->watches[i].ip->family != IP_NONE)
-                        tree_remove(&m->watches, &l->watches[i].by_ip);
-        free(l);
+        set_wake_state(m, queue, IPAM_QUEUE_IDLE);
+        tree_remove(&m->queues_by_age, &queue->by_age);
+        tree_remove(&m->queues_by_need, &queue->by_need);
+        for (size_t i = 0; i < ARRAY_LEN(queue->watches); i++)
+                if (queue->watches[i].ip->family != IP_NONE)
+                        tree_remove(&m->watches, &queue->watches[i].by_ip);
+        free(queue);
 }
 
 void ipam_wait_remove(struct ipam *m, struct ipam_svc *s)
 {
         struct ipam_waiter *w = TAKE(s->waiter);
-        struct ipam_waitqueue *l = w ? w->queue : NULL;
+        struct ipam_waitqueue *queue = w ? w->queue : NULL;
 
         if (!w)
                 return;
-        tree_remove(&l->waiters, &w->by_age);
+        tree_remove(&queue->waiters, &w->by_age);
         m->n_waiters--;
         free(w);
-        if (l->waiters.n > 0)
-                queue_update_oldest(m, l);
+        if (queue->waiters.n > 0)
+                queue_update_oldest(m, queue);
         else
-                queue_free(m, l);
+                queue_free(m, queue);
 }
 
 void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
 {
         /* The Service may get one of its own external IPs, which no other Service can. */
         bool has_external_ips = ipam_has_external_ips(m, s->key);
-        struct ipam_waitqueue *l = w->queue;
+        struct ipam_waitqueue *queue = w->queue;
         struct tree_node *same;
 
         ipam_wait_remove(m, s);
-        l->oldest = s;
-        l->private_to = has_external_ips || (l->need.n_ips > 0 && s->slot[0].alloc) ? s : NULL;
-        l->blockers_hash = blockers_hash(m, l);
-        same = tree_insert(&m->queues_by_need, &l->by_need, need_cmp);
+        queue->oldest = s;
+        queue->private_to = has_external_ips || (queue->need.n_ips > 0 && s->slot[0].alloc) ? s : NULL;
+        queue->blockers_hash = blockers_hash(m, queue);
+        same = tree_insert(&m->queues_by_need, &queue->by_need, need_cmp);
         if (same) {
-                free(l);
-                l = container_of(same, struct ipam_waitqueue, by_need);
+                free(queue);
+                queue = container_of(same, struct ipam_waitqueue, by_need);
         } else {
-                queue_link(m, l);
+                queue_link(m, queue);
         }
         w->svc = s;
-        w->queue = l;
+        w->queue = queue;
         s->waiter = w;
-        (void)tree_insert(&l->waiters, &w->by_age, waiter_cmp);
+        (void)tree_insert(&queue->waiters, &w->by_age, waiter_cmp);
         m->n_waiters++;
-        queue_update_oldest(m, l);
-        l->checked_seq = m->event_seq; /* The request was just rejected in the current state. */
-        set_wake_state(m, l, IPAM_QUEUE_IDLE);
+        queue_update_oldest(m, queue);
+        queue->checked_seq = m->event_seq; /* The request was just rejected in the current state. */
+        set_wake_state(m, queue, IPAM_QUEUE_IDLE);
 }
 
 void ipam_stop_waiting(struct ipam *m, const char *key)
@@ -316,11 +317,11 @@ static bool begin_event(struct ipam *m, const struct ipam_pool *p)
 static void wake_share_group(struct ipam *m, const struct ipam_share_group *g)
 {
         for (struct tree_node *n = tree_at_least(&m->queues_by_need, g, group_key_cmp); n; n = tree_next(n)) {
-                struct ipam_waitqueue *l = container_of(n, struct ipam_waitqueue, by_need);
+                struct ipam_waitqueue *queue = container_of(n, struct ipam_waitqueue, by_need);
 
-                if (l->oldest->group != g)
+                if (queue->oldest->group != g)
                         return;
-                wake_queue(m, l, IPAM_QUEUE_RUNNABLE);
+                wake_queue(m, queue, IPAM_QUEUE_RUNNABLE);
         }
 }
 
@@ -342,7 +343,7 @@ static void wake_reserving_services(struct ipam *m, const struct ip *ip)
 
 void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_alloc *h;
+        const struct ipam_alloc *alloc;
 
         if (!begin_event(m, p))
                 return;
@@ -354,9 +355,9 @@ void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct
                 wake_queue(m, w->queue,
                         w->ip == &w->queue->need.hint_ip ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_RUNNABLE);
         }
-        h = ipam_alloc_find(m, ip);
-        if (h && h->group)
-                wake_share_group(m, h->group);
+        alloc = ipam_alloc_find(m, ip);
+        if (alloc && alloc->group)
+                wake_share_group(m, alloc->group);
         wake_reserving_services(m, ip);
 }
 
@@ -392,27 +393,28 @@ void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitma
         ipam_wait_mark_all_dirty(m);
 }
 
-static bool can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *h)
+static bool can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
 {
         const struct ipam_svc *blocker;
         uint32_t port;
 
-        return h->owners && !h->pool->error && !ipam_pool_check_reserved(m, h->pool, &h->ip) &&
-                !ipam_share_check(h, s, s->group, s->ports, s->n_ports, &blocker, &port);
+        return alloc->owners && !alloc->pool->error &&
+                !ipam_pool_check_reserved(m, alloc->pool, &alloc->ip) &&
+                !ipam_share_check(alloc, s, s->group, s->ports, s->n_ports, &blocker, &port);
 }
 
 /* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
  * be too optimistic, and the next plan decides. */
 bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip)
 {
-        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
         const struct ipam_range *r = ipam_range_at(m, ip);
 
-        if (ipam_svc_slot_for(s, h))
+        if (ipam_svc_slot_for(s, alloc))
                 return true;
         if (ipam_reserved_for_ports(m, ip, s->key, s->ports, s->n_ports))
                 return false;
-        return h ? can_join(m, s, h) : r && !ipam_pool_check_reserved(m, r->pool, ip);
+        return alloc ? can_join(m, s, alloc) : r && !ipam_pool_check_reserved(m, r->pool, ip);
 }
 
 bool ipam_available_from_pool(
@@ -424,79 +426,83 @@ bool ipam_available_from_pool(
                 !ipam_reserved_by_other(m, ip, s->key) && ipam_available_on_request(m, s, ip);
 }
 
-static bool family_available(const struct ipam *m, const struct ipam_waitqueue *l, size_t f)
+static bool family_available(const struct ipam *m, const struct ipam_waitqueue *queue, size_t f)
 {
         struct ip own;
 
         for (size_t i = 0; i < m->n_pools; i++) {
                 const struct ipam_pool *p = m->by_order[i];
 
-                if (waits_for(m, l, p) && (p->free[f].root || ipam_own_external_ip(m, l->oldest, p, f, &own)))
+                if (waits_for(m, queue, p) &&
+                        (p->free[f].root || ipam_own_external_ip(m, queue->oldest, p, f, &own)))
                         return true;
         }
-        for (const struct ipam_alloc *h = l->oldest->group ? l->oldest->group->allocs : NULL; h; h = h->next)
-                if (ipam_family_index(h->ip.family) == f && waits_for(m, l, h->pool) &&
-                        !ipam_svc_slot_for(l->oldest, h) &&
-                        !ipam_reserved_by_other(m, &h->ip, l->oldest->key) && can_join(m, l->oldest, h))
+        for (const struct ipam_alloc *alloc = queue->oldest->group ? queue->oldest->group->allocs : NULL;
+                alloc; alloc = alloc->next)
+                if (ipam_family_index(alloc->ip.family) == f && waits_for(m, queue, alloc->pool) &&
+                        !ipam_svc_slot_for(queue->oldest, alloc) &&
+                        !ipam_reserved_by_other(m, &alloc->ip, queue->oldest->key) &&
+                        can_join(m, queue->oldest, alloc))
                         return true;
         return false;
 }
 
-static bool may_succeed(const struct ipam *m, const struct ipam_waitqueue *l)
+static bool may_succeed(const struct ipam *m, const struct ipam_waitqueue *queue)
 {
         bool all = true, any = false;
 
-        for (size_t i = 0; i < l->need.n_ips; i++)
-                if (!ipam_available_on_request(m, l->oldest, &l->need.ips[i]))
+        for (size_t i = 0; i < queue->need.n_ips; i++)
+                if (!ipam_available_on_request(m, queue->oldest, &queue->need.ips[i]))
                         return false;
-        if (l->need.n_ips > 0)
+        if (queue->need.n_ips > 0)
                 return true;
         for (size_t f = 0; f < 2; f++) {
-                bool can = l->need.family[f] && family_available(m, l, f);
+                bool can = queue->need.family[f] && family_available(m, queue, f);
 
                 any |= can;
-                all &= can || !l->need.family[f];
+                all &= can || !queue->need.family[f];
         }
-        return l->need.all_families ? any && all : any;
+        return queue->need.all_families ? any && all : any;
 }
 
 /* True if another Service is about to release @ip. That needs no new rejection message unless the release
  * fails. */
-static bool is_pending_release(const struct ipam *m, const struct ipam_waitqueue *l, const struct ip *ip)
+static bool is_pending_release(const struct ipam *m, const struct ipam_waitqueue *queue, const struct ip *ip)
 {
-        const struct ipam_reservation *u = ipam_reserved_by_other(m, ip, l->oldest->key);
+        const struct ipam_reservation *reservation = ipam_reserved_by_other(m, ip, queue->oldest->key);
 
-        return u && ipam_reservation_reason(u) == IPAM_PENDING_RELEASE;
+        return reservation && ipam_reservation_reason(reservation) == IPAM_PENDING_RELEASE;
 }
 
-/* True if the Services that block @l differ from those that its rejection message was based on. */
-static bool blockers_changed(struct ipam *m, const struct ipam_waitqueue *l)
+/* True if the Services that block @queue differ from those that its rejection message was based on. */
+static bool blockers_changed(struct ipam *m, const struct ipam_waitqueue *queue)
 {
-        for (size_t i = 0; i < l->need.n_ips; i++)
-                if (is_pending_release(m, l, &l->need.ips[i]))
+        for (size_t i = 0; i < queue->need.n_ips; i++)
+                if (is_pending_release(m, queue, &queue->need.ips[i]))
                         return false;
-        return l->blockers_hash != blockers_hash(m, l) && !is_pending_release(m, l, &l->need.hint_ip);
+        return queue->blockers_hash != blockers_hash(m, queue) &&
+                !is_pending_release(m, queue, &queue->need.hint_ip);
 }
 
 /* Returns the oldest waiter that has not been returned since the last event. Older waiters were returned
  * already, and were either not planned or rejected again. */
-static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_waitqueue *l)
+static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_waitqueue *queue)
 {
-        TREE_FOREACH (n, &l->waiters)
+        TREE_FOREACH (n, &queue->waiters)
                 if (waiter_of(n)->returned_seq != m->event_seq)
                         return waiter_of(n);
         return NULL;
 }
 
-/* Returns the next waiter of @l if its request may succeed now. A queue that was found unsatisfiable since
- * the last event is not checked again. */
-static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *l)
+/* Returns the next waiter of @queue if its request may succeed now. A queue that was found unsatisfiable
+ * since the last event is not checked again. */
+static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *queue)
 {
         struct ipam_waiter *w =
-                l->checked_seq != m->event_seq && may_succeed(m, l) ? next_waiter(m, l) : NULL;
+                queue->checked_seq != m->event_seq && may_succeed(m, queue) ? next_waiter(m, queue) : NULL;
 
         if (!w)
-                l->checked_seq = m->event_seq;
+                queue->checked_seq = m->event_seq;
         return w;
 }
 
@@ -507,31 +513,33 @@ static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
         struct tree_node *n;
 
         while ((n = tree_first(&m->awake_queues))) {
-                struct ipam_waitqueue *l = awake_queue_of(n);
-                bool is_runnable = l->wake_state == IPAM_QUEUE_RUNNABLE;
+                struct ipam_waitqueue *queue = awake_queue_of(n);
+                bool is_runnable = queue->wake_state == IPAM_QUEUE_RUNNABLE;
                 struct ipam_waiter *w = NULL;
 
                 if (!is_runnable && m->n_blocker_updates >= BLOCKER_UPDATES_MAX)
                         return NULL;
-                if (l->epoch == m->epoch)
-                        w = is_runnable                  ? check_queue(m, l)
-                                : blockers_changed(m, l) ? next_waiter(m, l)
-                                                         : NULL;
+                if (queue->epoch == m->epoch)
+                        w = is_runnable                      ? check_queue(m, queue)
+                                : blockers_changed(m, queue) ? next_waiter(m, queue)
+                                                             : NULL;
                 if (w)
                         return w;
-                set_wake_state(m, l, is_runnable ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_IDLE);
+                set_wake_state(m, queue, is_runnable ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_IDLE);
         }
         return NULL;
 }
 
-/* True if a pool that @l accepts is flagged in ipam.freed_pools and has a free address of a needed family. */
-static bool has_freed_pool(const struct ipam *m, const struct ipam_waitqueue *l)
+/* True if a pool that @queue accepts is flagged in ipam.freed_pools and has a free address of a needed
+ * family. */
+static bool has_freed_pool(const struct ipam *m, const struct ipam_waitqueue *queue)
 {
-        for (size_t i = 0; l->epoch == m->epoch && i < l->bitmap_len; i++)
-                for (uint64_t both = l->pools[i] & m->freed_pools[i]; both; both &= both - 1) {
+        for (size_t i = 0; queue->epoch == m->epoch && i < queue->bitmap_len; i++)
+                for (uint64_t both = queue->pools[i] & m->freed_pools[i]; both; both &= both - 1) {
                         const struct ipam_pool *p = m->by_order[64 * i + (size_t)__builtin_ctzll(both)];
 
-                        if ((l->need.family[0] && p->free[0].root) || (l->need.family[1] && p->free[1].root))
+                        if ((queue->need.family[0] && p->free[0].root) ||
+                                (queue->need.family[1] && p->free[1].root))
                                 return true;
                 }
         return false;
@@ -545,13 +553,14 @@ static struct ipam_waiter *next_from_freed_pools(struct ipam *m)
         struct ipam_waiter *best = NULL;
 
         while (n) {
-                struct ipam_waitqueue *l = queue_of(n);
-                bool has_free = has_freed_pool(m, l);
-                struct ipam_waiter *w = has_free ? check_queue(m, l) : NULL;
+                struct ipam_waitqueue *queue = queue_of(n);
+                bool has_free = has_freed_pool(m, queue);
+                struct ipam_waiter *w = has_free ? check_queue(m, queue) : NULL;
 
                 if (w && (!best || ipam_svc_cmp_age(w->svc, best->svc) < 0))
                         best = w;
-                n = has_free && !w ? tree_next(n) : tree_at_least(&m->queues_by_age, l, next_pool_set_cmp);
+                n = has_free && !w ? tree_next(n)
+                                   : tree_at_least(&m->queues_by_age, queue, next_pool_set_cmp);
         }
         if (!best && m->any_pool_freed)
                 memset(m->freed_pools, 0, m->bitmap_len * sizeof(*m->freed_pools));

@@ -5,30 +5,32 @@
 
 #include "common/ipam/internal.h"
 
-static void audit_alloc(const struct ipam *m, const struct ipam_alloc *h)
+static void audit_alloc(const struct ipam *m, const struct ipam_alloc *alloc)
 {
-        const struct ipam_range *r = ipam_range_at(m, &h->ip);
+        const struct ipam_range *r = ipam_range_at(m, &alloc->ip);
         char ip[IP_TEXT_MAX];
 
-        ip_format(&h->ip, ip);
-        MUST_MSG(h->owners || h->reuse_at_ms > 0, "%s has no users and does not cool", ip);
-        MUST_MSG(!h->owners || h->reuse_at_ms == 0, "%s has users and cools", ip);
-        MUST_MSG(r ? r->pool == h->pool : h->pool->error != NULL, "%s is held from the wrong pool", ip);
-        for (const struct ipam_slot *u = h->owners; u; u = u->next) {
-                MUST(u->alloc == h);
-                MUST(*u->prev == u);
-                if (u->next || u != h->owners)
-                        MUST_MSG(h->group && u->svc->group == h->group, "%s: users without a common key", ip);
-                MUST(u->svc->group == h->group);
-                for (const struct ipam_slot *v = u->next; v; v = v->next) {
+        ip_format(&alloc->ip, ip);
+        MUST_MSG(alloc->owners || alloc->reuse_at_ms > 0, "%s has no users and does not cool", ip);
+        MUST_MSG(!alloc->owners || alloc->reuse_at_ms == 0, "%s has users and cools", ip);
+        MUST_MSG(r ? r->pool == alloc->pool : alloc->pool->error != NULL, "%s is held from the wrong pool",
+                ip);
+        for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next) {
+                MUST(slot->alloc == alloc);
+                MUST(*slot->prev == slot);
+                if (slot->next || slot != alloc->owners)
+                        MUST_MSG(alloc->group && slot->svc->group == alloc->group,
+                                "%s: users without a common key", ip);
+                MUST(slot->svc->group == alloc->group);
+                for (const struct ipam_slot *v = slot->next; v; v = v->next) {
                         const struct ipam_svc *blocker;
                         uint32_t port;
 
-                        MUST(u->svc != v->svc);
+                        MUST(slot->svc != v->svc);
                         if (v->next == NULL)
-                                MUST_MSG(!ipam_share_check(h, u->svc, u->svc->group, u->svc->ports,
-                                                 u->svc->n_ports, &blocker, &port),
-                                        "%s: %s and %s collide", ip, u->svc->key, blocker->key);
+                                MUST_MSG(!ipam_share_check(alloc, slot->svc, slot->svc->group,
+                                                 slot->svc->ports, slot->svc->n_ports, &blocker, &port),
+                                        "%s: %s and %s collide", ip, slot->svc->key, blocker->key);
                 }
         }
 }
@@ -39,13 +41,13 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
         const struct ipam_free_range *last = NULL;
 
         TREE_FOREACH (n, &p->free[f]) {
-                const struct ipam_free_range *s = container_of(n, struct ipam_free_range, node);
-                struct ip first = ip_from_u128(ipam_family_at(f), s->first),
-                          end = ip_from_u128(ipam_family_at(f), s->last);
+                const struct ipam_free_range *range = container_of(n, struct ipam_free_range, node);
+                struct ip first = ip_from_u128(ipam_family_at(f), range->first),
+                          end = ip_from_u128(ipam_family_at(f), range->last);
                 const struct ipam_range *r = ipam_range_at(m, &first);
 
-                MUST(ipam_u128_cmp(s->first, s->last) <= 0);
-                MUST_MSG(r && r->pool == p && r->order == s->order && ipam_range_at(m, &end) == r,
+                MUST(ipam_u128_cmp(range->first, range->last) <= 0);
+                MUST_MSG(r && r->pool == p && r->order == range->order && ipam_range_at(m, &end) == r,
                         "span outside its range");
                 MUST_MSG(!p->spec->avoid_buggy || (!ip_is_buggy(&first) && !ip_is_buggy(&end)),
                         "span ends buggy");
@@ -58,12 +60,12 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
                                 break;
                         MUST_MSG(p->spec->avoid_buggy && ip_is_buggy(ip), "free and used");
                 }
-                if (last && last->order == s->order)
-                        MUST_MSG(ipam_u128_cmp(ipam_u128_add(last->last, ipam_u128_of(1)), s->first) < 0,
+                if (last && last->order == range->order)
+                        MUST_MSG(ipam_u128_cmp(ipam_u128_add(last->last, ipam_u128_of(1)), range->first) < 0,
                                 "spans not joined");
                 sum = ipam_u128_add_sat(
-                        sum, ipam_count_usable(p->spec, ipam_family_at(f), s->first, s->last));
-                last = s;
+                        sum, ipam_count_usable(p->spec, ipam_family_at(f), range->first, range->last));
+                last = range;
         }
         /* The size of ::/0 does not fit into 128 bits, so its count is not checked. */
         if (p->spec->capacity[f].hi == UINT64_MAX)
@@ -87,17 +89,17 @@ static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
         uint64_t assigned[2] = { 0, 0 };
 
         TREE_FOREACH (n, &m->allocs) {
-                const struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
-                struct u128 at = ip_to_u128(&h->ip);
-                size_t f = ipam_family_index(h->ip.family);
+                const struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
+                struct u128 at = ip_to_u128(&alloc->ip);
+                size_t f = ipam_family_index(alloc->ip.family);
 
-                if (h->pool != p)
+                if (alloc->pool != p)
                         continue;
-                assigned[f] += h->owners != NULL;
+                assigned[f] += alloc->owners != NULL;
                 TREE_FOREACH (k, &p->free[f]) {
-                        const struct ipam_free_range *s = container_of(k, struct ipam_free_range, node);
+                        const struct ipam_free_range *range = container_of(k, struct ipam_free_range, node);
 
-                        MUST_MSG(ipam_u128_cmp(at, s->first) < 0 || ipam_u128_cmp(at, s->last) > 0,
+                        MUST_MSG(ipam_u128_cmp(at, range->first) < 0 || ipam_u128_cmp(at, range->last) > 0,
                                 "held and free");
                 }
         }
@@ -147,19 +149,20 @@ void ipam_audit(const struct ipam *m)
                 n_groups -= container_of(n, struct ipam_share_group, by_key)->n_refs;
         MUST(n_groups == 0);
         TREE_FOREACH (n, &m->queues_by_age) {
-                const struct ipam_waitqueue *l = container_of(n, struct ipam_waitqueue, by_age);
+                const struct ipam_waitqueue *queue = container_of(n, struct ipam_waitqueue, by_age);
 
-                MUST(tree_first(&l->waiters) == &l->oldest->waiter->by_age);
-                TREE_FOREACH (k, &l->waiters) {
+                MUST(tree_first(&queue->waiters) == &queue->oldest->waiter->by_age);
+                TREE_FOREACH (k, &queue->waiters) {
                         const struct ipam_waiter *w = container_of(k, struct ipam_waiter, by_age);
 
-                        MUST(w->svc->waiter == w && w->queue == l);
-                        MUST(w->svc->group == l->oldest->group && w->svc->n_ports == l->oldest->n_ports);
+                        MUST(w->svc->waiter == w && w->queue == queue);
+                        MUST(w->svc->group == queue->oldest->group &&
+                                w->svc->n_ports == queue->oldest->n_ports);
                         n_waiters++;
                 }
-                n_awake += l->wake_state != IPAM_QUEUE_IDLE;
-                for (size_t i = 0; i < ARRAY_LEN(l->watches); i++)
-                        n_watches += l->watches[i].ip->family != IP_NONE;
+                n_awake += queue->wake_state != IPAM_QUEUE_IDLE;
+                for (size_t i = 0; i < ARRAY_LEN(queue->watches); i++)
+                        n_watches += queue->watches[i].ip->family != IP_NONE;
         }
         MUST(n_waiters == m->n_waiters);
         MUST(n_awake == m->awake_queues.n);
