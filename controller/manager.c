@@ -85,7 +85,7 @@ static const struct {
 };
 
 static void on_timer(uv_timer_t *t);
-static int resource_open(struct watched_resource *s);
+static int resource_open(struct watched_resource *res);
 
 static uint64_t now(const struct manager *mgr)
 {
@@ -385,12 +385,12 @@ static void on_namespace(struct manager *mgr, const struct object *old, const st
 
 static void on_change(void *ctx, const struct object *old, const struct object *o)
 {
-        struct watched_resource *s = ctx;
-        struct manager *mgr = s->mgr;
+        struct watched_resource *res = ctx;
+        struct manager *mgr = res->mgr;
 
         if (mgr->closing)
                 return;
-        switch (s->kind) {
+        switch (res->kind) {
         case SERVICES: on_service(mgr, old, o); break;
         case POOLS: on_pool(mgr, old, o); break;
         case NAMESPACES: on_namespace(mgr, old, o); break;
@@ -404,25 +404,25 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 
 static void on_raw_event(void *ctx, const char *rv, const char *bytes, size_t len)
 {
-        const struct watched_resource *s = ctx;
+        const struct watched_resource *res = ctx;
 
-        if (!s->mgr->closing && s->kind == SERVICES)
-                writer_cache_event(s->mgr->writer, kinds[s->kind].resource, rv, bytes, len);
+        if (!res->mgr->closing && res->kind == SERVICES)
+                writer_cache_event(res->mgr->writer, kinds[res->kind].resource, rv, bytes, len);
 }
 
 static void on_synced(void *ctx)
 {
-        struct watched_resource *s = ctx;
-        struct manager *mgr = s->mgr;
+        struct watched_resource *res = ctx;
+        struct manager *mgr = res->mgr;
 
         if (mgr->closing)
                 return;
-        s->initialized = true;
-        if (s->kind == NODES)
+        res->initialized = true;
+        if (res->kind == NODES)
                 mgr->nodes_dirty = true;
-        if (kinds[s->kind].is_optional && reconciler_is_started(mgr->reconciler)) {
+        if (kinds[res->kind].is_optional && reconciler_is_started(mgr->reconciler)) {
                 /* The list arrived after startup, or was repeated. */
-                announced_status_mark_dirty(mgr->announced_status, s->kind == L2ADVS);
+                announced_status_mark_dirty(mgr->announced_status, res->kind == L2ADVS);
                 l2adv_status_enqueue_all(mgr->l2adv_status);
                 pool_status_enqueue_all(mgr->pool_status);
         }
@@ -437,10 +437,10 @@ static void on_child_closed(void *ctx);
  * is known to be permanent. Until then startup waits for the list, so that a temporary denial cannot cause a
  * node's address to be allocated. If Services cannot be listed either, the RBAC roles may not exist yet, and
  * startup keeps waiting. */
-static void on_nodes_denied(struct watched_resource *s, const char *message)
+static void on_nodes_denied(struct watched_resource *res, const char *message)
 {
-        struct manager *mgr = s->mgr;
-        bool listed = informer_is_synced(s->inf);
+        struct manager *mgr = res->mgr;
+        bool listed = informer_is_synced(res->inf);
         bool is_known = listed || mgr->nodes_denial_logged || mgr->resources[SERVICES].initialized;
 
         if (!mgr->nodes_denial_logged && listed)
@@ -449,87 +449,87 @@ static void on_nodes_denied(struct watched_resource *s, const char *message)
         else if (!mgr->nodes_denial_logged && is_known)
                 log_warn("this role may not list nodes; their addresses are not withheld",
                         F_STR("error", message));
-        mgr->nodes_denial_logged = s->initialized = is_known;
+        mgr->nodes_denial_logged = res->initialized = is_known;
         if (listed && apply_nodes(mgr) < 0)
                 mgr->nodes_dirty = true; /* Out of memory; retry with the next list. */
         mgr->nodes_relist_ms = now(mgr) +
                 (mgr->node_ips             ? NODES_RELIST_MS
                                 : is_known ? NODES_DENIED_RETRY_MS
                                            : RETRY_MS);
-        informer_close(TAKE(s->inf), on_child_closed, mgr);
+        informer_close(TAKE(res->inf), on_child_closed, mgr);
         arm_timer(mgr, now(mgr));
 }
 
 static void on_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct watched_resource *s = ctx;
-        struct manager *mgr = s->mgr;
-        bool was_maybe_denied = s->maybe_denied;
+        struct watched_resource *res = ctx;
+        struct manager *mgr = res->mgr;
+        bool was_maybe_denied = res->maybe_denied;
         uint64_t n_suppressed = 0;
 
         if (mgr->closing)
                 return;
-        s->failing = !ok;
-        s->maybe_denied = code == -EAGAIN;
-        (void)snprintf(s->error_message, sizeof(s->error_message), "%s", ok ? "" : message);
-        if (ok && s->failure_logged)
-                log_info("the API server answers again", F_STR("resource", kinds[s->kind].resource));
+        res->failing = !ok;
+        res->maybe_denied = code == -EAGAIN;
+        (void)snprintf(res->error_message, sizeof(res->error_message), "%s", ok ? "" : message);
+        if (ok && res->failure_logged)
+                log_info("the API server answers again", F_STR("resource", kinds[res->kind].resource));
         if (ok) {
-                s->failure_logged = false;
+                res->failure_logged = false;
                 if (was_maybe_denied)
-                        on_synced(s); /* Treat the end of a denial like a newly completed list. */
+                        on_synced(res); /* Treat the end of a denial like a newly completed list. */
                 return;
         }
-        if (s->kind == NODES && code == ERR_DENIED) {
-                on_nodes_denied(s, message);
+        if (res->kind == NODES && code == ERR_DENIED) {
+                on_nodes_denied(res, message);
                 return;
         }
-        if (s->kind == L2ADVS && !s->initialized) {
+        if (res->kind == L2ADVS && !res->initialized) {
                 /* Startup does not wait for L2Advertisements that cannot be listed. */
-                s->initialized = true;
+                res->initialized = true;
                 arm_timer(mgr, now(mgr));
         }
         /* If the API server is unreachable, all informers fail together, so limit the rate of this
          * message. */
-        s->failure_logged = code == ERR_DENIED || code == ERR_MISSING ||
+        res->failure_logged = code == ERR_DENIED || code == ERR_MISSING ||
                 log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
-        if (s->failure_logged)
-                log_warn("cannot list or watch, retrying", F_STR("resource", kinds[s->kind].resource),
+        if (res->failure_logged)
+                log_warn("cannot list or watch, retrying", F_STR("resource", kinds[res->kind].resource),
                         F_STR("server", kube_server(mgr->conf.kube)), F_STR("error", message),
                         F_STR("mend", kube_error_hint(code)), F_UINT("more", n_suppressed));
 }
 
 static void on_decode_error(void *ctx, const char *ns, const char *name, const char *message)
 {
-        const struct watched_resource *s = ctx;
+        const struct watched_resource *res = ctx;
 
         log_error("an object cannot be read and is ignored as it is now",
-                F_STR("resource", kinds[s->kind].resource), F_STR("namespace", ns), F_STR("name", name),
+                F_STR("resource", kinds[res->kind].resource), F_STR("namespace", ns), F_STR("name", name),
                 F_STR("error", message));
 }
 
-static int resource_open(struct watched_resource *s)
+static int resource_open(struct watched_resource *res)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct manager *mgr = s->mgr;
-        struct informer_conf conf = { .resource = kinds[s->kind].resource,
-                .decode = kinds[s->kind].decode,
+        struct manager *mgr = res->mgr;
+        struct informer_conf conf = { .resource = kinds[res->kind].resource,
+                .decode = kinds[res->kind].decode,
                 .on_change = on_change,
                 .on_raw_event = on_raw_event,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 /* Once Nodes are known to be denied, each periodic list should end at the first denial. */
-                .debounce_denials = s->kind != NODES || !mgr->nodes_denial_logged,
+                .debounce_denials = res->kind != NODES || !mgr->nodes_denial_logged,
                 .on_bad_object = on_decode_error,
-                .ctx = s };
+                .ctx = res };
         int code;
 
-        kube_path(&path, kinds[s->kind].group, kinds[s->kind].version,
-                kinds[s->kind].own_namespace ? mgr->conf.ns : NULL, kinds[s->kind].resource, NULL, NULL);
+        kube_path(&path, kinds[res->kind].group, kinds[res->kind].version,
+                kinds[res->kind].own_namespace ? mgr->conf.ns : NULL, kinds[res->kind].resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        code = informer_new(&s->inf, mgr->conf.kube, &conf);
+        code = informer_new(&res->inf, mgr->conf.kube, &conf);
         if (code == 0)
                 mgr->n_open++;
         return code;
@@ -537,9 +537,9 @@ static int resource_open(struct watched_resource *s)
 
 /* ---- callbacks that connect the components, and closing ---- */
 
-static const struct informer *synced_informer(const struct watched_resource *s)
+static const struct informer *synced_informer(const struct watched_resource *res)
 {
-        return s->inf && informer_is_synced(s->inf) ? s->inf : NULL;
+        return res->inf && informer_is_synced(res->inf) ? res->inf : NULL;
 }
 
 static const struct informer *get_l2advs(void *ctx)
@@ -551,9 +551,9 @@ static const struct informer *get_l2advs(void *ctx)
  * diagnose a node. */
 static const struct informer *get_nodes(void *ctx)
 {
-        const struct watched_resource *s = &((struct manager *)ctx)->resources[NODES];
+        const struct watched_resource *res = &((struct manager *)ctx)->resources[NODES];
 
-        return s->maybe_denied ? NULL : synced_informer(s);
+        return res->maybe_denied ? NULL : synced_informer(res);
 }
 
 /* Applies pool and node changes before the Services that were received in the same read. Otherwise a Service
@@ -853,15 +853,15 @@ bool manager_is_ready(const struct manager *mgr, struct buf *message)
         bool ready = true;
 
         for (size_t i = 0; i < N_KINDS; i++) {
-                const struct watched_resource *s = &mgr->resources[i];
+                const struct watched_resource *res = &mgr->resources[i];
 
-                if (s->initialized && !s->failing)
+                if (res->initialized && !res->failing)
                         continue;
-                if (kinds[i].is_optional && s->initialized)
+                if (kinds[i].is_optional && res->initialized)
                         continue;
                 if (message)
                         buf_addf(message, "%s%s: %s", ready ? "" : "; ", kinds[i].resource,
-                                s->failing ? s->error_message : "not listed yet");
+                                res->failing ? res->error_message : "not listed yet");
                 ready = false;
         }
         if (ready && !reconciler_is_started(mgr->reconciler)) {

@@ -15,7 +15,7 @@ static uint64_t hash_text(uint64_t h, const char *text)
         return fnv_text(h, text ? text : "\1"); /* NULL must hash differently from "". */
 }
 
-uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *w)
+uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *announced)
 {
         uint64_t h = hash_text(FNV_BASIS, p->pool);
 
@@ -27,7 +27,7 @@ uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *w)
                 h = hash_text(h, p->condition->status);
                 h = hash_text(h, p->condition->message);
         }
-        return w->action == PATCH_SET ? hash_text(h, w->message) : h;
+        return announced->action == PATCH_SET ? hash_text(h, announced->message) : h;
 }
 
 static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
@@ -39,18 +39,18 @@ static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
         return h;
 }
 
-uint64_t drift_hash_inputs(const struct service *v, const struct patch_announced *w)
+uint64_t drift_hash_inputs(const struct service *service, const struct patch_announced *announced)
 {
-        uint64_t h = hash_kv(hash_kv(FNV_BASIS, &v->meta.annotations), &v->meta.labels);
+        uint64_t h = hash_kv(hash_kv(FNV_BASIS, &service->meta.annotations), &service->meta.labels);
 
-        h = hash_text(hash_text(h, v->lb_ip), v->lb_class);
-        h = hash_text(hash_text(h, v->meta.uid), v->is_load_balancer ? "1" : "0");
-        h = hash_text(h, v->local_policy ? "1" : "0") + (uint64_t)v->ip_policy;
-        for (size_t i = 0; i < v->n_ports; i++)
-                h = hash_text(h, v->ports[i].protocol) + v->ports[i].port;
-        for (size_t i = 0; i < v->cluster_ips.n; i++)
-                h = hash_text(h, v->cluster_ips.v[i]);
-        return hash_text(h, w->action == PATCH_SET ? w->message : NULL);
+        h = hash_text(hash_text(h, service->lb_ip), service->lb_class);
+        h = hash_text(hash_text(h, service->meta.uid), service->is_load_balancer ? "1" : "0");
+        h = hash_text(h, service->local_policy ? "1" : "0") + (uint64_t)service->ip_policy;
+        for (size_t i = 0; i < service->n_ports; i++)
+                h = hash_text(h, service->ports[i].protocol) + service->ports[i].port;
+        for (size_t i = 0; i < service->cluster_ips.n; i++)
+                h = hash_text(h, service->cluster_ips.v[i]);
+        return hash_text(h, announced->action == PATCH_SET ? announced->message : NULL);
 }
 
 uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n)
@@ -63,29 +63,29 @@ uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n)
 }
 
 bool drift_is_late_write(
-        const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key)
+        const struct service *service, uint64_t replaced_hash, const struct ipam *m, const char *key)
 {
         struct ip ip;
 
-        if (replaced_hash == 0 || replaced_hash == drift_hash_ingress(v->ingress, v->n_ingress))
+        if (replaced_hash == 0 || replaced_hash == drift_hash_ingress(service->ingress, service->n_ingress))
                 return false;
-        for (size_t i = 0; i < v->n_ingress; i++)
-                if (ip_parse(&ip, v->ingress[i].ip) == 0 && !ipam_is_assigned(m, key, &ip) &&
+        for (size_t i = 0; i < service->n_ingress; i++)
+                if (ip_parse(&ip, service->ingress[i].ip) == 0 && !ipam_is_assigned(m, key, &ip) &&
                         ipam_covers(m, &ip) && !ipam_is_node_ip(m, &ip))
                         return true;
         return false;
 }
 
-/* True if @v still has the content whose drift_hash_plan() is @written, with or without the condition that is
- * derived from the speakers' reports. */
-static bool still_matches(const struct service *v, uint64_t written)
+/* True if @service still has the content whose drift_hash_plan() is @written, with or without the condition
+ * that is derived from the speakers' reports. */
+static bool still_matches(const struct service *service, uint64_t written)
 {
-        const struct condition *c = condition_get(&v->conditions, PLAN_CONDITION),
-                               *announced = condition_get(&v->conditions, ANNOUNCED_CONDITION);
+        const struct condition *c = condition_get(&service->conditions, PLAN_CONDITION),
+                               *announced = condition_get(&service->conditions, ANNOUNCED_CONDITION);
         const struct plan_condition existing = { c ? c->status : "", "", c ? c->message : "" };
-        const struct plan p = { .ingress = v->ingress,
-                .n_ingress = v->n_ingress,
-                .pool = kv_get(&v->meta.annotations, PLAN_POOL_ANNOTATION),
+        const struct plan p = { .ingress = service->ingress,
+                .n_ingress = service->n_ingress,
+                .pool = kv_get(&service->meta.annotations, PLAN_POOL_ANNOTATION),
                 .condition = c ? &existing : NULL };
         struct patch_announced w = { .action = PATCH_KEEP, .message = announced ? announced->message : "" };
         bool has = drift_hash_plan(&p, &w) == written;
@@ -94,38 +94,39 @@ static bool still_matches(const struct service *v, uint64_t written)
         return has || drift_hash_plan(&p, &w) == written;
 }
 
-unsigned drift_check_write(struct drift_tracker *f, const struct service *v, const struct patch_announced *w,
-        uint64_t hash, uint64_t now_ms)
+unsigned drift_check_write(struct drift_tracker *tracker, const struct service *service,
+        const struct patch_announced *announced, uint64_t hash, uint64_t now_ms)
 {
-        uint64_t inputs_hash = drift_hash_inputs(v, w);
-        bool is_revert = inputs_hash == f->inputs_hash &&
-                (hash == f->written[0] || (hash == f->written[1] && !still_matches(v, f->written[0])));
+        uint64_t inputs_hash = drift_hash_inputs(service, announced);
+        bool is_revert = inputs_hash == tracker->inputs_hash &&
+                (hash == tracker->written[0] ||
+                        (hash == tracker->written[1] && !still_matches(service, tracker->written[0])));
 
-        if (now_ms - f->last_write_ms > WINDOW_MS || inputs_hash != f->inputs_hash)
-                f->n_reverts = 0;
-        if (now_ms - f->window_start_ms > WINDOW_MS) {
-                f->n_changes = 0;
-                f->window_start_ms = now_ms;
+        if (now_ms - tracker->last_write_ms > WINDOW_MS || inputs_hash != tracker->inputs_hash)
+                tracker->n_reverts = 0;
+        if (now_ms - tracker->window_start_ms > WINDOW_MS) {
+                tracker->n_changes = 0;
+                tracker->window_start_ms = now_ms;
         }
-        f->inputs_hash = inputs_hash;
+        tracker->inputs_hash = inputs_hash;
         if (is_revert) {
-                f->n_reverts += f->n_reverts < UINT8_MAX;
-                return f->n_reverts > REVERTS_ALLOWED ? f->n_reverts - REVERTS_ALLOWED : 0;
+                tracker->n_reverts += tracker->n_reverts < UINT8_MAX;
+                return tracker->n_reverts > REVERTS_ALLOWED ? tracker->n_reverts - REVERTS_ALLOWED : 0;
         }
-        f->n_changes += f->n_changes < UINT8_MAX;
-        return f->n_changes > CHANGES_ALLOWED ? f->n_changes - CHANGES_ALLOWED : 0;
+        tracker->n_changes += tracker->n_changes < UINT8_MAX;
+        return tracker->n_changes > CHANGES_ALLOWED ? tracker->n_changes - CHANGES_ALLOWED : 0;
 }
 
-void drift_record_write(struct drift_tracker *f, uint64_t hash, uint64_t now_ms)
+void drift_record_write(struct drift_tracker *tracker, uint64_t hash, uint64_t now_ms)
 {
-        f->last_write_ms = now_ms;
-        if (hash == f->written[0])
+        tracker->last_write_ms = now_ms;
+        if (hash == tracker->written[0])
                 return;
-        f->written[1] = f->written[0];
-        f->written[0] = hash;
+        tracker->written[1] = tracker->written[0];
+        tracker->written[0] = hash;
 }
 
-bool drift_is_conflict(const struct drift_tracker *f)
+bool drift_is_conflict(const struct drift_tracker *tracker)
 {
-        return f->n_reverts > REVERTS_ALLOWED;
+        return tracker->n_reverts > REVERTS_ALLOWED;
 }

@@ -6,18 +6,18 @@
 
 /* Hashes the content that the Service would have after applying the plan, independently of its current
  * content. */
-uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *w);
+uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *announced);
 /* Hashes the inputs that the Service's owner and the speakers control. After a change to these inputs,
  * writing the same content again does not count as a write conflict. */
-uint64_t drift_hash_inputs(const struct service *v, const struct patch_announced *w);
+uint64_t drift_hash_inputs(const struct service *service, const struct patch_announced *announced);
 
 uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n);
-/* True if an address from a pool appeared in the status of @v before the controller could write its own
+/* True if an address from a pool appeared in the status of @service before the controller could write its own
  * choice. @replaced_hash is the drift_hash_ingress() of the status that the pending update was planned from,
  * or 0 if no update is pending. This happens if a controller sent an update just before it was killed, and
  * its successor planned the Service before the update was stored. */
 bool drift_is_late_write(
-        const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key);
+        const struct service *service, uint64_t replaced_hash, const struct ipam *m, const char *key);
 
 struct drift_tracker { /* Write history of one Service. Initialize it to zero. */
         uint8_t n_reverts; /* Consecutive writes that repeated reverted content. */
@@ -27,13 +27,13 @@ struct drift_tracker { /* Write history of one Service. Initialize it to zero. *
         uint64_t written[2]; /* Hashes of the last two different contents written, newest first. */
 };
 
-/* Call before writing the content with @hash to @v. Returns 0 if the write may proceed, and otherwise the
- * number of consecutive writes by which the limit is exceeded. Writing different content while the last write
- * is still intact is the controller's own change, and does not count as a revert. */
-unsigned drift_check_write(struct drift_tracker *f, const struct service *v, const struct patch_announced *w,
-        uint64_t hash, uint64_t now_ms);
+/* Call before writing the content with @hash to @service. Returns 0 if the write may proceed, and otherwise
+ * the number of consecutive writes by which the limit is exceeded. Writing different content while the last
+ * write is still intact is the controller's own change, and does not count as a revert. */
+unsigned drift_check_write(struct drift_tracker *tracker, const struct service *service,
+        const struct patch_announced *announced, uint64_t hash, uint64_t now_ms);
 /* Records that the content with @hash was written. */
-void drift_record_write(struct drift_tracker *f, uint64_t hash, uint64_t now_ms);
+void drift_record_write(struct drift_tracker *tracker, uint64_t hash, uint64_t now_ms);
 /* True if the limit is exceeded because another client reverts the writes, and not because the desired
  * content keeps changing. */
-bool drift_is_conflict(const struct drift_tracker *f);
+bool drift_is_conflict(const struct drift_tracker *tracker);

@@ -132,6 +132,6 @@ int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, s
 int reconciler_release_track(
         struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
 int reconciler_release_track_swapped(struct reconciler *s) MUST_CHECK;
-void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *a);
+void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *response);
 bool reconciler_release_blocks_write(
         struct reconciler_item *item, const struct service *service, const struct plan *p);

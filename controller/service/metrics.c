@@ -8,55 +8,57 @@ static const char *const reason_label[] = { "reason", NULL };
 static const double reconcile_bounds[] = { 0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
         60 };
 
-void reconciler_metrics_set_pending(struct reconciler_metrics *t, int8_t *label_index, const char *label)
+void reconciler_metrics_set_pending(
+        struct reconciler_metrics *metrics, int8_t *label_index, const char *label)
 {
         int i = -1;
 
         if (*label != '\0') {
-                for (i = 0; i < t->n_labels && strcmp(t->labels[i].text, label) != 0; i++)
+                for (i = 0; i < metrics->n_labels && strcmp(metrics->labels[i].text, label) != 0; i++)
                         ;
-                if (i == t->n_labels) {
-                        if (i == RECONCILER_PENDING_LABELS_MAX || strlen(label) >= sizeof(t->labels[i].text))
+                if (i == metrics->n_labels) {
+                        if (i == RECONCILER_PENDING_LABELS_MAX ||
+                                strlen(label) >= sizeof(metrics->labels[i].text))
                                 return;
-                        memcpy(t->labels[i].text, label, strlen(label) + 1);
-                        t->labels[i].series = metrics_with(t->pending, label);
-                        t->n_labels++;
+                        memcpy(metrics->labels[i].text, label, strlen(label) + 1);
+                        metrics->labels[i].series = metrics_with(metrics->pending, label);
+                        metrics->n_labels++;
                 }
         }
         if (i == *label_index)
                 return;
         if (*label_index >= 0)
-                series_set(t->labels[*label_index].series, --t->labels[*label_index].n);
+                series_set(metrics->labels[*label_index].series, --metrics->labels[*label_index].n);
         *label_index = (int8_t)i;
         if (i >= 0)
-                series_set(t->labels[i].series, ++t->labels[i].n);
+                series_set(metrics->labels[i].series, ++metrics->labels[i].n);
 }
 
-void reconciler_metrics_set_load(struct reconciler_metrics *t, size_t queued, size_t writing)
+void reconciler_metrics_set_load(struct reconciler_metrics *metrics, size_t queued, size_t writing)
 {
-        series_set(t->depth, (double)queued);
-        series_set(t->queued, (double)queued);
-        series_set(t->workers, (double)writing);
+        series_set(metrics->depth, (double)queued);
+        series_set(metrics->queued, (double)queued);
+        series_set(metrics->workers, (double)writing);
 }
 
-void reconciler_metrics_count_plan(struct reconciler_metrics *t, uint64_t waited_ms)
+void reconciler_metrics_count_plan(struct reconciler_metrics *metrics, uint64_t waited_ms)
 {
-        series_add(t->plans, 1);
-        series_observe(t->queue_duration, (double)waited_ms / 1000);
+        series_add(metrics->plans, 1);
+        series_observe(metrics->queue_duration, (double)waited_ms / 1000);
 }
 
 void reconciler_metrics_count_result(
-        struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms)
+        struct reconciler_metrics *metrics, enum reconciler_result result, uint64_t took_ms)
 {
-        series_add(t->results[result], 1);
+        series_add(metrics->results[result], 1);
         if (result == RECONCILER_SUCCESS) {
-                series_observe(t->reconcile, (double)took_ms / 1000);
-                series_observe(t->time, (double)took_ms / 1000);
+                series_observe(metrics->reconcile, (double)took_ms / 1000);
+                series_observe(metrics->time, (double)took_ms / 1000);
                 return;
         }
-        series_add(t->retries, 1);
-        series_add(t->errors, result == RECONCILER_ERROR);
-        series_add(t->plan_errors, result == RECONCILER_ERROR);
+        series_add(metrics->retries, 1);
+        series_add(metrics->errors, result == RECONCILER_ERROR);
+        series_add(metrics->plan_errors, result == RECONCILER_ERROR);
 }
 
 static struct series *unlabeled_series(
@@ -80,7 +82,7 @@ static struct series *service_series(
 }
 
 static void init_controller_runtime_metrics(
-        struct reconciler_metrics *t, struct metrics *m, unsigned max_writing)
+        struct reconciler_metrics *metrics, struct metrics *m, unsigned max_writing)
 {
         static const char *const labels[] = { "controller", "result", NULL };
         static const char *const results[RECONCILER_N_RESULTS] = { "success", "error", "requeue",
@@ -89,41 +91,44 @@ static void init_controller_runtime_metrics(
                 "Looks at Services by how they ended.", labels, NULL, 0);
 
         for (int i = 0; i < RECONCILER_N_RESULTS; i++)
-                t->results[i] = metrics_with(f, "service", results[i]);
-        t->errors = service_series(m, METRIC_COUNTER, "controller_runtime_reconcile_errors_total",
+                metrics->results[i] = metrics_with(f, "service", results[i]);
+        metrics->errors = service_series(m, METRIC_COUNTER, "controller_runtime_reconcile_errors_total",
                 "Looks at Services that failed.");
-        t->time = service_series(m, METRIC_HISTOGRAM, "controller_runtime_reconcile_time_seconds",
+        metrics->time = service_series(m, METRIC_HISTOGRAM, "controller_runtime_reconcile_time_seconds",
                 "From the change of a Service to the end of what it needed.");
-        t->workers = service_series(
+        metrics->workers = service_series(
                 m, METRIC_GAUGE, "controller_runtime_active_workers", "Services that are being written.");
         series_set(service_series(m, METRIC_GAUGE, "controller_runtime_max_concurrent_reconciles",
                            "Writes that may be under way at once."),
                 max_writing);
-        t->queued = service_series(m, METRIC_GAUGE, "workqueue_depth", "Services that wait to be looked at.");
-        t->adds = service_series(m, METRIC_COUNTER, "workqueue_adds_total", "Services put into the queue.");
-        t->queue_duration = service_series(m, METRIC_HISTOGRAM, "workqueue_queue_duration_seconds",
+        metrics->queued =
+                service_series(m, METRIC_GAUGE, "workqueue_depth", "Services that wait to be looked at.");
+        metrics->adds =
+                service_series(m, METRIC_COUNTER, "workqueue_adds_total", "Services put into the queue.");
+        metrics->queue_duration = service_series(m, METRIC_HISTOGRAM, "workqueue_queue_duration_seconds",
                 "How long Services stood in the queue.");
-        t->retries = service_series(
+        metrics->retries = service_series(
                 m, METRIC_COUNTER, "workqueue_retries_total", "Looks at Services that have to be repeated.");
 }
 
-void reconciler_metrics_init(struct reconciler_metrics *t, struct metrics *m, unsigned max_writing)
+void reconciler_metrics_init(struct reconciler_metrics *metrics, struct metrics *m, unsigned max_writing)
 {
         if (!m)
                 return;
-        init_controller_runtime_metrics(t, m, max_writing);
-        t->pending = metrics_family(m, METRIC_GAUGE, "metallb_controller_services_pending",
+        init_controller_runtime_metrics(metrics, m, max_writing);
+        metrics->pending = metrics_family(m, METRIC_GAUGE, "metallb_controller_services_pending",
                 "Services of type LoadBalancer without (all) their addresses, by reason.", reason_label, NULL,
                 0);
-        t->depth = unlabeled_series(
+        metrics->depth = unlabeled_series(
                 m, METRIC_GAUGE, "metallb_controller_queue_depth", "Services that wait to be looked at.");
-        t->plans = unlabeled_series(m, METRIC_COUNTER, "metallb_k8s_client_updates_total",
+        metrics->plans = unlabeled_series(m, METRIC_COUNTER, "metallb_k8s_client_updates_total",
                 "Number of k8s object updates that have been processed.");
-        t->plan_errors = unlabeled_series(m, METRIC_COUNTER, "metallb_k8s_client_update_errors_total",
+        metrics->plan_errors = unlabeled_series(m, METRIC_COUNTER, "metallb_k8s_client_update_errors_total",
                 "Number of k8s object updates that failed for some reason.");
-        t->writes_throttled = unlabeled_series(m, METRIC_COUNTER, "metallb_controller_writes_held_total",
-                "Writes put off because somebody else changed the same status back.");
-        t->reconcile =
+        metrics->writes_throttled =
+                unlabeled_series(m, METRIC_COUNTER, "metallb_controller_writes_held_total",
+                        "Writes put off because somebody else changed the same status back.");
+        metrics->reconcile =
                 metrics_series(metrics_family(m, METRIC_HISTOGRAM, "metallb_controller_reconcile_seconds",
                                        "From the change of a Service to the end of what it needed.", NULL,
                                        reconcile_bounds, ARRAY_LEN(reconcile_bounds)),

@@ -29,13 +29,14 @@ struct reconciler_metrics { /* A zeroed struct is valid and exports nothing. */
 };
 
 /* @m may be NULL. */
-void reconciler_metrics_init(struct reconciler_metrics *t, struct metrics *m, unsigned max_writing);
-void reconciler_metrics_set_load(struct reconciler_metrics *t, size_t queued, size_t writing);
+void reconciler_metrics_init(struct reconciler_metrics *metrics, struct metrics *m, unsigned max_writing);
+void reconciler_metrics_set_load(struct reconciler_metrics *metrics, size_t queued, size_t writing);
 /* Call when a Service is taken from the queue. */
-void reconciler_metrics_count_plan(struct reconciler_metrics *t, uint64_t waited_ms);
+void reconciler_metrics_count_plan(struct reconciler_metrics *metrics, uint64_t waited_ms);
 /* @took_ms is recorded only for a success. */
 void reconciler_metrics_count_result(
-        struct reconciler_metrics *t, enum reconciler_result result, uint64_t took_ms);
+        struct reconciler_metrics *metrics, enum reconciler_result result, uint64_t took_ms);
 /* Moves a Service to the pending gauge with the reason @label; "" means that the Service is not pending.
  * *@label_index is per-Service state for this function and must start at -1. */
-void reconciler_metrics_set_pending(struct reconciler_metrics *t, int8_t *label_index, const char *label);
+void reconciler_metrics_set_pending(
+        struct reconciler_metrics *metrics, int8_t *label_index, const char *label);

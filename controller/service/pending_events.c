@@ -37,15 +37,15 @@ int pending_events_new(struct pending_events **ret, const struct pending_events 
                 : NULL;
         size_t kept = lost != NULL;
         struct arena *a = arena_new(512);
-        struct pending_events *s = a ? arena_calloc(a, 1, sizeof(*s)) : NULL;
+        struct pending_events *pending = a ? arena_calloc(a, 1, sizeof(*pending)) : NULL;
         struct plan_event *v = a ? arena_calloc(a, kept + p->n_events + 1, sizeof(*v)) : NULL;
 
         if (v && lost)
                 v[0] = copy_event(a, lost);
         for (size_t i = 0; v && i < p->n_events; i++)
                 v[kept + i] = copy_event(a, &p->events[i]);
-        if (s)
-                *s = (struct pending_events){ .arena = a,
+        if (pending)
+                *pending = (struct pending_events){ .arena = a,
                         .object = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name),
                                 arena_dup(a, uid) },
                         .v = v,
@@ -54,22 +54,23 @@ int pending_events_new(struct pending_events **ret, const struct pending_events 
                 arena_free(a);
                 return -ENOMEM;
         }
-        *ret = s;
+        *ret = pending;
         return 0;
 }
 
-struct pending_events *pending_events_free(struct pending_events *s)
+struct pending_events *pending_events_free(struct pending_events *pending)
 {
-        if (s)
-                arena_free(s->arena);
+        if (pending)
+                arena_free(pending->arena);
         return NULL;
 }
 
-void pending_events_record(const struct pending_events *s, struct events *events)
+void pending_events_record(const struct pending_events *pending, struct events *events)
 {
-        for (size_t i = 0; s && i < s->n; i++)
-                events_record(events, &s->object, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL,
-                        s->v[i].reason, "%s", s->v[i].message);
+        for (size_t i = 0; pending && i < pending->n; i++)
+                events_record(events, &pending->object,
+                        pending->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL, pending->v[i].reason, "%s",
+                        pending->v[i].message);
 }
 
 void pending_events_log_plan(const char *service, const struct plan *p)

@@ -12,8 +12,9 @@ struct pending_events;
  * Returns 0 or -ENOMEM. */
 int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns,
         const char *name, const char *uid, const struct plan *p) MUST_CHECK;
-struct pending_events *pending_events_free(struct pending_events *s); /* Accepts NULL. Always returns NULL. */
-/* Records the events. Does nothing if @s is NULL. */
-void pending_events_record(const struct pending_events *s, struct events *events);
+struct pending_events *pending_events_free(
+        struct pending_events *pending); /* Accepts NULL. Always returns NULL. */
+/* Records the events. Does nothing if @pending is NULL. */
+void pending_events_record(const struct pending_events *pending, struct events *events);
 /* Writes the log entries of the plan for @service ("namespace/name"). */
 void pending_events_log_plan(const char *service, const struct plan *p);

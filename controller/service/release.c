@@ -70,13 +70,14 @@ int reconciler_release_track_swapped(struct reconciler *s)
 /* Updates the pending releases after a successful write. Addresses that are not in the stored status are
  * released. Addresses stay pending if the Service lost them during the write, or if an admission policy put
  * them back. If memory runs out, the pending releases stay unchanged until the next plan. */
-void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *a)
+void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *response)
 {
         CLEANUP(object_freep) struct object *stored = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
 
         if (item->may_remove_ip &&
-                (json_parse(&json, a->text, a->len) < 0 || service_decode_announced(&stored, json) < 0))
+                (json_parse(&json, response->text, response->len) < 0 ||
+                        service_decode_announced(&stored, json) < 0))
                 return;
         (void)!reconciler_release_track(item, service_of(stored), NULL);
 }

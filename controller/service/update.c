@@ -99,35 +99,35 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
 
 /* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
  * sends no watch event, so that case is treated as a rejection. */
-static void on_accepted(struct reconciler_item *item, const struct writer_response *a)
+static void on_accepted(struct reconciler_item *item, const struct writer_response *response)
 {
         struct peek stored;
 
-        peek_names(&stored, a->text, a->len);
+        peek_names(&stored, response->text, response->len);
         if (is_base_version(item, stored.rv)) {
-                on_rejected(item, a->status,
+                on_rejected(item, response->status,
                         "it is accepted but not stored: a mutating webhook or policy undoes it");
                 return;
         }
         item->replaced_ingress_hash = 0;
         drift_record_write(&item->drift, item->content_hash, reconciler_now(item->reconciler));
-        reconciler_release_on_written(item, a);
+        reconciler_release_on_written(item, response);
         finish_successfully(item);
         wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
 }
 
-static void on_written(void *ctx, const struct writer_response *a)
+static void on_written(void *ctx, const struct writer_response *response)
 {
         struct reconciler_item *item = ctx;
 
-        if (a->result != WRITER_CONFLICT && a->result != WRITER_REJECTED)
+        if (response->result != WRITER_CONFLICT && response->result != WRITER_REJECTED)
                 item->n_conflicts = 0;
-        switch (a->result) {
-        case WRITER_DONE: on_accepted(item, a); break;
+        switch (response->result) {
+        case WRITER_DONE: on_accepted(item, response); break;
         case WRITER_CONFLICT: on_conflict(item); break;
         /* Wait until the cache shows the deletion or a recreated Service. */
         case WRITER_NOT_FOUND: wait_for_newer_version(item, OBSERVE_TIMEOUT_MS); break;
-        case WRITER_REJECTED: on_rejected(item, a->status, a->text); break;
+        case WRITER_REJECTED: on_rejected(item, response->status, response->text); break;
         case WRITER_CANCELED: reconciler_item_set_state(item, RECONCILER_IDLE); break;
         }
         reconciler_run_batch(item->reconciler);
@@ -143,7 +143,7 @@ uint64_t reconciler_hash_user_inputs(const struct service *service)
 /* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
  * clients keep changing the request. */
 static bool throttle_write(struct reconciler_item *item, const struct service *service,
-        const struct patch_announced *w, uint64_t hash)
+        const struct patch_announced *announced, uint64_t hash)
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
         struct reconciler *s = item->reconciler;
@@ -156,7 +156,7 @@ static bool throttle_write(struct reconciler_item *item, const struct service *s
         item->was_throttled = false;
         if (is_due || item->n_rejections > 0) /* Retrying a rejected write does not count as a revert. */
                 return false;
-        n = drift_check_write(&item->drift, service, w, hash, reconciler_now(s));
+        n = drift_check_write(&item->drift, service, announced, hash, reconciler_now(s));
         if (n == 0)
                 return false;
         series_add(s->metrics.writes_throttled, 1);
@@ -184,7 +184,7 @@ static bool throttle_write(struct reconciler_item *item, const struct service *s
 
 /* Builds the patch and submits it to the writer. */
 static int write_plan(struct reconciler_item *item, const struct service *service, const struct plan *p,
-        const struct patch_announced *w)
+        const struct patch_announced *announced)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct writer_call call = { .group = "",
@@ -201,7 +201,7 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
         int code;
 
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
-        patch_service(&body, service, p, w, wall.tv_sec);
+        patch_service(&body, service, p, announced, wall.tv_sec);
         if (!buf_ok(&body))
                 return -ENOMEM;
         call.body = body.p;
@@ -226,21 +226,21 @@ static struct patch_announced desired_announced_condition(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         struct reconciler *s = item->reconciler;
-        struct patch_announced w = { .action = PATCH_KEEP };
+        struct patch_announced announced = { .action = PATCH_KEEP };
         bool has_no_managed_ip =
                 !service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
 
         if (s->conf.announced_condition && (has_no_managed_ip || !p->ingress_differs))
-                w = s->conf.announced_condition(
+                announced = s->conf.announced_condition(
                         s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
         if (service && service->is_load_balancer && p->state == PLAN_UNMANAGED)
-                w.action = PATCH_KEEP;
-        return w;
+                announced.action = PATCH_KEEP;
+        return announced;
 }
 
 int reconciler_apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
-        struct patch_announced w = desired_announced_condition(item, service, p);
+        struct patch_announced announced = desired_announced_condition(item, service, p);
         struct reconciler *s = item->reconciler;
         struct pending_events *events = NULL;
         uint64_t hash, ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
@@ -269,15 +269,15 @@ int reconciler_apply_plan(struct reconciler_item *item, const struct service *se
         }
         if (service && reconciler_release_blocks_write(item, service, p))
                 return 0;
-        if (!service || (!p->needs_write && !patch_announced_differs(service, &w))) {
+        if (!service || (!p->needs_write && !patch_announced_differs(service, &announced))) {
                 finish_successfully(item);
                 reconciler_item_set_state(item, RECONCILER_IDLE);
                 return 0;
         }
-        hash = drift_hash_plan(p, &w);
-        if (throttle_write(item, service, &w, hash))
+        hash = drift_hash_plan(p, &announced);
+        if (throttle_write(item, service, &announced, hash))
                 return 0;
-        code = write_plan(item, service, p, &w);
+        code = write_plan(item, service, p, &announced);
         if (code < 0)
                 return code;
         item->content_hash = hash;
