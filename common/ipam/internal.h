@@ -503,6 +503,8 @@ void ipam_recount_services(struct ipam *m);
 /* Removes an allocation that no longer belongs to any pool, and marks its owners dirty. */
 void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc);
 void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s);
+/* Appends @alloc, whose reuse_at_ms must be set. */
+void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc);
 void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc);
 
 /* ---- swap.c ---- */

@@ -247,6 +247,11 @@ static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_
         }
         alloc->reuse_at_ms = now_ms + m->conf.reuse_delay_ms;
         alloc->last_owner_hash = fnv_text(FNV_BASIS, s->key);
+        ipam_reuse_queue_add(m, alloc);
+}
+
+void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc)
+{
         alloc->next = NULL;
         alloc->prev = m->reuse_queue_tail;
         *m->reuse_queue_tail = alloc;
