@@ -512,7 +512,7 @@ void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc);
  * swap, 0 if no swap is possible, or -ENOMEM. */
 int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms);
 /* Removes @s from ipam.swapped; call this before freeing @s. */
-void ipam_swap_forget(struct ipam *m, const struct ipam_svc *s);
+void forget_swapped(struct ipam *m, const struct ipam_svc *s);
 
 /* ---- reserved.c ---- */
 /* Returns the first node of ipam.reserved_ips whose address is not below @ip. */

@@ -38,7 +38,7 @@ struct ipam *ipam_free(struct ipam *m)
 }
 
 /* Keys that differ only in their last digits hash to adjacent buckets, which improves cache locality. */
-static uint32_t hash_key(const char *key)
+static uint32_t ipam_key_hash(const char *key)
 {
         uint32_t h = 0;
 
@@ -49,7 +49,7 @@ static uint32_t hash_key(const char *key)
 
 struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
 {
-        uint32_t hash = hash_key(key);
+        uint32_t hash = ipam_key_hash(key);
         struct ipam_svc *s = m->n_buckets ? m->buckets[hash & (m->n_buckets - 1)] : NULL;
 
         while (s && (s->hash != hash || strcmp(s->key, key) != 0))
@@ -57,7 +57,7 @@ struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
         return s;
 }
 
-static void grow_buckets(struct ipam *m)
+static void ipam_svc_table_grow(struct ipam *m)
 {
         size_t n = m->n_buckets ? m->n_buckets * 4 : 64;
         struct ipam_svc **buckets = calloc(n, sizeof(struct ipam_svc *));
@@ -78,7 +78,7 @@ static void grow_buckets(struct ipam *m)
         m->n_buckets = n;
 }
 
-static void svc_insert(struct ipam *m, struct ipam_svc *s)
+static void ipam_svc_insert(struct ipam *m, struct ipam_svc *s)
 {
         struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
 
@@ -87,7 +87,7 @@ static void svc_insert(struct ipam *m, struct ipam_svc *s)
         m->n_svcs++;
 }
 
-static void svc_remove(struct ipam *m, struct ipam_svc *s)
+static void ipam_svc_remove(struct ipam *m, struct ipam_svc *s)
 {
         struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
 
@@ -127,7 +127,7 @@ bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret)
 }
 
 /* An all-zero @ip clears the previous address of its family. */
-static void set_previous_ip(struct ipam_svc *s, const struct ip *ip)
+static void ipam_svc_set_previous_ip(struct ipam_svc *s, const struct ip *ip)
 {
         memcpy(ip->family == IP_V6 ? s->previous6 : s->previous4, ip->b,
                 ip->family == IP_V6 ? sizeof(s->previous6) : sizeof(s->previous4));
@@ -159,7 +159,7 @@ void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s)
         s->is_dirty = false;
 }
 
-/* This lookup and alloc_insert() run on every allocation, so both inline the comparison. */
+/* This lookup and ipam_alloc_insert() run on every allocation, so both inline the comparison. */
 struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip)
 {
         for (struct tree_node *n = m->allocs.root; n;) {
@@ -192,7 +192,7 @@ static bool alloc_insert_at_hint(struct ipam *m, struct ipam_alloc *alloc)
 }
 
 /* The address of @alloc must not be in the tree yet. */
-static void alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
+static void ipam_alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
 {
         struct tree_node *parent = NULL, *next;
         int child = 0;
@@ -209,7 +209,7 @@ static void alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
         m->after_last_inserted = next ? container_of(next, struct ipam_alloc, by_ip) : NULL;
 }
 
-static void alloc_unlink(struct ipam *m, struct ipam_alloc *alloc)
+static void ipam_alloc_unlink(struct ipam *m, struct ipam_alloc *alloc)
 {
         if (m->last_inserted == alloc || m->after_last_inserted == alloc)
                 m->last_inserted = NULL;
@@ -225,12 +225,12 @@ struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc 
 }
 
 /* Removes @alloc from the tree and returns its address to the pool's free ranges. */
-static void alloc_free(struct ipam *m, struct ipam_alloc *alloc)
+static void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc)
 {
         struct ipam_pool *p = alloc->pool;
         struct ip ip = alloc->ip;
 
-        alloc_unlink(m, alloc);
+        ipam_alloc_unlink(m, alloc);
         ipam_free_ranges_put(m, p, &ip, container_of(alloc, union ipam_cell, alloc));
         ipam_wait_notify_ip(m, p, &ip);
 }
@@ -242,7 +242,7 @@ static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_
         alloc->pool->n_assigned[ipam_family_index(alloc->ip.family)]--;
         ipam_pool_bump_version(m, alloc->pool);
         if (m->conf.reuse_delay_ms == 0 || alloc->pool->error) {
-                alloc_free(m, alloc);
+                ipam_alloc_free(m, alloc);
                 return;
         }
         alloc->reuse_at_ms = now_ms + m->conf.reuse_delay_ms;
@@ -285,7 +285,7 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
 
                 ipam_reuse_queue_remove(m, alloc);
                 ipam_pool_bump_version(m, alloc->pool);
-                alloc_free(m, alloc);
+                ipam_alloc_free(m, alloc);
         }
         if (m->orphan_pools)
                 ipam_orphan_expire(m, now_ms);
@@ -338,7 +338,7 @@ static void slot_attach(struct ipam *m, struct ipam_slot *slot, struct ipam_allo
         if (slot->next)
                 slot->next->prev = &slot->next;
         alloc->owners = slot;
-        set_previous_ip(slot->svc, &(struct ip){ .family = alloc->ip.family });
+        ipam_svc_set_previous_ip(slot->svc, &(struct ip){ .family = alloc->ip.family });
         count_service(m, slot, 1);
 }
 
@@ -352,7 +352,7 @@ void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc)
 
                 ipam_svc_mark_dirty(m, s);
                 slot_detach(m, slot);
-                set_previous_ip(s, &alloc->ip);
+                ipam_svc_set_previous_ip(s, &alloc->ip);
                 if (slot == &s->slot[0] && s->slot[1].alloc) {
                         /* Move the remaining address to slot[0], which must be filled first. */
                         struct ipam_alloc *other = s->slot[1].alloc;
@@ -362,7 +362,7 @@ void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc)
                 }
         }
         ipam_group_unlink(alloc);
-        alloc_unlink(m, alloc);
+        ipam_alloc_unlink(m, alloc);
         free(container_of(alloc, union ipam_cell, alloc));
 }
 
@@ -399,14 +399,14 @@ static int prepare_service(struct ipam *m, struct svc_update *update, const stru
         if (update->svc)
                 return 0;
         if (2 * m->n_svcs >= m->n_buckets)
-                grow_buckets(m);
+                ipam_svc_table_grow(m);
         if (m->n_buckets == 0)
                 return -ENOMEM;
         s = calloc(1, sizeof(*s) + len);
         if (!s)
                 return -ENOMEM;
         memcpy(s->key, q->key, len);
-        s->hash = hash_key(s->key);
+        s->hash = ipam_key_hash(s->key);
         s->slot[0].svc = s->slot[1].svc = s;
         update->svc = update->new_svc = s;
         return 0;
@@ -467,7 +467,7 @@ static struct ipam_alloc *alloc_new(
                 ipam_free_ranges_take_first(to->pool, ipam_family_index(to->ip.family));
         else
                 ipam_free_ranges_take(m, to->pool, &to->ip, spare);
-        alloc_insert(m, alloc);
+        ipam_alloc_insert(m, alloc);
         to->pool->n_assigned[ipam_family_index(to->ip.family)]++;
         ipam_pool_bump_version(m, to->pool);
         return alloc;
@@ -563,7 +563,7 @@ static void commit_slots(
                 if (!old[i])
                         continue;
                 if (!has_family(update->svc, old[i]->ip.family))
-                        set_previous_ip(update->svc, &old[i]->ip);
+                        ipam_svc_set_previous_ip(update->svc, &old[i]->ip);
                 alloc_owner_removed(m, update->svc, old[i], now_ms);
         }
 }
@@ -602,7 +602,7 @@ static void commit_update(struct ipam *m, struct svc_update *update, const struc
         bool same = update->same_sharing && has_exactly(s, to, n);
 
         if (update->new_svc)
-                svc_insert(m, s);
+                ipam_svc_insert(m, s);
         update->new_svc = NULL;
         if (s->created_s != q->created_s) { /* The Service is new, or was recreated under the same name. */
                 ipam_svc_clear_dirty(m, s);
@@ -835,11 +835,11 @@ const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const ch
         return NULL;
 }
 
-static void svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms)
+static void ipam_svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms)
 {
         ipam_wait_remove(m, s);
         ipam_svc_clear_dirty(m, s);
-        ipam_swap_forget(m, s);
+        forget_swapped(m, s);
         for (size_t i = 0; i < 2; i++) {
                 struct ipam_alloc *alloc = s->slot[i].alloc;
 
@@ -853,7 +853,7 @@ static void svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms)
         }
         ipam_group_put(m, s->group);
         free(s->ports);
-        svc_remove(m, s);
+        ipam_svc_remove(m, s);
         free(s);
 }
 
@@ -862,7 +862,7 @@ bool ipam_release(struct ipam *m, const char *key, uint64_t now_ms)
         struct ipam_svc *s = ipam_svc_find(m, key);
 
         if (s)
-                svc_free(m, s, now_ms);
+                ipam_svc_free(m, s, now_ms);
         return s != NULL;
 }
 
@@ -875,7 +875,7 @@ void ipam_reset(struct ipam *m)
         ipam_tick(m, UINT64_MAX);
         for (size_t i = 0; i < m->n_buckets; i++)
                 while (m->buckets[i])
-                        svc_free(m, m->buckets[i], 0);
+                        ipam_svc_free(m, m->buckets[i], 0);
         ipam_reservations_clear(m);
         ipam_orphan_free_unused(m);
         m->conf.reuse_delay_ms = delay;

@@ -13,7 +13,7 @@
 
 #define SCAN_MAX 1000 /* Maximum number of reserved addresses examined for a hint. */
 
-struct reservation_key {
+struct ipam_reservation_key {
         enum ipam_reservation_kind kind;
         const char *key;
 };
@@ -21,16 +21,16 @@ struct reservation_key {
 static int reservation_key_cmp(const void *key, struct tree_node *node)
 {
         const struct ipam_reservation *reservation = container_of(node, struct ipam_reservation, by_key);
-        const struct reservation_key *k = key;
+        const struct ipam_reservation_key *k = key;
 
         return k->kind != reservation->kind ? (k->kind > reservation->kind) - (k->kind < reservation->kind)
                                             : strcmp(k->key, reservation->key);
 }
 
-static int reservation_cmp(struct tree_node *a, struct tree_node *b)
+static int ipam_reservation_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_reservation *reservation = container_of(a, struct ipam_reservation, by_key);
-        const struct reservation_key k = { reservation->kind, reservation->key };
+        const struct ipam_reservation_key k = { reservation->kind, reservation->key };
 
         return reservation_key_cmp(&k, b);
 }
@@ -45,7 +45,7 @@ static int reserved_ip_key_cmp(const void *key, struct tree_node *node)
         return ipam_ip_cmp(key, &reserved_ip_of(node)->ip);
 }
 
-static int reserved_ip_cmp(struct tree_node *a, struct tree_node *b)
+static int ipam_reserved_ip_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_reserved_ip *x = reserved_ip_of(a), *y = reserved_ip_of(b);
         int c = ipam_ip_cmp(&x->ip, &y->ip);
@@ -146,24 +146,24 @@ bool ipam_hint_reserved_ip(
         return false;
 }
 
-static struct ipam_reservation *reservation_find(
+static struct ipam_reservation *ipam_reservation_find(
         const struct ipam *m, enum ipam_reservation_kind kind, const char *key)
 {
         struct tree_node *n =
-                tree_find(&m->reservations, &(struct reservation_key){ kind, key }, reservation_key_cmp);
+                tree_find(&m->reservations, &(struct ipam_reservation_key){ kind, key }, reservation_key_cmp);
 
         return n ? container_of(n, struct ipam_reservation, by_key) : NULL;
 }
 
 bool ipam_has_external_ips(const struct ipam *m, const char *key)
 {
-        return reservation_find(m, IPAM_KIND_EXTERNAL_IP, key) != NULL;
+        return ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, key) != NULL;
 }
 
 bool ipam_own_external_ip(
         const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret)
 {
-        const struct ipam_reservation *reservation = reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
+        const struct ipam_reservation *reservation = ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
 
         for (const struct ipam_reserved_ip *x = reservation ? reservation->ips : NULL; x; x = x->next)
                 if (ipam_family_index(x->ip.family) == f && ipam_available_from_pool(m, s, p, &x->ip)) {
@@ -187,7 +187,7 @@ static void reservation_free(struct ipam_reservation *reservation)
         free(reservation);
 }
 
-static int reservation_new(struct ipam_reservation **ret, const struct reservation_key *k,
+static int reservation_new(struct ipam_reservation **ret, const struct ipam_reservation_key *k,
         const struct ip *ips, size_t n, const struct request *q)
 {
         size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
@@ -241,7 +241,7 @@ static bool reservation_equal(const struct ipam_reservation *a, const struct ipa
 static void reservation_link(struct ipam *m, struct ipam_reservation *reservation)
 {
         /* Cannot collide: the caller has removed the previous reservation with this key. */
-        (void)tree_insert(&m->reservations, &reservation->by_key, reservation_cmp);
+        (void)tree_insert(&m->reservations, &reservation->by_key, ipam_reservation_cmp);
         reservation->serial = ++m->version;
         for (struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
@@ -251,7 +251,7 @@ static void reservation_link(struct ipam *m, struct ipam_reservation *reservatio
                         ipam_pool_bump_version(m, r->pool);
                 }
                 free(TAKE(x->spare));
-                (void)tree_insert(&m->reserved_ips, &x->by_ip, reserved_ip_cmp);
+                (void)tree_insert(&m->reserved_ips, &x->by_ip, ipam_reserved_ip_cmp);
         }
 }
 
@@ -280,10 +280,10 @@ static void reservation_unlink(struct ipam *m, struct ipam_reservation *reservat
 
 /* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
  * ones. */
-static int set_reservation(struct ipam *m, const struct reservation_key *k, const struct ip *ips, size_t n,
-        const struct request *q)
+static int set_reservation(struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips,
+        size_t n, const struct request *q)
 {
-        struct ipam_reservation *old = reservation_find(m, k->kind, k->key), *new = NULL;
+        struct ipam_reservation *old = ipam_reservation_find(m, k->kind, k->key), *new = NULL;
 
         if (n == 0 && !old)
                 return 0;
@@ -305,22 +305,23 @@ static int set_reservation(struct ipam *m, const struct reservation_key *k, cons
 
 int ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        return set_reservation(m, &(struct reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n, NULL);
+        return set_reservation(
+                m, &(struct ipam_reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n, NULL);
 }
 
 int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
 {
-        return set_reservation(m, &(struct reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
+        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
 }
 
 int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        return set_reservation(m, &(struct reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
+        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
 }
 
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key)
 {
-        struct ipam_reservation *reservation = reservation_find(m, IPAM_KIND_EXTERNAL_IP, key);
+        struct ipam_reservation *reservation = ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, key);
         bool is_new = reservation && !reservation->change_reported;
 
         if (reservation)
@@ -338,7 +339,7 @@ void ipam_reservations_clear(struct ipam *m)
 
 void ipam_set_release_stuck(struct ipam *m, const char *key)
 {
-        struct ipam_reservation *reservation = reservation_find(m, IPAM_KIND_PENDING_RELEASE, key);
+        struct ipam_reservation *reservation = ipam_reservation_find(m, IPAM_KIND_PENDING_RELEASE, key);
 
         if (!reservation || reservation->is_stuck)
                 return;

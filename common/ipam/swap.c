@@ -117,7 +117,7 @@ int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *ne
         return 1;
 }
 
-void ipam_swap_forget(struct ipam *m, const struct ipam_svc *s)
+void forget_swapped(struct ipam *m, const struct ipam_svc *s)
 {
         for (size_t i = 0; i < m->n_swapped; i++)
                 if (m->swapped[i] == s)

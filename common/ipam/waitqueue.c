@@ -393,7 +393,7 @@ void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitma
         ipam_wait_mark_all_dirty(m);
 }
 
-static bool can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
+static bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
 {
         const struct ipam_svc *blocker;
         uint32_t port;
@@ -414,7 +414,7 @@ bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const s
                 return true;
         if (ipam_reserved_for_ports(m, ip, s->key, s->ports, s->n_ports))
                 return false;
-        return alloc ? can_join(m, s, alloc) : r && !ipam_pool_check_reserved(m, r->pool, ip);
+        return alloc ? ipam_can_join(m, s, alloc) : r && !ipam_pool_check_reserved(m, r->pool, ip);
 }
 
 bool ipam_available_from_pool(
@@ -442,7 +442,7 @@ static bool family_available(const struct ipam *m, const struct ipam_waitqueue *
                 if (ipam_family_index(alloc->ip.family) == f && waits_for(m, queue, alloc->pool) &&
                         !ipam_svc_slot_for(queue->oldest, alloc) &&
                         !ipam_reserved_by_other(m, &alloc->ip, queue->oldest->key) &&
-                        can_join(m, queue->oldest, alloc))
+                        ipam_can_join(m, queue->oldest, alloc))
                         return true;
         return false;
 }
