@@ -52,15 +52,6 @@ static bool trim_buggy_ends(
         return true;
 }
 
-struct u128 ipam_count_usable(
-        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last)
-{
-        struct u128 n = ipam_u128_add_sat(ipam_u128_sub(last, first), ipam_u128_of(1));
-        struct ip_range r = { ip_from_u128(family, first), ip_from_u128(family, last) };
-
-        return spec->avoid_buggy ? ipam_u128_sub(n, ipam_u128_of(ip_range_count_buggy(&r))) : n;
-}
-
 void ipam_free_ranges_clear(struct tree free_[2])
 {
         struct tree_node *n;

@@ -3,6 +3,20 @@
 /* internal - data structures and functions that the files of the allocator share. None of them does I/O,
  * reads a clock or logs. Only common/ipam and its tests include this header. ipam.h defines the terms.
  *
+ * Layers, from the bottom up. A file calls only files on earlier lines.
+ *   service_table, alloc_tree, reuse_queue,   the data structures
+ *     orphan, pool_spec, sharing, reason
+ *   pool                                      pool lookups
+ *   reserved                                  reservation lookups
+ *   free_ranges, availability, reason_hint    which addresses are free, and for which Service
+ *   dirty                                     Services that must be planned again
+ *   waitqueue                                 Services that wait for an address
+ *   assign, reserved_update, node_update      changes of ownership and of reserved addresses
+ *   claim, swap, expiry                       operations that change ownership
+ *   select, pool_update                       ipam_allocate() and ipam_set_pools()
+ *   ipam                                      creating and freeing the allocator
+ * plan, plan_foreign and overlap use only ipam.h. request does not use the allocator.
+ *
  * Links between the structures:
  *   Service -> 2 slots -> allocation   Each allocation lists its owners' slots. An allocation
  *                                      without owners is in its reuse delay.
@@ -221,6 +235,11 @@ struct ipam_reserved_ip { /* One address of a reservation. */
 /* Set by ipam_set_pending_release(), ipam_set_external_ips() and ipam_set_foreign_ips(), respectively. */
 enum ipam_reservation_kind { IPAM_KIND_PENDING_RELEASE, IPAM_KIND_EXTERNAL_IP, IPAM_KIND_FOREIGN };
 
+struct ipam_reservation_key {
+        enum ipam_reservation_kind kind;
+        const char *key;
+};
+
 /* The addresses of one kind that a Service uses although they are not allocated to it. */
 struct ipam_reservation {
         struct tree_node by_key; /* Node in ipam.reservations, which has one entry per Service and kind. */
@@ -378,39 +397,61 @@ struct ipam {
         uint64_t version; /* Source of pool versions and reservation serials; only ever increases. */
 };
 
-/* ---- free_ranges.c ---- */
-/* Counts the addresses from @first to @last, without those that avoidBuggyIPs excludes. */
-struct u128 ipam_count_usable(
-        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last);
-/* Builds the free ranges of the pool spec @spec in @free and their address counts in @n_free; both must be
- * zeroed. Returns 0, or -ENOMEM with @free empty. */
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
-        size_t n_nodes, struct tree free[2], struct u128 n_free[2]);
-void ipam_free_ranges_clear(struct tree free[2]);
-/* Finds the first free address of the family with index @f. Returns false if there is none. */
-bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
-/* True if taking @ip would split a free range in two, which needs a spare cell. */
-bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
-void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f);
-/* Removes @ip from the free ranges if it is free. If that splits a range, *@spare is consumed and set to
- * NULL. */
-void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare);
-/* Returns @ip to the free ranges if it is allocatable. Takes ownership of @cell. */
-void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell);
+/* ---- small functions that run on every allocation ---- */
 
-/* ---- pool_spec.c ---- */
-/* Returns the index of the first interval in @v (ascending, disjoint) that does not end before @at. */
-size_t ipam_bounds_search(const struct ipam_bounds *v, size_t n, struct u128 at);
-bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at);
-/* Returns the canonical text by which two versions of a pool are compared, or NULL if out of memory. The
- * caller frees it. */
-char *ipam_spec_fingerprint(const struct pool *in);
-int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint);
-void ipam_spec_free(struct ipam_pool_spec *spec); /* Accepts NULL. */
-bool ipam_spec_covers(const struct ipam_pool_spec *spec, const struct ip *ip);
+/* Orders Services by creation time, then key. */
+static inline int ipam_svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b)
+{
+        if (a->created_s != b->created_s)
+                return a->created_s < b->created_s ? -1 : 1;
+        return strcmp(a->key, b->key);
+}
 
-/* ---- pool_update.c ---- */
-void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be left. */
+/* Returns NULL if @s does not own @alloc, or if either is NULL. */
+static inline struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *alloc)
+{
+        for (size_t i = 0; s && alloc && i < ARRAY_LEN(s->slot); i++)
+                if (s->slot[i].alloc == alloc)
+                        return &s->slot[i];
+        return NULL;
+}
+
+/* An all-zero @ip clears the previous address of its family. */
+static inline void ipam_svc_set_previous_ip(struct ipam_svc *s, const struct ip *ip)
+{
+        memcpy(ip->family == IP_V6 ? s->previous6 : s->previous4, ip->b,
+                ip->family == IP_V6 ? sizeof(s->previous6) : sizeof(s->previous4));
+}
+
+static inline void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s)
+{
+        if (s->is_dirty)
+                tree_remove(&m->dirty, &s->by_dirty);
+        s->is_dirty = false;
+}
+
+/* ---- service_table.c ---- */
+uint32_t ipam_key_hash(const char *key);
+struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key);
+/* Enlarges the table, or leaves it unchanged if memory runs out. */
+void ipam_svc_table_grow(struct ipam *m);
+void ipam_svc_insert(struct ipam *m, struct ipam_svc *s);
+void ipam_svc_remove(struct ipam *m, struct ipam_svc *s);
+/* Finds the address of the family with index @f that @s lost and has not replaced yet. When @s is next served
+ * from the same pool, it gets this address again. */
+bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret);
+/* Recounts the Services of every pool, after allocations have moved between pools. */
+void ipam_recount_services(struct ipam *m);
+
+/* ---- alloc_tree.c ---- */
+struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip);
+void ipam_alloc_insert(struct ipam *m, struct ipam_alloc *alloc);
+void ipam_alloc_unlink(struct ipam *m, struct ipam_alloc *alloc);
+
+/* ---- reuse_queue.c ---- */
+/* Appends @alloc, whose reuse_at_ms must be set. */
+void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc);
+void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc);
 
 /* ---- orphan.c ---- */
 /* Returns NULL if out of memory. */
@@ -424,22 +465,20 @@ void ipam_orphan_reset_counts(struct ipam *m);
 void ipam_orphan_free_unused(struct ipam *m); /* Frees the placeholders that have no allocations. */
 /* Returns the number of orphaned addresses of the family with index @f. */
 uint64_t ipam_orphan_count(const struct ipam *m, size_t f);
-/* Releases the orphaned addresses whose grace period has ended. */
-void ipam_orphan_expire(struct ipam *m, uint64_t now_ms);
 
-/* ---- pool.c ---- */
-/* Returns the range of a valid pool that contains @ip, or NULL. */
-struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip);
-struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name);
-/* Returns the name of the valid pool closest to @ip, or "" if there is none. */
-const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip);
-/* Returns 0 if the Service may use the pool, otherwise IPAM_NAMESPACE_NOT_ALLOWED or
- * IPAM_SERVICE_NOT_SELECTED. */
-enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q);
-/* Returns IPAM_NODE_IP or IPAM_RESERVED_BY_POOL if @ip is reserved for that reason, otherwise 0. */
-enum ipam_reason ipam_pool_check_reserved(
-        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
-void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p);
+/* ---- pool_spec.c ---- */
+/* Returns the canonical text by which two versions of a pool are compared, or NULL if out of memory. The
+ * caller frees it. */
+char *ipam_spec_fingerprint(const struct pool *in);
+/* Returns the index of the first interval in @v (ascending, disjoint) that does not end before @at. */
+size_t ipam_bounds_search(const struct ipam_bounds *v, size_t n, struct u128 at);
+bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at);
+/* Counts the addresses from @first to @last, without those that avoidBuggyIPs excludes. */
+struct u128 ipam_count_usable(
+        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last);
+int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint);
+void ipam_spec_free(struct ipam_pool_spec *spec); /* Accepts NULL. */
+bool ipam_spec_covers(const struct ipam_pool_spec *spec, const struct ip *ip);
 
 /* ---- sharing.c ---- */
 struct ipam_share_group *ipam_group_find(const struct ipam *m, const struct request *q);
@@ -451,6 +490,10 @@ int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct r
 void ipam_group_put(struct ipam *m, struct ipam_share_group *g);
 void ipam_group_unlink(struct ipam_alloc *alloc); /* Does nothing if @alloc is in no group. */
 void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc);
+/* Returns a port that is in both ascending lists, or 0 if there is none (an encoded port is never 0). */
+uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size_t n_b);
+/* True if the two Services could share an address. */
+bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b);
 /* Checks whether @self (NULL for an unregistered Service), with the share group @g and @ports, may share
  * @alloc with its other owners. Returns 0 if so. Otherwise returns the reason and stores the conflicting
  * Service in @blocker. */
@@ -462,20 +505,123 @@ enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipa
         const struct ipam_svc *self, const struct request *q, const struct ipam_svc **blocker,
         uint32_t *port);
 
-/* Returns a port that is in both ascending lists, or 0 if there is none (an encoded port is never 0). */
-uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size_t n_b);
-/* True if the two Services could share an address. */
-bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b);
+/* ---- reason.c ---- */
+/* Inserts @r in order. The rejections closest to success come first and are kept if the list is full. Pools
+ * that are restricted to other namespaces or Services are merged into one entry per reason. @list may be
+ * NULL. */
+void ipam_rejections_add(struct ipam_rejection_list *list, const struct ipam_rejection *r);
+/* Inserts @r directly after the first entry. */
+void ipam_rejections_add_hint(struct ipam_rejection_list *list, const struct ipam_rejection *r);
 
-/* ---- ipam.c ---- */
-struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key);
-struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip);
-/* Returns NULL if @s does not own @alloc. */
-struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *alloc);
-/* Finds the address of the family with index @f that @s lost and has not replaced yet. When @s is next served
- * from the same pool, it gets this address again. */
-bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret);
-int ipam_svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b);
+/* ---- pool.c ---- */
+/* Returns the range of a valid pool that contains @ip, or NULL. */
+struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip);
+/* Returns the name of the valid pool closest to @ip, or "" if there is none. */
+const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip);
+struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name);
+/* Returns 0 if the Service may use the pool, otherwise IPAM_NAMESPACE_NOT_ALLOWED or
+ * IPAM_SERVICE_NOT_SELECTED. */
+enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q);
+/* Returns IPAM_NODE_IP or IPAM_RESERVED_BY_POOL if @ip is reserved for that reason, otherwise 0. */
+enum ipam_reason ipam_pool_check_reserved(
+        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
+void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p);
+
+/* ---- reserved.c ---- */
+/* The order of ipam.reservations. */
+int ipam_reservation_cmp(struct tree_node *a, struct tree_node *b);
+/* The order of ipam.reserved_ips. */
+int ipam_reserved_ip_cmp(struct tree_node *a, struct tree_node *b);
+/* Returns the first node of ipam.reserved_ips whose address is not below @ip. */
+struct tree_node *ipam_reserved_search(const struct ipam *m, const struct ip *ip);
+/* Returns a hash of the reservations of @ip by Services other than @except, or 0 if there are none. */
+uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const char *except);
+/* Returns a reservation of @ip by a Service other than @self, or NULL. */
+const struct ipam_reservation *ipam_reserved_by_other(
+        const struct ipam *m, const struct ip *ip, const char *self);
+/* Like ipam_reserved_by_other(), for a Service that requests @ip explicitly. A reservation from
+ * spec.externalIPs then counts only if it has one of @ports. */
+const struct ipam_reservation *ipam_reserved_for_ports(
+        const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports);
+enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation);
+/* Finds an address of the @missing families, in a marked pool, that a Service other than @self has
+ * reserved. */
+bool ipam_hint_reserved_ip(
+        const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret);
+struct ipam_reservation *ipam_reservation_find(
+        const struct ipam *m, enum ipam_reservation_kind kind, const char *key);
+bool ipam_has_external_ips(const struct ipam *m, const char *key);
+
+/* ---- free_ranges.c ---- */
+void ipam_free_ranges_clear(struct tree free[2]);
+/* Builds the free ranges of the pool spec @spec in @free and their address counts in @n_free; both must be
+ * zeroed. Returns 0, or -ENOMEM with @free empty. */
+int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
+        size_t n_nodes, struct tree free[2], struct u128 n_free[2]);
+/* Finds the first free address of the family with index @f. Returns false if there is none. */
+bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
+/* True if taking @ip would split a free range in two, which needs a spare cell. */
+bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
+void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f);
+/* Removes @ip from the free ranges if it is free. If that splits a range, *@spare is consumed and set to
+ * NULL. */
+void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare);
+/* Returns @ip to the free ranges if it is allocatable. Takes ownership of @cell. */
+void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell);
+
+/* ---- availability.c ---- */
+/* True if @s could share @alloc with its current owners. */
+bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc);
+/* True if @s could get @ip by requesting it explicitly. */
+bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip);
+/* True if automatic selection may allocate @ip from @p to @s. */
+bool ipam_available_from_pool(
+        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip);
+/* Finds an address of @p that only @s has in spec.externalIPs. Such an address may also be allocated to
+ * @s. */
+bool ipam_own_external_ip(
+        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret);
+
+/* ---- reason_hint.c ---- */
+/* Finds the shared address that best matches @q, among the @missing families in the marked pools, and
+ * describes in @ret why @q cannot share it. Returns false if @q has no sharing key or these pools have no
+ * shared address. */
+bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
+        const bool missing[2], struct ipam_rejection *ret);
+/* Finds the first node address in the marked pools. On single-node clusters, a pool often consists of just
+ * the node's own address. */
+bool ipam_hint_node_ip(
+        const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret);
+
+/* ---- dirty.c ---- */
+/* Queues @s to be returned by ipam_next_runnable(), so that it is planned again. */
+void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s);
+
+/* ---- waitqueue.c ---- */
+/* Allocates a waiter and a queue for @need that accepts the currently marked pools. Returns 0 or -ENOMEM. */
+int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need);
+/* Only for a waiter that was not passed to ipam_wait_add(). */
+struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w);
+DEFINE_CLEANUP(struct ipam_waiter, ipam_waiter_free);
+void ipam_wait_remove(struct ipam *m, struct ipam_svc *s);
+/* Enqueues @s, replacing its previous waiter. Takes ownership of @w. */
+void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w);
+/* Notifies the wait queues that @ip of @p, or a port on it, was released, or that @ip can now be shared. */
+void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
+/* Notifies the wait queues that any address of @p may have become free. */
+void ipam_wait_notify_pool(struct ipam *m, const struct ipam_pool *p);
+/* Marks all waiting Services dirty, because their rejection messages may have changed. */
+void ipam_wait_mark_all_dirty(struct ipam *m);
+/* Marks the oldest Service dirty in each queue that waits for @p. */
+void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p);
+/* Call after the set of pools has changed, which invalidates all pool bitmaps. Takes ownership of the new
+ * bitmap @freed_pools and marks all waiting Services dirty. */
+void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitmap_len);
+
+/* ---- assign.c ---- */
+void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc);
+/* Removes an allocation that no longer belongs to any pool, and marks its owners dirty. */
+void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc);
 /* An address to assign. If the address has no allocation yet, one is created in @pool. */
 struct ipam_target {
         struct ip ip;
@@ -496,89 +642,16 @@ struct ipam_swap_member {
  * are released. The caller must have checked that the swap is allowed. Returns 0, or -ENOMEM with nothing
  * changed. */
 int ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms);
-/* Queues @s to be returned by ipam_next_runnable(), so that it is planned again. */
-void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s);
-/* Recounts the Services of every pool, after allocations have moved between pools. */
-void ipam_recount_services(struct ipam *m);
-/* Removes an allocation that no longer belongs to any pool, and marks its owners dirty. */
-void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc);
-void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s);
-/* Appends @alloc, whose reuse_at_ms must be set. */
-void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc);
-void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc);
+/* Releases the addresses of @s, removes it from all queues and frees it. */
+void ipam_svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms);
+
+/* ---- reserved_update.c ---- */
+void ipam_reservations_clear(struct ipam *m);
 
 /* ---- swap.c ---- */
 /* Tries to satisfy the rejected request of @s by swapping addresses with other Services. Returns 1 after a
  * swap, 0 if no swap is possible, or -ENOMEM. */
 int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms);
-/* Removes @s from ipam.swapped; call this before freeing @s. */
-void forget_swapped(struct ipam *m, const struct ipam_svc *s);
 
-/* ---- reserved.c ---- */
-/* Returns the first node of ipam.reserved_ips whose address is not below @ip. */
-struct tree_node *ipam_reserved_search(const struct ipam *m, const struct ip *ip);
-/* Returns a hash of the reservations of @ip by Services other than @except, or 0 if there are none. */
-uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const char *except);
-/* Returns a reservation of @ip by a Service other than @self, or NULL. */
-const struct ipam_reservation *ipam_reserved_by_other(
-        const struct ipam *m, const struct ip *ip, const char *self);
-/* Like ipam_reserved_by_other(), for a Service that requests @ip explicitly. A reservation from
- * spec.externalIPs then counts only if it has one of @ports. */
-const struct ipam_reservation *ipam_reserved_for_ports(
-        const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports);
-enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation);
-/* Finds an address of the @missing families, in a marked pool, that a Service other than @self has
- * reserved. */
-bool ipam_hint_reserved_ip(
-        const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret);
-/* Finds an address of @p that only @s has in spec.externalIPs. Such an address may also be allocated to
- * @s. */
-bool ipam_own_external_ip(
-        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret);
-bool ipam_has_external_ips(const struct ipam *m, const char *key);
-void ipam_reservations_clear(struct ipam *m);
-
-/* ---- waitqueue.c ---- */
-/* True if @s could get @ip by requesting it explicitly. */
-bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip);
-/* True if automatic selection may allocate @ip from @p to @s. */
-bool ipam_available_from_pool(
-        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip);
-/* Marks the oldest Service dirty in each queue that waits for @p. */
-void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p);
-void ipam_wait_remove(struct ipam *m, struct ipam_svc *s);
-/* Allocates a waiter and a queue for @need that accepts the currently marked pools. Returns 0 or -ENOMEM. */
-int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need);
-/* Only for a waiter that was not passed to ipam_wait_add(). */
-struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w);
-DEFINE_CLEANUP(struct ipam_waiter, ipam_waiter_free);
-/* Enqueues @s, replacing its previous waiter. Takes ownership of @w. */
-void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w);
-/* Notifies the wait queues that @ip of @p, or a port on it, was released, or that @ip can now be shared. */
-void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
-/* Notifies the wait queues that any address of @p may have become free. */
-void ipam_wait_notify_pool(struct ipam *m, const struct ipam_pool *p);
-/* Marks all waiting Services dirty, because their rejection messages may have changed. */
-void ipam_wait_mark_all_dirty(struct ipam *m);
-/* Call after the set of pools has changed, which invalidates all pool bitmaps. Takes ownership of the new
- * bitmap @freed_pools and marks all waiting Services dirty. */
-void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitmap_len);
-
-/* ---- reason_hint.c ---- */
-/* Finds the shared address that best matches @q, among the @missing families in the marked pools, and
- * describes in @ret why @q cannot share it. Returns false if @q has no sharing key or these pools have no
- * shared address. */
-bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
-        const bool missing[2], struct ipam_rejection *ret);
-/* Finds the first node address in the marked pools. On single-node clusters, a pool often consists of just
- * the node's own address. */
-bool ipam_hint_node_ip(
-        const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret);
-
-/* ---- reason.c ---- */
-/* Inserts @r in order. The rejections closest to success come first and are kept if the list is full. Pools
- * that are restricted to other namespaces or Services are merged into one entry per reason. @list may be
- * NULL. */
-void ipam_rejections_add(struct ipam_rejection_list *list, const struct ipam_rejection *r);
-/* Inserts @r directly after the first entry. */
-void ipam_rejections_add_hint(struct ipam_rejection_list *list, const struct ipam_rejection *r);
+/* ---- pool_update.c ---- */
+void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be left. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps orphaned addresses, which are no longer in any pool, allocated for a grace period. Pure: no I/O,
- * clock or logging.
+/* Manages the placeholder pools that keep orphaned addresses, which are no longer in any pool, allocated for
+ * a grace period. expiry.c ends that period. Pure: no I/O, clock or logging.
  *
  * Splitting or replacing a pool takes several API changes, and between them an address may be in no pool.
  * Moving its Service to another address immediately would disrupt clients for no reason. */
@@ -72,36 +72,4 @@ uint64_t ipam_orphan_count(const struct ipam *m, size_t f)
         for (const struct ipam_orphan_pool *x = m->orphan_pools; x; x = x->next)
                 n += x->pool.n_assigned[f];
         return n;
-}
-
-static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
-{
-        struct tree_node *next;
-
-        for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
-                struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
-
-                next = tree_next(n);
-                if (alloc->pool != p)
-                        continue;
-                p->n_assigned[ipam_family_index(alloc->ip.family)]--;
-                ipam_alloc_revoke(m, alloc);
-        }
-}
-
-void ipam_orphan_expire(struct ipam *m, uint64_t now_ms)
-{
-        bool any = false;
-
-        for (struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next) {
-                any |= orphan->until_ms <= now_ms ||
-                        (orphan->pool.n_assigned[0] == 0 && orphan->pool.n_assigned[1] == 0);
-                if (orphan->until_ms <= now_ms)
-                        revoke_allocs(m, &orphan->pool);
-        }
-        ipam_orphan_free_unused(m);
-        /* Free addresses no longer need to be kept for the owners of these orphans, so retry the waiting
-         * Services. */
-        if (any)
-                ipam_wait_mark_all_dirty(m);
 }

@@ -97,6 +97,15 @@ bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at)
         return i < n && ipam_u128_cmp(v[i].first, at) <= 0;
 }
 
+struct u128 ipam_count_usable(
+        const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last)
+{
+        struct u128 n = ipam_u128_add_sat(ipam_u128_sub(last, first), ipam_u128_of(1));
+        struct ip_range r = { ip_from_u128(family, first), ip_from_u128(family, last) };
+
+        return spec->avoid_buggy ? ipam_u128_sub(n, ipam_u128_of(ip_range_count_buggy(&r))) : n;
+}
+
 static void copy_ranges(struct ipam_pool_spec *spec, const struct pool *in)
 {
         spec->ranges = arena_calloc(spec->arena, in->n_ranges, sizeof(*spec->ranges));

@@ -117,13 +117,6 @@ int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *ne
         return 1;
 }
 
-void forget_swapped(struct ipam *m, const struct ipam_svc *s)
-{
-        for (size_t i = 0; i < m->n_swapped; i++)
-                if (m->swapped[i] == s)
-                        m->swapped[i--] = m->swapped[--m->n_swapped];
-}
-
 const char *ipam_next_swapped(struct ipam *m)
 {
         return m->n_swapped > 0 ? m->swapped[--m->n_swapped]->key : NULL;

@@ -393,39 +393,6 @@ void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitma
         ipam_wait_mark_all_dirty(m);
 }
 
-static bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
-{
-        const struct ipam_svc *blocker;
-        uint32_t port;
-
-        return alloc->owners && !alloc->pool->error &&
-                !ipam_pool_check_reserved(m, alloc->pool, &alloc->ip) &&
-                !ipam_share_check(alloc, s, s->group, s->ports, s->n_ports, &blocker, &port);
-}
-
-/* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
- * be too optimistic, and the next plan decides. */
-bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip)
-{
-        const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
-        const struct ipam_range *r = ipam_range_at(m, ip);
-
-        if (ipam_svc_slot_for(s, alloc))
-                return true;
-        if (ipam_reserved_for_ports(m, ip, s->key, s->ports, s->n_ports))
-                return false;
-        return alloc ? ipam_can_join(m, s, alloc) : r && !ipam_pool_check_reserved(m, r->pool, ip);
-}
-
-bool ipam_available_from_pool(
-        const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip)
-{
-        const struct ipam_range *r = ipam_range_at(m, ip);
-
-        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) &&
-                !ipam_reserved_by_other(m, ip, s->key) && ipam_available_on_request(m, s, ip);
-}
-
 static bool family_available(const struct ipam *m, const struct ipam_waitqueue *queue, size_t f)
 {
         struct ip own;

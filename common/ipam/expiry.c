@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Releases addresses when their reuse delay or their orphan grace period ends. Pure: no I/O, clock or
+ * logging. */
+#include "common/ipam/internal.h"
+
+static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
+{
+        struct tree_node *next;
+
+        for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
+                struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
+
+                next = tree_next(n);
+                if (alloc->pool != p)
+                        continue;
+                p->n_assigned[ipam_family_index(alloc->ip.family)]--;
+                ipam_alloc_revoke(m, alloc);
+        }
+}
+
+/* Releases the orphaned addresses whose grace period has ended. */
+static void ipam_orphan_expire(struct ipam *m, uint64_t now_ms)
+{
+        bool any = false;
+
+        for (struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next) {
+                any |= orphan->until_ms <= now_ms ||
+                        (orphan->pool.n_assigned[0] == 0 && orphan->pool.n_assigned[1] == 0);
+                if (orphan->until_ms <= now_ms)
+                        revoke_allocs(m, &orphan->pool);
+        }
+        ipam_orphan_free_unused(m);
+        /* Free addresses no longer need to be kept for the owners of these orphans, so retry the waiting
+         * Services. */
+        if (any)
+                ipam_wait_mark_all_dirty(m);
+}
+
+uint64_t ipam_deadline(const struct ipam *m)
+{
+        uint64_t due = m->reuse_queue ? m->reuse_queue->reuse_at_ms : UINT64_MAX;
+
+        for (const struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next)
+                due = MIN(due, orphan->until_ms);
+        return due;
+}
+
+void ipam_tick(struct ipam *m, uint64_t now_ms)
+{
+        while (m->reuse_queue && m->reuse_queue->reuse_at_ms <= now_ms) {
+                struct ipam_alloc *alloc = m->reuse_queue;
+
+                ipam_reuse_queue_remove(m, alloc);
+                ipam_pool_bump_version(m, alloc->pool);
+                ipam_alloc_free(m, alloc);
+        }
+        if (m->orphan_pools)
+                ipam_orphan_expire(m, now_ms);
+}

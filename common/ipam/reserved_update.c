@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Adds, replaces and removes the reservations that reserved.c describes. Pure: no I/O, clock or logging.
+ *
+ * Like a node address, a reserved address is removed from the pool's free ranges. The memory that is needed
+ * to return it later is allocated when the reservation is made. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ipam/internal.h"
+
+static void reservation_free(struct ipam_reservation *reservation)
+{
+        struct ipam_reserved_ip *x = reservation ? reservation->ips : NULL, *next;
+
+        for (; x; x = next) {
+                next = x->next;
+                free(x->spare);
+                free(container_of(x, union ipam_cell, reserved_ip));
+        }
+        free(reservation);
+}
+
+static int reservation_new(struct ipam_reservation **ret, const struct ipam_reservation_key *k,
+        const struct ip *ips, size_t n, const struct request *q)
+{
+        size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
+        CLEANUP(freep) struct ip *sorted = calloc(n, sizeof(*sorted));
+        struct ipam_reservation *reservation =
+                sorted ? calloc(1, sizeof(*reservation) + n_ports * sizeof(*reservation->ports) + len) : NULL;
+
+        if (!reservation)
+                return -ENOMEM;
+        memcpy(sorted, ips, n * sizeof(*sorted));
+        qsort(sorted, n, sizeof(*sorted), ip_cmp_v);
+        reservation->kind = k->kind;
+        reservation->n_ports = n_ports;
+        if (n_ports > 0)
+                memcpy(reservation->ports, q->ports, n_ports * sizeof(*reservation->ports));
+        reservation->key = memcpy(reservation->ports + n_ports, k->key, len);
+        for (size_t i = n; i-- > 0;) {
+                union ipam_cell *c, *spare;
+
+                if (i > 0 && ip_equal(&sorted[i], &sorted[i - 1]))
+                        continue; /* Skip duplicates. */
+                c = malloc(sizeof(*c));
+                spare = malloc(sizeof(*spare));
+                if (!c || !spare) {
+                        free(c);
+                        free(spare);
+                        reservation_free(reservation);
+                        return -ENOMEM;
+                }
+                c->reserved_ip = (struct ipam_reserved_ip){
+                        .ip = sorted[i], .reservation = reservation, .next = reservation->ips, .spare = spare
+                };
+                reservation->ips = &c->reserved_ip;
+        }
+        *ret = reservation;
+        return 0;
+}
+
+static bool reservation_equal(const struct ipam_reservation *a, const struct ipam_reservation *b)
+{
+        const struct ipam_reserved_ip *x = a->ips, *y = b->ips;
+
+        while (x && y && ip_equal(&x->ip, &y->ip)) {
+                x = x->next;
+                y = y->next;
+        }
+        return !x && !y && a->n_ports == b->n_ports &&
+                memcmp(a->ports, b->ports, a->n_ports * sizeof(*a->ports)) == 0;
+}
+
+static void reservation_link(struct ipam *m, struct ipam_reservation *reservation)
+{
+        /* Cannot collide: the caller has removed the previous reservation with this key. */
+        (void)tree_insert(&m->reservations, &reservation->by_key, ipam_reservation_cmp);
+        reservation->serial = ++m->version;
+        for (struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
+
+                if (r && !(r->pool->spec->avoid_buggy && ip_is_buggy(&x->ip))) {
+                        ipam_free_ranges_take(m, r->pool, &x->ip, &x->spare);
+                        ipam_pool_bump_version(m, r->pool);
+                }
+                free(TAKE(x->spare));
+                (void)tree_insert(&m->reserved_ips, &x->by_ip, ipam_reserved_ip_cmp);
+        }
+}
+
+static void reservation_unlink(struct ipam *m, struct ipam_reservation *reservation)
+{
+        struct ipam_reserved_ip *x = TAKE(reservation->ips), *next;
+
+        for (; x; x = next) {
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
+                union ipam_cell *cell = container_of(x, union ipam_cell, reserved_ip);
+                struct ip ip = x->ip;
+
+                next = x->next;
+                tree_remove(&m->reserved_ips, &x->by_ip);
+                if (!r || ipam_alloc_find(m, &ip))
+                        free(cell);
+                else
+                        ipam_free_ranges_put(m, r->pool, &ip, cell);
+                if (!r)
+                        continue;
+                ipam_pool_bump_version(m, r->pool);
+                ipam_wait_notify_ip(m, r->pool, &ip);
+        }
+        free(reservation);
+}
+
+/* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
+ * ones. */
+static int set_reservation(struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips,
+        size_t n, const struct request *q)
+{
+        struct ipam_reservation *old = ipam_reservation_find(m, k->kind, k->key), *new = NULL;
+
+        if (n == 0 && !old)
+                return 0;
+        if (n > 0 && reservation_new(&new, k, ips, n, q) < 0)
+                return -ENOMEM;
+        if (old && new &&reservation_equal(old, new)) {
+                reservation_free(new);
+                return 0;
+        }
+        if (old)
+                tree_remove(&m->reservations, &old->by_key);
+        if (new)
+                reservation_link(m, new);
+        if (!old)
+                return 0;
+        reservation_unlink(m, old);
+        return 1;
+}
+
+int ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
+{
+        return set_reservation(
+                m, &(struct ipam_reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n, NULL);
+}
+
+int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
+{
+        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
+}
+
+int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
+{
+        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
+}
+
+bool ipam_take_external_ips_changed(struct ipam *m, const char *key)
+{
+        struct ipam_reservation *reservation = ipam_reservation_find(m, IPAM_KIND_EXTERNAL_IP, key);
+        bool is_new = reservation && !reservation->change_reported;
+
+        if (reservation)
+                reservation->change_reported = true;
+        return is_new;
+}
+
+void ipam_reservations_clear(struct ipam *m)
+{
+        struct tree_node *n;
+
+        while ((n = tree_pop_any(&m->reservations)))
+                reservation_unlink(m, container_of(n, struct ipam_reservation, by_key));
+}
+
+void ipam_set_release_stuck(struct ipam *m, const char *key)
+{
+        struct ipam_reservation *reservation = ipam_reservation_find(m, IPAM_KIND_PENDING_RELEASE, key);
+
+        if (!reservation || reservation->is_stuck)
+                return;
+        reservation->is_stuck = true;
+        for (const struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
+
+                if (!r)
+                        continue;
+                ipam_wait_notify_ip(m, r->pool, &x->ip);
+                ipam_wait_mark_oldest_dirty(m, r->pool);
+        }
+}

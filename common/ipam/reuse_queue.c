@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the queue of released addresses that are in their reuse delay. All delays have the same length,
+ * so the first address in the queue is also the first that is due. Pure: no I/O, clock or logging. */
+#include "common/ipam/internal.h"
+
+void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc)
+{
+        alloc->next = NULL;
+        alloc->prev = m->reuse_queue_tail;
+        *m->reuse_queue_tail = alloc;
+        m->reuse_queue_tail = &alloc->next;
+        m->n_reuse_delayed++;
+}
+
+void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc)
+{
+        *alloc->prev = alloc->next;
+        if (alloc->next)
+                alloc->next->prev = alloc->prev;
+        else
+                m->reuse_queue_tail = alloc->prev;
+        m->n_reuse_delayed--;
+}

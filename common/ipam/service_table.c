@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the hash table of registered Services, and the queries about one Service. Pure: no I/O, clock or
+ * logging. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ipam/internal.h"
+
+/* Keys that differ only in their last digits hash to adjacent buckets, which improves cache locality. */
+uint32_t ipam_key_hash(const char *key)
+{
+        uint32_t h = 0;
+
+        for (; *key; key++)
+                h = h * 31 + (unsigned char)*key;
+        return h;
+}
+
+struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
+{
+        uint32_t hash = ipam_key_hash(key);
+        struct ipam_svc *s = m->n_buckets ? m->buckets[hash & (m->n_buckets - 1)] : NULL;
+
+        while (s && (s->hash != hash || strcmp(s->key, key) != 0))
+                s = s->next;
+        return s;
+}
+
+void ipam_svc_table_grow(struct ipam *m)
+{
+        size_t n = m->n_buckets ? m->n_buckets * 4 : 64;
+        struct ipam_svc **buckets = calloc(n, sizeof(struct ipam_svc *));
+
+        if (!buckets)
+                return;
+        for (size_t i = 0; i < m->n_buckets; i++) {
+                struct ipam_svc *s = m->buckets[i], *next;
+
+                for (; s; s = next) {
+                        next = s->next;
+                        s->next = buckets[s->hash & (n - 1)];
+                        buckets[s->hash & (n - 1)] = s;
+                }
+        }
+        free(m->buckets);
+        m->buckets = buckets;
+        m->n_buckets = n;
+}
+
+void ipam_svc_insert(struct ipam *m, struct ipam_svc *s)
+{
+        struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
+
+        s->next = *b;
+        *b = s;
+        m->n_svcs++;
+}
+
+void ipam_svc_remove(struct ipam *m, struct ipam_svc *s)
+{
+        struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
+
+        while (*b != s)
+                b = &(*b)->next;
+        *b = s->next;
+        m->n_svcs--;
+}
+
+bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret)
+{
+        static const struct ip none[2] = { { .family = IP_V4 }, { .family = IP_V6 } };
+
+        *ret = none[f];
+        memcpy(ret->b, f ? s->previous6 : s->previous4, f ? sizeof(s->previous6) : sizeof(s->previous4));
+        return !ip_equal(ret, &none[f]);
+}
+
+void ipam_recount_services(struct ipam *m)
+{
+        for (size_t i = 0; i < m->n_pools; i++)
+                m->by_name[i]->n_services = 0;
+        for (size_t i = 0; i < m->n_buckets; i++)
+                for (const struct ipam_svc *s = m->buckets[i]; s; s = s->next) {
+                        const struct ipam_alloc *a = s->slot[0].alloc, *b = s->slot[1].alloc;
+
+                        if (a)
+                                a->pool->n_services++;
+                        if (b && b->pool != a->pool)
+                                b->pool->n_services++;
+                }
+}
+
+bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assignment *ret)
+{
+        const struct ipam_svc *s = ipam_svc_find(m, key);
+
+        *ret = (struct ipam_assignment){ 0 };
+        for (size_t i = 0; s && i < 2 && s->slot[i].alloc; i++) {
+                ret->ips[i] = s->slot[i].alloc->ip;
+                ret->pools[i] = s->slot[i].alloc->pool->spec->name;
+                ret->n++;
+        }
+        return s != NULL;
+}
+
+bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip)
+{
+        struct ipam_assignment assigned;
+
+        (void)ipam_get_assignment(m, key, &assigned); /* An unknown Service has no addresses. */
+        return (assigned.n > 0 && ip_equal(ip, &assigned.ips[0])) ||
+                (assigned.n > 1 && ip_equal(ip, &assigned.ips[1]));
+}
+
+uint64_t ipam_get_user_data(const struct ipam *m, const char *key)
+{
+        const struct ipam_svc *s = ipam_svc_find(m, key);
+
+        return s ? s->user_data : 0;
+}
+
+void ipam_set_user_data(struct ipam *m, const char *key, uint64_t value)
+{
+        struct ipam_svc *s = ipam_svc_find(m, key);
+
+        if (s)
+                s->user_data = value;
+}
