@@ -19,7 +19,7 @@ static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
 }
 
 /* Releases the orphaned addresses whose grace period has ended. */
-static void ipam_orphan_expire(struct ipam *m, uint64_t now_ms)
+static void expire_orphans(struct ipam *m, uint64_t now_ms)
 {
         bool any = false;
 
@@ -55,5 +55,5 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
                 ipam_alloc_free(m, alloc);
         }
         if (m->orphan_pools)
-                ipam_orphan_expire(m, now_ms);
+                expire_orphans(m, now_ms);
 }
