@@ -116,10 +116,8 @@ static void on_accepted(struct reconciler_item *item, const struct writer_respon
         wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
 }
 
-static void on_written(void *ctx, const struct writer_response *response)
+static void reconciler_handle_response(struct reconciler_item *item, const struct writer_response *response)
 {
-        struct reconciler_item *item = ctx;
-
         if (response->result != WRITER_CONFLICT && response->result != WRITER_REJECTED)
                 item->n_conflicts = 0;
         switch (response->result) {
@@ -130,6 +128,13 @@ static void on_written(void *ctx, const struct writer_response *response)
         case WRITER_REJECTED: on_rejected(item, response->status, response->text); break;
         case WRITER_CANCELED: reconciler_item_set_state(item, RECONCILER_IDLE); break;
         }
+}
+
+static void on_written(void *ctx, const struct writer_response *response)
+{
+        struct reconciler_item *item = ctx;
+
+        reconciler_handle_response(item, response);
         reconciler_run_batch(item->reconciler);
 }
 
