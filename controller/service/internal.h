@@ -120,8 +120,7 @@ void reconciler_wake_release_waiters(struct reconciler *s);
 void reconciler_run_batch(struct reconciler *s);
 
 /* ---- update.c ---- */
-int reconciler_apply_plan(
-        struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
+int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
 /* True if the cached Service is deleted or newer than the version that the last write was based on. */
 bool reconciler_cache_is_newer(const struct reconciler_item *item);
 /* Hashes the fields that the Service's owner controls. */

@@ -27,7 +27,7 @@ static struct reconciler_item *first_waiting(const struct tree *list)
         return n ? container_of(n, struct reconciler_item, by_due) : NULL;
 }
 
-static uint64_t first_due_ms(const struct tree *list)
+static uint64_t reconciler_first_due_ms(const struct tree *list)
 {
         const struct reconciler_item *item = first_waiting(list);
 
@@ -41,7 +41,8 @@ static void on_timer(uv_timer_t *t)
 
 static void arm_timer(struct reconciler *s)
 {
-        uint64_t at_ms = MIN(first_due_ms(&s->waiting), first_due_ms(&s->waiting_for_release));
+        uint64_t at_ms =
+                MIN(reconciler_first_due_ms(&s->waiting), reconciler_first_due_ms(&s->waiting_for_release));
 
         if (s->closing || s->in_batch)
                 return;
@@ -100,7 +101,7 @@ void reconciler_item_wait(struct reconciler_item *item, enum reconciler_wait_rea
         (void)tree_insert(wait_list_of(item), &item->by_due, due_cmp); /* Cannot collide; see due_cmp(). */
 }
 
-static void enqueue_due(struct tree *list, uint64_t due_ms)
+static void reconciler_enqueue_due(struct tree *list, uint64_t due_ms)
 {
         for (struct reconciler_item *item; (item = first_waiting(list)) && item->due_ms <= due_ms;)
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
@@ -108,7 +109,7 @@ static void enqueue_due(struct tree *list, uint64_t due_ms)
 
 void reconciler_wake_release_waiters(struct reconciler *s)
 {
-        enqueue_due(&s->waiting_for_release, UINT64_MAX);
+        reconciler_enqueue_due(&s->waiting_for_release, UINT64_MAX);
         s->check_runnable = true;
 }
 
@@ -129,7 +130,7 @@ struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *k
         return n ? container_of(n, struct reconciler_item, node) : NULL;
 }
 
-static struct reconciler_item *item_get(struct reconciler *s, const char *ns, const char *name)
+static struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name)
 {
         size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
         struct reconciler_item *item = calloc(1, sizeof(*item) + n_ns + n_name + n_ns);
@@ -214,7 +215,7 @@ static void plan_one(struct reconciler_item *item)
         if (reconciler_release_track_swapped(s) < 0)
                 code = -ENOMEM;
         if (code == 0)
-                code = reconciler_apply_plan(item, service, &p);
+                code = apply_plan(item, service, &p);
         if (code < 0) {
                 log_error("no memory for a service, retrying", F_STR("service", item->key), F_ERR(code));
                 reconciler_metrics_count_result(&s->metrics, RECONCILER_ERROR, 0);
@@ -288,8 +289,8 @@ void reconciler_run_batch(struct reconciler *s)
 
         if (s->closing || s->in_batch)
                 return;
-        enqueue_due(&s->waiting, reconciler_now(s));
-        enqueue_due(&s->waiting_for_release, reconciler_now(s));
+        reconciler_enqueue_due(&s->waiting, reconciler_now(s));
+        reconciler_enqueue_due(&s->waiting_for_release, reconciler_now(s));
         s->in_batch = true;
         s->conf.before_batch(s->conf.ctx);
         while (s->started && n < BATCH_PLANS && writer_has_capacity(s->conf.writer) &&
@@ -335,7 +336,7 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
 
         if (s->closing || !s->started)
                 return; /* reconciler_start() will queue all existing Services. */
-        item = item_get(s, ns, name);
+        item = reconciler_item_get(s, ns, name);
         if (!item) {
                 log_error("no memory for a service; it is looked at when it changes next",
                         F_STR("service", name));
@@ -410,7 +411,8 @@ int reconciler_start(struct reconciler *s)
         if (r < 0)
                 return r;
         for (size_t i = 0; i < g.n; i++) {
-                struct reconciler_item *item = item_get(s, v[i].service->meta.ns, v[i].service->meta.name);
+                struct reconciler_item *item =
+                        reconciler_item_get(s, v[i].service->meta.ns, v[i].service->meta.name);
 
                 r = item ? reconciler_release_track(item, v[i].service, NULL) : -ENOMEM;
                 if (r < 0)

@@ -39,8 +39,8 @@ static void wait_for_newer_version(struct reconciler_item *item, uint64_t for_ms
                 reconciler_item_wait(item, RECONCILER_WAIT_OBSERVED, for_ms);
 }
 
-static void back_off(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t base_ms,
-        unsigned step, uint64_t cap_ms)
+static void reconciler_item_back_off(struct reconciler_item *item, enum reconciler_wait_reason reason,
+        uint64_t base_ms, unsigned step, uint64_t cap_ms)
 {
         uint64_t ms = base_ms << MIN(step, 16U);
 
@@ -48,7 +48,7 @@ static void back_off(struct reconciler_item *item, enum reconciler_wait_reason r
 }
 
 /* Call when the status is up to date. Counts the success and records the pending events. */
-static void finish_successfully(struct reconciler_item *item)
+static void reconciler_item_finish(struct reconciler_item *item)
 {
         item->n_rejections = 0;
         reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_SUCCESS,
@@ -63,7 +63,8 @@ static void on_conflict(struct reconciler_item *item)
         if (item->n_conflicts < UINT8_MAX)
                 item->n_conflicts++;
         if (item->n_conflicts > CONFLICTS_MAX)
-                back_off(item, RECONCILER_WAIT_TIMEOUT, 100, item->n_conflicts - CONFLICTS_MAX, 10000);
+                reconciler_item_back_off(
+                        item, RECONCILER_WAIT_TIMEOUT, 100, item->n_conflicts - CONFLICTS_MAX, 10000);
         else
                 wait_for_newer_version(item, CONFLICT_WAIT_MS);
 }
@@ -90,7 +91,7 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
         log_warn("the API server refused the status of a service, retrying later",
                 F_STR("service", item->key), F_INT("code", status), F_STR("error", message));
         reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_ERROR, 0);
-        back_off(item, RECONCILER_WAIT_CHANGE, 1000, item->n_rejections, 300000);
+        reconciler_item_back_off(item, RECONCILER_WAIT_CHANGE, 1000, item->n_rejections, 300000);
         if (item->n_rejections < UINT16_MAX)
                 item->n_rejections++;
         ipam_set_release_stuck(item->reconciler->conf.ipam, item->key);
@@ -112,7 +113,7 @@ static void on_accepted(struct reconciler_item *item, const struct writer_respon
         item->replaced_ingress_hash = 0;
         drift_record_write(&item->drift, item->content_hash, reconciler_now(item->reconciler));
         reconciler_release_on_written(item, response);
-        finish_successfully(item);
+        reconciler_item_finish(item);
         wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
 }
 
@@ -147,7 +148,7 @@ uint64_t reconciler_hash_user_inputs(const struct service *service)
 
 /* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
  * clients keep changing the request. */
-static bool throttle_write(struct reconciler_item *item, const struct service *service,
+static bool reconciler_throttle_write(struct reconciler_item *item, const struct service *service,
         const struct patch_announced *announced, uint64_t hash)
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
@@ -180,7 +181,7 @@ static bool throttle_write(struct reconciler_item *item, const struct service *s
                         *description ? ". " : "", description);
         }
         if (drift_is_conflict(&item->drift))
-                back_off(item, RECONCILER_WAIT_USER_EDIT, 500, n, REVERT_BACKOFF_MAX_MS);
+                reconciler_item_back_off(item, RECONCILER_WAIT_USER_EDIT, 500, n, REVERT_BACKOFF_MAX_MS);
         else
                 reconciler_item_wait(item, RECONCILER_WAIT_TIMEOUT, THROTTLE_MS);
         item->was_throttled = true;
@@ -243,7 +244,7 @@ static struct patch_announced desired_announced_condition(
         return announced;
 }
 
-int reconciler_apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
+int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         struct patch_announced announced = desired_announced_condition(item, service, p);
         struct reconciler *s = item->reconciler;
@@ -275,12 +276,12 @@ int reconciler_apply_plan(struct reconciler_item *item, const struct service *se
         if (service && reconciler_release_blocks_write(item, service, p))
                 return 0;
         if (!service || (!p->needs_write && !patch_announced_differs(service, &announced))) {
-                finish_successfully(item);
+                reconciler_item_finish(item);
                 reconciler_item_set_state(item, RECONCILER_IDLE);
                 return 0;
         }
         hash = drift_hash_plan(p, &announced);
-        if (throttle_write(item, service, &announced, hash))
+        if (reconciler_throttle_write(item, service, &announced, hash))
                 return 0;
         code = write_plan(item, service, p, &announced);
         if (code < 0)
