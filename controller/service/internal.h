@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* internal - the state of the Service reconciler and the functions that its files share. Only
- * controller/service includes this header. */
+ * controller/service includes this header.
+ *
+ * Layers, from the bottom up. A file calls only files on earlier lines.
+ *   drift, metrics, pending_events   helpers that do not know the work items
+ *   item                             work items, the queue and the wait lists
+ *   release, throttle                reasons to postpone a write
+ *   response                         the outcome of a write
+ *   reconciler                       the loop that plans Services and sends the writes */
 #include <sys/queue.h>
 
 #include "common/base/backoff.h"
@@ -108,23 +115,25 @@ static inline bool reconciler_item_waits_for(
         return item->state == RECONCILER_WAITING && item->wait_reason == reason;
 }
 
-/* ---- reconciler.c ---- */
-struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key);
-/* Returns the cached Service, or NULL if it was deleted. */
-const struct service *reconciler_item_service(const struct reconciler_item *item);
+/* ---- item.c ---- */
+/* Returns the earliest due time in the wait list @list, or UINT64_MAX if it is empty. */
+uint64_t reconciler_first_due_ms(const struct tree *list);
 /* To enter RECONCILER_WAITING, use reconciler_item_wait() instead. */
 void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_item_state to);
 void reconciler_item_wait(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t for_ms);
+/* Waits for @base_ms * 2^@step, at most @cap_ms, with jitter. */
+void reconciler_item_back_off(struct reconciler_item *item, enum reconciler_wait_reason reason,
+        uint64_t base_ms, unsigned step, uint64_t cap_ms);
+void reconciler_item_finish(struct reconciler_item *item);
+/* Queues the items of the wait list @list that are due at @due_ms. */
+void reconciler_enqueue_due(struct tree *list, uint64_t due_ms);
 /* Call when an address was removed from a status, or when its removal has failed. */
 void reconciler_wake_release_waiters(struct reconciler *s);
-void reconciler_run_batch(struct reconciler *s);
-
-/* ---- update.c ---- */
-int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
-/* True if the cached Service is deleted or newer than the version that the last write was based on. */
-bool reconciler_cache_is_newer(const struct reconciler_item *item);
-/* Hashes the fields that the Service's owner controls. */
-uint64_t reconciler_hash_user_inputs(const struct service *service);
+struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key);
+/* Finds or creates the item of a Service. Returns NULL if out of memory. */
+struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name);
+/* Returns the cached Service, or NULL if it was deleted. */
+const struct service *reconciler_item_service(const struct reconciler_item *item);
 
 /* ---- release.c; functions that return int return 0 or -ENOMEM ---- */
 int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n);
@@ -134,3 +143,15 @@ int reconciler_release_track_swapped(struct reconciler *s) MUST_CHECK;
 void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *response);
 bool reconciler_release_blocks_write(
         struct reconciler_item *item, const struct service *service, const struct plan *p);
+
+/* ---- throttle.c ---- */
+/* Hashes the fields that the Service's owner controls. */
+uint64_t reconciler_hash_user_inputs(const struct service *service);
+bool reconciler_throttle_write(struct reconciler_item *item, const struct service *service,
+        const struct patch_announced *announced, uint64_t hash);
+
+/* ---- response.c ---- */
+/* True if the cached Service is deleted or newer than the version that the last write was based on. */
+bool reconciler_cache_is_newer(const struct reconciler_item *item);
+/* Moves the item from RECONCILER_WRITING to its next state. */
+void reconciler_handle_response(struct reconciler_item *item, const struct writer_response *response);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the work queue, which decides which Service is planned next. update.c applies the resulting
- * plan. */
+/* Implements the reconcile loop: takes the next Service, plans it and sends the status update. The response
+ * to each update starts the next batch. */
 #include "controller/service/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/fnv.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
@@ -18,21 +19,7 @@
 #define NAMESPACE_WAIT_MS 3000
 #define CHANGED_RETRY_MS  1000 /* Retry delay for a rejected write once the Service has changed. */
 
-/* ---- work items and their queues ---- */
-
-static struct reconciler_item *first_waiting(const struct tree *list)
-{
-        struct tree_node *n = tree_first(list);
-
-        return n ? container_of(n, struct reconciler_item, by_due) : NULL;
-}
-
-static uint64_t reconciler_first_due_ms(const struct tree *list)
-{
-        const struct reconciler_item *item = first_waiting(list);
-
-        return item ? item->due_ms : UINT64_MAX;
-}
+static void reconciler_run_batch(struct reconciler *s);
 
 static void on_timer(uv_timer_t *t)
 {
@@ -53,109 +40,6 @@ static void arm_timer(struct reconciler *s)
                 timer_at(&s->timer, on_timer, at_ms);
 }
 
-static struct tree *wait_list_of(const struct reconciler_item *item)
-{
-        return item->wait_reason == RECONCILER_WAIT_RELEASE ? &item->reconciler->waiting_for_release
-                                                            : &item->reconciler->waiting;
-}
-
-/* Never returns 0, so that a new item sorts after existing items with the same due time. */
-static int due_cmp(struct tree_node *a, struct tree_node *b)
-{
-        return container_of(a, struct reconciler_item, by_due)->due_ms <
-                        container_of(b, struct reconciler_item, by_due)->due_ms
-                ? -1
-                : 1;
-}
-
-void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_item_state to)
-{
-        struct reconciler *s = item->reconciler;
-
-        if (item->state == to)
-                return;
-        if (item->state == RECONCILER_QUEUED)
-                TAILQ_REMOVE(&s->queue, item, next);
-        else if (item->state == RECONCILER_WAITING)
-                tree_remove(wait_list_of(item), &item->by_due);
-        else if (item->state == RECONCILER_IDLE)
-                item->since_ms = reconciler_now(s);
-        s->n_queued += (size_t)(to == RECONCILER_QUEUED) - (item->state == RECONCILER_QUEUED);
-        s->n_writing += (size_t)(to == RECONCILER_WRITING) - (item->state == RECONCILER_WRITING);
-        item->state = to;
-        if (to == RECONCILER_QUEUED) {
-                TAILQ_INSERT_TAIL(&s->queue, item, next);
-                item->queued_ms = reconciler_now(s);
-                series_add(s->metrics.adds, 1);
-        } else {
-                item->wait_reason = RECONCILER_WAIT_TIMEOUT;
-        }
-}
-
-void reconciler_item_wait(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t for_ms)
-{
-        reconciler_item_set_state(item, RECONCILER_IDLE);
-        item->state = RECONCILER_WAITING;
-        item->wait_reason = reason;
-        item->due_ms = reconciler_now(item->reconciler) + for_ms;
-        (void)tree_insert(wait_list_of(item), &item->by_due, due_cmp); /* Cannot collide; see due_cmp(). */
-}
-
-static void reconciler_enqueue_due(struct tree *list, uint64_t due_ms)
-{
-        for (struct reconciler_item *item; (item = first_waiting(list)) && item->due_ms <= due_ms;)
-                reconciler_item_set_state(item, RECONCILER_QUEUED);
-}
-
-void reconciler_wake_release_waiters(struct reconciler *s)
-{
-        reconciler_enqueue_due(&s->waiting_for_release, UINT64_MAX);
-        s->check_runnable = true;
-}
-
-static int key_cmp(const void *key, struct tree_node *node)
-{
-        return strcmp(key, container_of(node, struct reconciler_item, node)->key);
-}
-
-static int item_cmp(struct tree_node *a, struct tree_node *b)
-{
-        return key_cmp(container_of(a, struct reconciler_item, node)->key, b);
-}
-
-struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key)
-{
-        struct tree_node *n = tree_find(&s->items, key, key_cmp);
-
-        return n ? container_of(n, struct reconciler_item, node) : NULL;
-}
-
-static struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name)
-{
-        size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
-        struct reconciler_item *item = calloc(1, sizeof(*item) + n_ns + n_name + n_ns);
-        struct tree_node *old;
-        char *copy;
-
-        if (!item)
-                return NULL;
-        memcpy(item->key, ns, n_ns);
-        item->key[n_ns - 1] = '/';
-        memcpy(item->key + n_ns, name, n_name);
-        copy = item->key + n_ns + n_name; /* A second, NUL-terminated copy of the namespace. */
-        memcpy(copy, ns, n_ns);
-        old = tree_insert(&s->items, &item->node, item_cmp);
-        if (old) {
-                free(item);
-                return container_of(old, struct reconciler_item, node);
-        }
-        item->reconciler = s;
-        item->ns = copy;
-        item->name = item->key + n_ns;
-        item->pending_label = -1;
-        return item;
-}
-
 /* The item must already be removed from reconciler.items. */
 static void item_free(struct reconciler_item *item)
 {
@@ -166,11 +50,117 @@ static void item_free(struct reconciler_item *item)
         free(item);
 }
 
-const struct service *reconciler_item_service(const struct reconciler_item *item)
-{
-        const struct object *o = informer_get(item->reconciler->conf.services, item->ns, item->name);
+/* ---- applying a plan ---- */
 
-        return o ? service_of(o) : NULL;
+static void on_written(void *ctx, const struct writer_response *response)
+{
+        struct reconciler_item *item = ctx;
+
+        reconciler_handle_response(item, response);
+        reconciler_run_batch(item->reconciler);
+}
+
+/* Builds the patch and submits it to the writer. */
+static int write_plan(struct reconciler_item *item, const struct service *service, const struct plan *p,
+        const struct patch_announced *announced)
+{
+        CLEANUP(buf_fini) struct buf body = BUF_INIT;
+        struct writer_call call = { .group = "",
+                .version = "v1",
+                .resource = "services",
+                .ns = item->ns,
+                .name = item->name,
+                .rv = service->meta.resource_version,
+                .strategic = true,
+                .on_done = on_written,
+                .ctx = item };
+        uv_timeval64_t wall = { 0 };
+        struct writer_job *job;
+        int code;
+
+        (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
+        patch_service(&body, service, p, announced, wall.tv_sec);
+        if (!buf_ok(&body))
+                return -ENOMEM;
+        call.body = body.p;
+        call.body_len = body.len;
+        code = writer_send(item->reconciler->conf.writer, &job, &call);
+        if (code < 0)
+                return code;
+        reconciler_item_set_state(item, RECONCILER_WRITING);
+        item->job = job;
+        item->may_remove_ip = p->ingress_differs && service->n_ingress > 0;
+        item->n_written_ips = 0;
+        for (size_t i = 0; i < p->n_ingress && item->n_written_ips < ARRAY_LEN(item->written_ips); i++)
+                item->n_written_ips +=
+                        ip_parse(&item->written_ips[item->n_written_ips], p->ingress[i].ip) == 0;
+        item->base_rv_hash = fnv_text(FNV_BASIS, call.rv);
+        return 0;
+}
+
+/* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while the address is about to
+ * change, and always for a Service of another class. */
+static struct patch_announced desired_announced_condition(
+        struct reconciler_item *item, const struct service *service, const struct plan *p)
+{
+        struct reconciler *s = item->reconciler;
+        struct patch_announced announced = { .action = PATCH_KEEP };
+        bool has_no_managed_ip =
+                !service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
+
+        if (s->conf.announced_condition && (has_no_managed_ip || !p->ingress_differs))
+                announced = s->conf.announced_condition(
+                        s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
+        if (service && service->is_load_balancer && p->state == PLAN_UNMANAGED)
+                announced.action = PATCH_KEEP;
+        return announced;
+}
+
+/* Sends the status update that @p needs, or postpones it, or finishes the item if none is needed. */
+static int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
+{
+        struct patch_announced announced = desired_announced_condition(item, service, p);
+        struct reconciler *s = item->reconciler;
+        struct pending_events *events = NULL;
+        uint64_t hash, ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
+        int code = reconciler_release_track(item, service, p);
+
+        if (code < 0)
+                return code;
+        reconciler_metrics_set_pending(&s->metrics, &item->pending_label, p->pending_reason);
+        pending_events_log_plan(item->key, p);
+        /* Drop pending events that describe a write which will never happen. */
+        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN ||
+                (p->n_events == 0 && item->planned_ingress_hash != ingress_hash))
+                item->pending_events = pending_events_free(item->pending_events);
+        item->replaced_ingress_hash = service && p->ingress_differs &&
+                        (item->replaced_ingress_hash != 0 || item->planned_ingress_hash != ingress_hash)
+                ? drift_hash_ingress(service->ingress, service->n_ingress)
+                : 0;
+        item->planned_ingress_hash = ingress_hash;
+        if (p->n_events > 0) {
+                code = pending_events_new(&events, item->pending_events, item->ns, item->name,
+                        service ? service->meta.uid : "", p);
+                if (code < 0)
+                        return code;
+                item->pending_events = pending_events_free(item->pending_events);
+                item->pending_events = events;
+        }
+        if (service && reconciler_release_blocks_write(item, service, p))
+                return 0;
+        if (!service || (!p->needs_write && !patch_announced_differs(service, &announced))) {
+                reconciler_item_finish(item);
+                reconciler_item_set_state(item, RECONCILER_IDLE);
+                return 0;
+        }
+        hash = drift_hash_plan(p, &announced);
+        if (reconciler_throttle_write(item, service, &announced, hash))
+                return 0;
+        code = write_plan(item, service, p, &announced);
+        if (code < 0)
+                return code;
+        item->content_hash = hash;
+        return 0;
 }
 
 /* ---- planning ---- */
@@ -282,7 +272,7 @@ static void update_watch_batching(struct reconciler *s, unsigned n_planned)
                         writer_has_capacity(s->conf.writer));
 }
 
-void reconciler_run_batch(struct reconciler *s)
+static void reconciler_run_batch(struct reconciler *s)
 {
         struct reconciler_item *item;
         unsigned n = 0;

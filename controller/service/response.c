@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Handles the API server's response to a status update, and decides when the Service is planned again. */
+#include "common/base/fnv.h"
+#include "common/kube/peek.h"
+#include "common/runtime/log.h"
+#include "controller/service/internal.h"
+
+/* Time to wait for a write to come back through the watch. Afterwards the Service is planned anyway. */
+#define OBSERVE_TIMEOUT_MS 30000
+#define CONFLICT_WAIT_MS   2000 /* Time to wait for the newer version of the Service after a conflict. */
+#define CONFLICTS_MAX      3 /* Consecutive conflicts allowed before backing off. */
+/* Writes must be rejected for this long before an event is recorded. */
+#define REJECTION_EVENT_DELAY_MS  30000
+#define REJECTION_EVENT_REPEAT_MS 3600000 /* The API server keeps events for an hour. */
+
+static bool is_base_version(const struct reconciler_item *item, const char *rv)
+{
+        return item->base_rv_hash == fnv_text(FNV_BASIS, rv);
+}
+
+bool reconciler_cache_is_newer(const struct reconciler_item *item)
+{
+        const struct service *service = reconciler_item_service(item);
+
+        return !service || !is_base_version(item, service->meta.resource_version);
+}
+
+static void wait_for_newer_version(struct reconciler_item *item, uint64_t for_ms)
+{
+        if (reconciler_cache_is_newer(item))
+                reconciler_item_set_state(item, RECONCILER_QUEUED);
+        else
+                reconciler_item_wait(item, RECONCILER_WAIT_OBSERVED, for_ms);
+}
+
+static void on_conflict(struct reconciler_item *item)
+{
+        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_REQUEUE, 0);
+        if (item->n_conflicts < UINT8_MAX)
+                item->n_conflicts++;
+        if (item->n_conflicts > CONFLICTS_MAX)
+                reconciler_item_back_off(
+                        item, RECONCILER_WAIT_TIMEOUT, 100, item->n_conflicts - CONFLICTS_MAX, 10000);
+        else
+                wait_for_newer_version(item, CONFLICT_WAIT_MS);
+}
+
+/* Reports the rejection as an event on the Service, where its owner will see it. */
+static void record_rejection_event(
+        struct reconciler_item *item, const struct service *service, const char *message)
+{
+        const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
+
+        item->rejection_event_ms = reconciler_now(item->reconciler) + REJECTION_EVENT_REPEAT_MS;
+        events_record(item->reconciler->conf.events, &object, EVENT_WARNING, "StatusRefused",
+                "the status is out of date, since the API server refuses a new one: %s", message);
+}
+
+static void on_rejected(struct reconciler_item *item, int status, const char *message)
+{
+        const struct service *service = reconciler_item_service(item);
+
+        if (item->n_rejections == 0)
+                item->rejection_event_ms = reconciler_now(item->reconciler) + REJECTION_EVENT_DELAY_MS;
+        else if (service && reconciler_now(item->reconciler) >= item->rejection_event_ms)
+                record_rejection_event(item, service, message);
+        log_warn("the API server refused the status of a service, retrying later",
+                F_STR("service", item->key), F_INT("code", status), F_STR("error", message));
+        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_ERROR, 0);
+        reconciler_item_back_off(item, RECONCILER_WAIT_CHANGE, 1000, item->n_rejections, 300000);
+        if (item->n_rejections < UINT16_MAX)
+                item->n_rejections++;
+        ipam_set_release_stuck(item->reconciler->conf.ipam, item->key);
+        reconciler_wake_release_waiters(item->reconciler);
+}
+
+/* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
+ * sends no watch event, so that case is treated as a rejection. */
+static void on_accepted(struct reconciler_item *item, const struct writer_response *response)
+{
+        struct peek stored;
+
+        peek_names(&stored, response->text, response->len);
+        if (is_base_version(item, stored.rv)) {
+                on_rejected(item, response->status,
+                        "it is accepted but not stored: a mutating webhook or policy undoes it");
+                return;
+        }
+        item->replaced_ingress_hash = 0;
+        drift_record_write(&item->drift, item->content_hash, reconciler_now(item->reconciler));
+        reconciler_release_on_written(item, response);
+        reconciler_item_finish(item);
+        wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
+}
+
+void reconciler_handle_response(struct reconciler_item *item, const struct writer_response *response)
+{
+        if (response->result != WRITER_CONFLICT && response->result != WRITER_REJECTED)
+                item->n_conflicts = 0;
+        switch (response->result) {
+        case WRITER_DONE: on_accepted(item, response); break;
+        case WRITER_CONFLICT: on_conflict(item); break;
+        /* Wait until the cache shows the deletion or a recreated Service. */
+        case WRITER_NOT_FOUND: wait_for_newer_version(item, OBSERVE_TIMEOUT_MS); break;
+        case WRITER_REJECTED: on_rejected(item, response->status, response->text); break;
+        case WRITER_CANCELED: reconciler_item_set_state(item, RECONCILER_IDLE); break;
+        }
+}
