@@ -19,11 +19,11 @@
 #define NAMESPACE_WAIT_MS 3000
 #define CHANGED_RETRY_MS  1000 /* Retry delay for a rejected write once the Service has changed. */
 
-static void reconciler_run_batch(struct reconciler *s);
+static void run_batch(struct reconciler *s);
 
 static void on_timer(uv_timer_t *t)
 {
-        reconciler_run_batch(container_of(t, struct reconciler, timer));
+        run_batch(container_of(t, struct reconciler, timer));
 }
 
 static void arm_timer(struct reconciler *s)
@@ -57,7 +57,7 @@ static void on_written(void *ctx, const struct writer_response *response)
         struct reconciler_item *item = ctx;
 
         reconciler_handle_response(item, response);
-        reconciler_run_batch(item->reconciler);
+        run_batch(item->reconciler);
 }
 
 /* Builds the patch and submits it to the writer. */
@@ -272,7 +272,7 @@ static void update_watch_batching(struct reconciler *s, unsigned n_planned)
                         writer_has_capacity(s->conf.writer));
 }
 
-static void reconciler_run_batch(struct reconciler *s)
+static void run_batch(struct reconciler *s)
 {
         struct reconciler_item *item;
         unsigned n = 0;
