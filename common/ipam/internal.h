@@ -349,8 +349,6 @@ struct ipam_svc {
         char key[];
 };
 
-#define IPAM_SWAP_MAX 32 /* Maximum number of Services in one swap. */
-
 struct ipam {
         struct ipam_conf conf;
         /* Hash table of Services by key, with a load factor of at most 0.5. Failing to grow the table is not

@@ -222,6 +222,8 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
 int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms,
         struct ipam_rejection_list *rejections) MUST_CHECK;
 
+#define IPAM_SWAP_MAX 32 /* Maximum number of Services in one swap. */
+
 /* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
  * Call this function until NULL directly afterwards to get the keys of these Services: the addresses in their
  * statuses no longer belong to them. ipam_next_runnable() also returns the other members of the swap. The key

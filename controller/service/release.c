@@ -95,10 +95,10 @@ static void record_blocked_event(struct reconciler_item *item, const struct serv
 }
 
 /* True if a chain of Services, each waiting for the next one's status update, leads from @other back to
- * @item. */
+ * @item. Such cycles result from swaps, so the search ends at the size of the largest swap. */
 static bool is_wait_cycle(const struct reconciler_item *item, const struct reconciler_item *other)
 {
-        for (int i = 0; i < 32 && other && other != item; i++)
+        for (int i = 0; i < IPAM_SWAP_MAX && other && other != item; i++)
                 other = reconciler_item_waits_for(other, RECONCILER_WAIT_RELEASE) ? other->blocked_by : NULL;
         return other == item;
 }
