@@ -27,6 +27,7 @@ static bool alloc_insert_at_hint(struct ipam *m, struct ipam_alloc *alloc)
         if (!last || ipam_ip_cmp(&alloc->ip, &last->ip) < 0 ||
                 (next && ipam_ip_cmp(&alloc->ip, &next->ip) > 0))
                 return false;
+        assert(ipam_ip_cmp(&alloc->ip, &last->ip) != 0 && (!next || ipam_ip_cmp(&alloc->ip, &next->ip) != 0));
         /* If @last has a right subtree, its successor is in that subtree and has no left child. */
         if (last->by_ip.child[1])
                 tree_link(&m->allocs, &alloc->by_ip, &next->by_ip, 0);
@@ -50,12 +51,15 @@ void ipam_alloc_insert(struct ipam *m, struct ipam_alloc *alloc)
         }
         tree_link(&m->allocs, &alloc->by_ip, parent, child);
         next = tree_next(&alloc->by_ip);
+        /* If the address already had an allocation, that one would be the successor. */
+        assert(!next || ipam_ip_cmp(&alloc->ip, &container_of(next, struct ipam_alloc, by_ip)->ip) < 0);
         m->last_inserted = alloc;
         m->after_last_inserted = next ? container_of(next, struct ipam_alloc, by_ip) : NULL;
 }
 
 void ipam_alloc_unlink(struct ipam *m, struct ipam_alloc *alloc)
 {
+        assert(!alloc->owners && !alloc->group);
         if (m->last_inserted == alloc || m->after_last_inserted == alloc)
                 m->last_inserted = NULL;
         tree_remove(&m->allocs, &alloc->by_ip);

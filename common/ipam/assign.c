@@ -26,6 +26,8 @@ void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc)
 /* Releases @alloc after its last owner @s has been removed. Starts the reuse delay if one applies. */
 static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_alloc *alloc, uint64_t now_ms)
 {
+        assert(!alloc->owners && alloc->reuse_at_ms == 0);
+        assert(alloc->pool->n_assigned[ipam_family_index(alloc->ip.family)] > 0);
         ipam_group_unlink(alloc);
         alloc->pool->n_assigned[ipam_family_index(alloc->ip.family)]--;
         ipam_pool_bump_version(m, alloc->pool);
@@ -55,6 +57,7 @@ static void count_service(struct ipam *m, const struct ipam_slot *slot, size_t d
 
 static void slot_detach(struct ipam *m, struct ipam_slot *slot)
 {
+        assert(slot->alloc && *slot->prev == slot);
         count_service(m, slot, (size_t)-1);
         *slot->prev = slot->next;
         if (slot->next)
@@ -64,6 +67,7 @@ static void slot_detach(struct ipam *m, struct ipam_slot *slot)
 
 static void slot_attach(struct ipam *m, struct ipam_slot *slot, struct ipam_alloc *alloc)
 {
+        assert(!slot->alloc && alloc->reuse_at_ms == 0);
         slot->alloc = alloc;
         slot->next = alloc->owners;
         slot->prev = &alloc->owners;
@@ -236,6 +240,7 @@ static void alloc_adopt_pool(struct ipam *m, struct ipam_alloc *alloc, struct ip
                 return;
         for (const struct ipam_slot *slot = alloc->owners; slot; slot = slot->next)
                 count_service(m, slot, (size_t)-1);
+        assert(alloc->pool->n_assigned[f] > 0);
         alloc->pool->n_assigned[f]--;
         alloc->pool = p;
         p->n_assigned[f]++;
@@ -262,6 +267,8 @@ static void slots_fill(struct ipam *m, struct svc_update *update, const struct i
                 } else {
                         alloc_adopt_pool(m, alloc, to[i].pool);
                 }
+                /* Only Services of the same share group may own an address together. */
+                assert(!alloc->owners || (s->group && alloc->owners->svc->group == s->group));
                 slot_attach(m, &s->slot[i], alloc);
                 alloc_set_group(m, alloc, s->group);
         }
@@ -354,6 +361,7 @@ int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q
         struct svc_update update = { .svc = *s };
         int r = prepare_service(m, &update, q);
 
+        assert(n < 2 || (n == 2 && to[0].ip.family != to[1].ip.family));
         if (r == 0)
                 r = prepare_sharing(m, &update, q);
         if (r == 0)

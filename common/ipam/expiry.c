@@ -16,6 +16,7 @@ static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
                 p->n_assigned[ipam_family_index(alloc->ip.family)]--;
                 ipam_alloc_revoke(m, alloc);
         }
+        assert(p->n_assigned[0] == 0 && p->n_assigned[1] == 0);
 }
 
 /* Releases the orphaned addresses whose grace period has ended. */

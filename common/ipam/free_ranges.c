@@ -244,6 +244,7 @@ static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_free_range 
 
 void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f)
 {
+        assert(p->free[f].root);
         p->n_free[f] = ipam_u128_sub(p->n_free[f], ipam_u128_of(1));
         take_first_of(p, f, container_of(tree_first(&p->free[f]), struct ipam_free_range, node));
 }
@@ -266,6 +267,7 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
         (void)trim_buggy_ends(p->spec, ip->family, &range->first, &range->last);
         if (ipam_u128_cmp(at, last) == 0)
                 return;
+        assert(*spare); /* The caller checked ipam_free_ranges_would_split(), or always has a spare. */
         high = &(*spare)->free_range;
         *spare = NULL;
         *high = (struct ipam_free_range){

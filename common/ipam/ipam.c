@@ -45,11 +45,16 @@ void ipam_reset(struct ipam *m)
                         ipam_svc_free(m, m->buckets[i], 0);
         ipam_reservations_clear(m);
         ipam_orphan_free_unused(m);
+        /* Every remaining structure belonged to a Service. */
+        assert(m->n_svcs == 0 && m->allocs.n == 0 && m->groups.n == 0 && m->n_reuse_delayed == 0);
+        assert(m->n_waiters == 0 && m->watches.n == 0 && m->awake_queues.n == 0 && m->dirty.n == 0);
+        assert(m->reserved_ips.n == 0 && m->n_swapped == 0 && !m->orphan_pools);
         m->conf.reuse_delay_ms = delay;
 }
 
 void ipam_get_stats(const struct ipam *m, struct ipam_stats *ret)
 {
+        assert(m->n_reuse_delayed <= m->allocs.n);
         *ret = (struct ipam_stats){
                 .n_services = m->n_svcs,
                 .n_waiting = m->n_waiters,

@@ -484,8 +484,11 @@ int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, ui
 
 void ipam_pools_clear(struct ipam *m)
 {
-        for (size_t i = 0; i < m->n_pools; i++)
+        assert(m->allocs.n == 0);
+        for (size_t i = 0; i < m->n_pools; i++) {
+                assert(m->by_name[i]->n_assigned[0] == 0 && m->by_name[i]->n_assigned[1] == 0);
                 pool_free(m->by_name[i]);
+        }
         free(m->by_name);
         free(m->by_order);
         m->by_name = m->by_order = NULL;

@@ -5,6 +5,8 @@
 
 void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc)
 {
+        assert(!alloc->owners && alloc->reuse_at_ms > 0);
+        assert(!alloc->group); /* The queue and the share groups use the same links. */
         alloc->next = NULL;
         alloc->prev = m->reuse_queue_tail;
         *m->reuse_queue_tail = alloc;
@@ -14,6 +16,7 @@ void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc)
 
 void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc)
 {
+        assert(!alloc->owners && *alloc->prev == alloc && m->n_reuse_delayed > 0);
         *alloc->prev = alloc->next;
         if (alloc->next)
                 alloc->next->prev = alloc->prev;

@@ -60,6 +60,8 @@ void ipam_svc_remove(struct ipam *m, struct ipam_svc *s)
 {
         struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
 
+        /* The caller frees @s next, so nothing else may point to it. */
+        assert(!s->slot[0].alloc && !s->slot[1].alloc && !s->waiter && !s->is_dirty);
         while (*b != s)
                 b = &(*b)->next;
         *b = s->next;

@@ -67,6 +67,7 @@ int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct r
 
 void ipam_group_put(struct ipam *m, struct ipam_share_group *g)
 {
+        assert(!g || g->n_refs > 0);
         if (!g || --g->n_refs > 0)
                 return;
         assert(!g->allocs);
@@ -86,6 +87,7 @@ void ipam_group_unlink(struct ipam_alloc *alloc)
 
 void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc)
 {
+        assert(!alloc->group && alloc->reuse_at_ms == 0); /* Its links must be unused. */
         alloc->group = g;
         alloc->next = g->allocs;
         alloc->prev = &g->allocs;

@@ -256,6 +256,9 @@ void ipam_wait_remove(struct ipam *m, struct ipam_svc *s)
 
         if (!w)
                 return;
+        assert(w->svc == s && queue->waiters.n > 0 && m->n_waiters >= queue->waiters.n);
+        /* ipam.queues_by_need is sorted by the share group, so a waiting Service must not change it. */
+        assert(s->group == queue->oldest->group);
         tree_remove(&queue->waiters, &w->by_age);
         m->n_waiters--;
         free(w);
@@ -263,6 +266,7 @@ void ipam_wait_remove(struct ipam *m, struct ipam_svc *s)
                 queue_update_oldest(m, queue);
         else
                 queue_free(m, queue);
+        assert((m->n_waiters == 0) == (m->queues_by_age.n == 0));
 }
 
 void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
@@ -272,6 +276,7 @@ void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
         struct ipam_waitqueue *queue = w->queue;
         struct tree_node *same;
 
+        assert(!w->svc && queue->epoch == m->epoch); /* @w is new, and its pool bitmap is current. */
         ipam_wait_remove(m, s);
         queue->oldest = s;
         queue->private_to = has_external_ips || (queue->need.n_ips > 0 && s->slot[0].alloc) ? s : NULL;
@@ -288,6 +293,7 @@ void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
         s->waiter = w;
         (void)tree_insert(&queue->waiters, &w->by_age, waiter_cmp);
         m->n_waiters++;
+        assert(m->queues_by_age.n == m->queues_by_need.n);
         queue_update_oldest(m, queue);
         queue->checked_seq = m->event_seq; /* The request was just rejected in the current state. */
         set_wake_state(m, queue, IPAM_QUEUE_IDLE);
@@ -309,6 +315,7 @@ static bool begin_event(struct ipam *m, const struct ipam_pool *p)
         m->n_blocker_updates = 0;
         if (m->n_waiters == 0 || ipam_pool_is_orphan(p))
                 return false;
+        assert(p->index < m->n_pools && m->by_order[p->index] == p);
         m->freed_pools[p->index / 64] |= (uint64_t)1 << p->index % 64;
         m->any_pool_freed = true;
         return true;
@@ -549,6 +556,7 @@ static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *b
         if (!w || (before && ipam_svc_cmp_age(w->svc, before) >= 0))
                 return NULL;
         m->n_blocker_updates += is_blocker_update;
+        assert(w->svc->waiter == w);
         w->returned_seq = m->event_seq;
         return w->svc->key;
 }
