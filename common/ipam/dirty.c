@@ -32,5 +32,5 @@ void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s)
         s->is_dirty = true;
         s->has_priority = s->slot[0].alloc || previous_ip_available(m, s);
         /* Cannot collide, because keys are unique. */
-        (void)tree_insert(&m->dirty, &s->by_dirty, dirty_cmp);
+        ipam_tree_add(&m->dirty, &s->by_dirty, dirty_cmp);
 }

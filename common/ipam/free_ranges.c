@@ -156,7 +156,7 @@ static int add_free_range(const struct ipam_pool_spec *spec, const struct ipam_r
                 return -ENOMEM;
         c->free_range = (struct ipam_free_range){ .first = first, .last = last, .order = r->order };
         /* Cannot collide, because free ranges are disjoint. */
-        (void)tree_insert(free_, &c->free_range.node, free_range_cmp);
+        ipam_tree_add(free_, &c->free_range.node, free_range_cmp);
         *n_free = ipam_u128_add_sat(*n_free, ipam_count_usable(spec, r->family, first, last));
         return 0;
 }
@@ -275,7 +275,7 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
         };
         (void)trim_buggy_ends(p->spec, ip->family, &high->first, &high->last);
         /* Cannot collide, because free ranges are disjoint. */
-        (void)tree_insert(&p->free[f], &high->node, free_range_cmp);
+        ipam_tree_add(&p->free[f], &high->node, free_range_cmp);
 }
 
 /* True if there is no usable address between @low and @high. */
@@ -304,7 +304,7 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
         p->n_free[f] = ipam_u128_add(p->n_free[f], ipam_u128_of(1));
         *range = (struct ipam_free_range){ .first = at, .last = at, .order = r->order };
         /* Cannot collide, because the address was not free before. */
-        (void)tree_insert(&p->free[f], &range->node, free_range_cmp);
+        ipam_tree_add(&p->free[f], &range->node, free_range_cmp);
         n = tree_prev(&range->node);
         low = n ? container_of(n, struct ipam_free_range, node) : NULL;
         if (low && low->order == range->order && are_adjacent(p->spec, ip->family, low->last, range->first)) {

@@ -397,6 +397,14 @@ struct ipam {
 
 /* ---- small functions that run on every allocation ---- */
 
+/* Inserts @node into a tree that cannot contain an equal node. */
+static inline void ipam_tree_add(struct tree *t, struct tree_node *node, tree_cmp cmp)
+{
+        const struct tree_node *equal = tree_insert(t, node, cmp);
+
+        assert(!equal);
+}
+
 /* Orders Services by creation time, then key. */
 static inline int ipam_svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b)
 {

@@ -209,7 +209,7 @@ static int accept_ranges(struct pool_update *update, size_t i)
                 *t = (struct accepted_range){
                         .first = r->first, .last = r->last, .family = r->family, .pool_index = i
                 };
-                (void)tree_insert(&update->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
+                ipam_tree_add(&update->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
         }
         update->v[i].is_valid = true;
         return 0;
@@ -337,7 +337,7 @@ static void link_ranges(struct ipam *m, struct ipam_pool *p)
 
                 r->pool = p;
                 /* Cannot collide, because the ranges are disjoint. */
-                (void)tree_insert(&m->ranges[ipam_family_index(r->family)], &r->by_addr, range_cmp);
+                ipam_tree_add(&m->ranges[ipam_family_index(r->family)], &r->by_addr, range_cmp);
         }
 }
 

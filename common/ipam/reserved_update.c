@@ -75,7 +75,7 @@ static bool reservation_equal(const struct ipam_reservation *a, const struct ipa
 static void reservation_link(struct ipam *m, struct ipam_reservation *reservation)
 {
         /* Cannot collide: the caller has removed the previous reservation with this key. */
-        (void)tree_insert(&m->reservations, &reservation->by_key, ipam_reservation_cmp);
+        ipam_tree_add(&m->reservations, &reservation->by_key, ipam_reservation_cmp);
         reservation->serial = ++m->version;
         for (struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
@@ -85,7 +85,7 @@ static void reservation_link(struct ipam *m, struct ipam_reservation *reservatio
                         ipam_pool_bump_version(m, r->pool);
                 }
                 free(TAKE(x->spare));
-                (void)tree_insert(&m->reserved_ips, &x->by_ip, ipam_reserved_ip_cmp);
+                ipam_tree_add(&m->reserved_ips, &x->by_ip, ipam_reserved_ip_cmp);
         }
 }
 

@@ -57,7 +57,7 @@ int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct r
                 g->share_key = g->text;
                 g->backend_key = g->text + share_len;
                 /* Cannot collide, because the lookup above found nothing. */
-                (void)tree_insert(&m->groups, &g->by_key, group_cmp);
+                ipam_tree_add(&m->groups, &g->by_key, group_cmp);
         }
         if (g)
                 g->n_refs++;

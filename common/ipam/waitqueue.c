@@ -171,7 +171,7 @@ static void set_wake_state(struct ipam *m, struct ipam_waitqueue *queue, enum ip
         queue->wake_state = state;
         if (state != IPAM_QUEUE_IDLE)
                 /* Cannot collide: a Service is in only one queue. */
-                (void)tree_insert(&m->awake_queues, &queue->by_wake_state, awake_cmp);
+                ipam_tree_add(&m->awake_queues, &queue->by_wake_state, awake_cmp);
 }
 
 static void wake_queue(struct ipam *m, struct ipam_waitqueue *queue, enum ipam_wake_state state)
@@ -220,7 +220,7 @@ static void queue_update_oldest(struct ipam *m, struct ipam_waitqueue *queue)
         tree_remove(&m->queues_by_age, &queue->by_age);
         queue->oldest = first;
         /* Cannot collide: a Service is in only one queue. */
-        (void)tree_insert(&m->queues_by_age, &queue->by_age, queue_age_cmp);
+        ipam_tree_add(&m->queues_by_age, &queue->by_age, queue_age_cmp);
         set_wake_state(m, queue, state);
 }
 
@@ -229,12 +229,12 @@ static void queue_link(struct ipam *m, struct ipam_waitqueue *queue)
         const struct ip *ips[] = { &queue->need.ips[0], &queue->need.ips[1], &queue->need.hint_ip };
 
         /* Cannot collide: a Service is in only one queue. */
-        (void)tree_insert(&m->queues_by_age, &queue->by_age, queue_age_cmp);
+        ipam_tree_add(&m->queues_by_age, &queue->by_age, queue_age_cmp);
         for (size_t i = 0; i < ARRAY_LEN(ips); i++) {
                 queue->watches[i] = (struct ipam_ip_watch){ .queue = queue, .ip = ips[i] };
                 if (ips[i]->family != IP_NONE)
                         /* Cannot collide: watches of the same IP are ordered by memory address. */
-                        (void)tree_insert(&m->watches, &queue->watches[i].by_ip, watch_cmp);
+                        ipam_tree_add(&m->watches, &queue->watches[i].by_ip, watch_cmp);
         }
 }
 
@@ -291,7 +291,7 @@ void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
         w->svc = s;
         w->queue = queue;
         s->waiter = w;
-        (void)tree_insert(&queue->waiters, &w->by_age, waiter_cmp);
+        ipam_tree_add(&queue->waiters, &w->by_age, waiter_cmp);
         m->n_waiters++;
         assert(m->queues_by_age.n == m->queues_by_need.n);
         queue_update_oldest(m, queue);
