@@ -77,6 +77,7 @@ static void on_term_closed(void *ctx)
 {
         struct controller *c = ctx;
 
+        assert(c->n_term_closing > 0);
         if (--c->n_term_closing > 0)
                 return;
         /* The caches of the term were most of the heap, so return that memory to the system. */
@@ -238,6 +239,7 @@ static void on_child_closed(void *ctx)
 {
         struct controller *c = ctx;
 
+        assert(c->n_open > 0);
         if (--c->n_open == 0)
                 kube_close(c->kube, on_kube_closed, c);
 }
@@ -245,6 +247,7 @@ static void on_child_closed(void *ctx)
 /* Closes the remaining components, after the term has been closed. */
 static void close_all(struct controller *c)
 {
+        assert(c->n_term_closing == 0 && !c->manager && c->n_open == 0);
         c->n_open = 1;
         c->n_open += (c->telemetry ? 1 : 0) + (c->memberlist_secret ? 1 : 0) + (c->ownpod ? 1 : 0) +
                 (c->elector ? 1 : 0) + (c->events ? 1 : 0) + (c->webhook ? 1 : 0);

@@ -524,6 +524,7 @@ static int resource_open(struct watched_resource *res)
                 .ctx = res };
         int code;
 
+        assert(!res->inf);
         kube_path(&path, kinds[res->kind].group, kinds[res->kind].version,
                 kinds[res->kind].own_namespace ? mgr->conf.ns : NULL, kinds[res->kind].resource, NULL, NULL);
         if (!buf_ok(&path))
@@ -645,6 +646,7 @@ static void free_and_notify(struct manager *mgr)
         void (*closed)(void *ctx) = mgr->closed;
         void *ctx = mgr->closed_ctx;
 
+        assert(mgr->closing); /* The timer counts in n_open until the manager is closed. */
         ipam_free(mgr->ipam);
         free(mgr->node_ips);
         free(mgr);
@@ -656,6 +658,7 @@ static void on_child_closed(void *ctx)
 {
         struct manager *mgr = ctx;
 
+        assert(mgr->n_open > 0);
         if (--mgr->n_open == 0)
                 free_and_notify(mgr);
 }
@@ -668,6 +671,8 @@ static void on_timer_closed(uv_handle_t *h)
 /* Third closing step: the informers and the timer. */
 static void close_informers(struct manager *mgr)
 {
+        /* These components read the informers, so they must be closed first. */
+        assert(!mgr->writer && !mgr->reconciler && !mgr->pool_status && !mgr->l2adv_status);
         for (size_t i = 0; i < N_KINDS; i++) {
                 if (mgr->resources[i].inf)
                         informer_close(TAKE(mgr->resources[i].inf), on_child_closed, mgr);

@@ -38,6 +38,11 @@ void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_ite
 {
         struct reconciler *s = item->reconciler;
 
+        assert(to != RECONCILER_WAITING);
+        /* Only a plan starts a write, so at most one write per Service is in flight. */
+        assert(to != RECONCILER_WRITING || item->state == RECONCILER_QUEUED);
+        assert(item->state != RECONCILER_QUEUED || s->n_queued > 0);
+        assert(item->state != RECONCILER_WRITING || s->n_writing > 0);
         if (item->state == to)
                 return;
         if (item->state == RECONCILER_QUEUED)

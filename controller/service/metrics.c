@@ -13,6 +13,7 @@ void reconciler_metrics_set_pending(
 {
         int i = -1;
 
+        assert(*label_index < 0 || (*label_index < metrics->n_labels && metrics->labels[*label_index].n > 0));
         if (*label != '\0') {
                 for (i = 0; i < metrics->n_labels && strcmp(metrics->labels[i].text, label) != 0; i++)
                         ;

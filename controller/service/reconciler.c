@@ -190,6 +190,7 @@ static void plan_one(struct reconciler_item *item)
         struct plan p;
         int code = -ENOMEM;
 
+        assert(s->in_batch && item->state == RECONCILER_QUEUED);
         if (wait_for_namespace(item, service))
                 return;
         reconciler_metrics_count_plan(&s->metrics, reconciler_now(s) - item->queued_ms);
@@ -290,6 +291,9 @@ static void run_batch(struct reconciler *s)
                 n++;
         }
         s->in_batch = false;
+        assert((s->n_queued == 0) == TAILQ_EMPTY(&s->queue));
+        /* Each item is in at most one of these states. */
+        assert(s->n_queued + s->n_writing + s->waiting.n + s->waiting_for_release.n <= s->items.n);
         reconciler_metrics_set_load(&s->metrics, s->n_queued, s->n_writing);
         arm_timer(s);
         update_watch_batching(s, n);
@@ -394,6 +398,7 @@ int reconciler_start(struct reconciler *s)
         struct collected_services g = { .s = s, .v = v };
         int r;
 
+        assert(!s->started);
         if (!v)
                 return -ENOMEM;
         (void)informer_each(s->conf.services, collect_service, &g); /* The callback always returns 0. */

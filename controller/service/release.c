@@ -75,6 +75,7 @@ void reconciler_release_on_written(struct reconciler_item *item, const struct wr
         CLEANUP(object_freep) struct object *stored = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
 
+        assert(item->state == RECONCILER_WRITING); /* may_remove_ip is valid only in this state. */
         if (item->may_remove_ip &&
                 (json_parse(&json, response->text, response->len) < 0 ||
                         service_decode_announced(&stored, json) < 0))
@@ -105,6 +106,7 @@ static bool is_wait_cycle(const struct reconciler_item *item, const struct recon
 
 static void wait_for_release(struct reconciler_item *item, struct reconciler_item *other, uint64_t for_ms)
 {
+        assert(other != item);
         reconciler_item_wait(item, RECONCILER_WAIT_RELEASE, for_ms);
         item->blocked_by = other;
 }
@@ -122,6 +124,8 @@ bool reconciler_release_blocks_write(
         struct reconciler_item *blocker = p->blocked_by ? reconciler_item_find(s, p->blocked_by) : NULL;
         struct ip ip;
 
+        /* The wait reason of a waiting item selects its wait list, and must not be reset. */
+        assert(item->state == RECONCILER_QUEUED);
         item->wait_reason = RECONCILER_WAIT_TIMEOUT;
         if (blocker && left_ms > 0)
                 wait_for_release(item, blocker, left_ms);

@@ -95,6 +95,7 @@ static void on_accepted(struct reconciler_item *item, const struct writer_respon
 
 void reconciler_handle_response(struct reconciler_item *item, const struct writer_response *response)
 {
+        assert(item->state == RECONCILER_WRITING);
         if (response->result != WRITER_CONFLICT && response->result != WRITER_REJECTED)
                 item->n_conflicts = 0;
         switch (response->result) {
