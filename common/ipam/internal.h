@@ -395,7 +395,7 @@ struct ipam {
         uint64_t version; /* Source of pool versions and reservation serials; only ever increases. */
 };
 
-/* ---- small functions that run on every allocation ---- */
+/* ---- small functions that are inline because they run on every allocation ---- */
 
 /* Inserts @node into a tree that cannot contain an equal node. */
 static inline void ipam_tree_add(struct tree *t, struct tree_node *node, tree_cmp cmp)
@@ -560,7 +560,7 @@ bool ipam_has_external_ips(const struct ipam *m, const char *key);
 
 /* ---- free_ranges.c ---- */
 void ipam_free_ranges_clear(struct tree free[2]);
-/* Builds the free ranges of the pool spec @spec in @free and their address counts in @n_free; both must be
+/* Builds the free ranges of @spec in @free and their address counts in @n_free; both must be
  * zeroed. Returns 0, or -ENOMEM with @free empty. */
 int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
         size_t n_nodes, struct tree free[2], struct u128 n_free[2]);

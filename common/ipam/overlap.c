@@ -9,7 +9,7 @@
 
 struct pool_range_ref {
         const struct ip_range *range;
-        size_t pool_index; /* 0 for the checked pool; otherwise 1 + the pool's index among the stored pools. */
+        size_t pool_index; /* 0 for the checked pool, otherwise 1 + the index among the stored pools. */
 };
 
 static int range_ref_cmp(const void *a, const void *b)
