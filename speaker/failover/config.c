@@ -7,11 +7,12 @@
 
 #include "speaker/failover/internal.h"
 
-#define LIST_CACHE_SIZE 64 /* lines whose nodes were looked up, remembered */
+#define LIST_CACHE_SIZE 64 /* Number of candidate lists whose resolved peers are cached. */
 
-/* Nodes that no line names and the ring does not have are gone from the cluster. The control loop takes the dead out of the
- * lines; where only gossip is cut, or who left has come again with another key, they are on the LAN all the same, and must
- * not be taken for strangers there. */
+/* Frees the peers that are in no candidate list and not alive in memberlist, because they are gone from the
+ * cluster. Peers with remembered MAC addresses are kept. The control loop removes dead nodes from the lists,
+ * but such a node is still on the LAN if only gossip is interrupted, or if it left and came back with a
+ * different key. It must not be mistaken for a foreign host. */
 static void forget_unused_peers(struct failover *d, uint64_t now_ms)
 {
         struct failover_peer *n, *next;
@@ -32,7 +33,7 @@ struct failover_list_cache {
         struct failover_peer *nodes[CANDIDATE_LIST_MAX];
 };
 
-/* The nodes of a line; addresses share lines. 0 or -ENOMEM. */
+/* Resolves the node names of @list to peers, using a cache because VIPs share lists. Returns 0 or -ENOMEM. */
 static int resolve_candidates(struct failover *d, struct failover_list_cache cache[static LIST_CACHE_SIZE],
         const struct candidate_list *list, struct failover_vip *p)
 {
@@ -64,7 +65,7 @@ static int resolve_all_candidates(struct failover *d, const struct desired *set,
         return 0;
 }
 
-/* Of @n in the line of @p; where it is not in it, the length of that. */
+/* Returns the index of @n in the candidate list of @p, or the length of the list if @n is not listed. */
 static size_t rank_in(const struct failover_vip *p, const struct failover_peer *n)
 {
         size_t at = 0;
@@ -80,7 +81,7 @@ static void count_candidates(const struct failover_vip *p, int by)
                 p->candidates[i]->n_candidacies += (unsigned)by;
 }
 
-/* @h may come back, and is not named by the new line. */
+/* True if @h may come back, and is not in the new candidate list. */
 static bool is_lost(const struct failover *d, const struct failover_peer *h, const struct failover_vip *now,
         uint64_t now_ms)
 {
@@ -88,8 +89,9 @@ static bool is_lost(const struct failover *d, const struct failover_peer *h, con
                 rank_in(now, h) == rank_in(now, NULL);
 }
 
-/* What is remembered of the line before, and that line itself. Where gossip alone is cut, who died as the first in line goes
- * on announcing, and of several who did the one who died first: those are forgotten last. */
+/* Computes p->ahead from the old `ahead` array and the old candidate list. If only gossip is interrupted, a
+ * peer that died as the first candidate keeps announcing; among several such peers, the one that died first
+ * does. These peers are therefore forgotten last. */
 static void keep_ahead(
         const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
@@ -111,7 +113,7 @@ static void keep_ahead(
         memcpy(p->ahead, found, sizeof(found));
 }
 
-/* @p has nothing but its line; all else comes from @old. */
+/* Copies everything from @old to @p, except for the candidate list, which @p already has. */
 static void inherit(
         const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
@@ -143,7 +145,7 @@ static void carry_over(
         }
 }
 
-/* Positions are other than before. */
+/* Rebuilds the waiting list after the indexes of the VIPs have changed. */
 static void rebuild_waiting_list(struct failover *d)
 {
         d->n_waiting = 0;
@@ -180,7 +182,8 @@ int failover_set_desired(struct failover *d, const struct desired *set, uint64_t
         return 0;
 }
 
-/* ---- single addresses. Nodes are forgotten, and cease to be watched, with the next whole set at the latest ---- */
+/* ---- partial sets ----
+ * Unused peers are freed, and no longer pinged, at the latest when the next full set arrives. */
 
 int failover_begin_partial(struct failover *d, const struct desired *partial)
 {
@@ -236,7 +239,7 @@ void failover_finish_partial(struct failover *d)
 {
         for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
                 d->blocked_changed |= n->block_reported;
-                if (n->phase != FAILOVER_LIVENESS_IDLE) /* it goes on, however often sets come */
+                if (n->phase != FAILOVER_LIVENESS_IDLE) /* The check continues, however often sets arrive. */
                         failover_liveness_rebase(d, n);
         }
 }

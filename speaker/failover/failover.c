@@ -24,10 +24,11 @@ const char *failover_cause_name(enum failover_cause c)
         return causes[c];
 }
 
-/* ---- who is first ---- */
+/* ---- ranking the candidates ---- */
 
-/* What a node has it may keep, and what nobody has goes to whom it belongs: it withholds itself from what others have. One of
- * MetalLB's has ceased to answer by then. */
+/* True if the failback delay of @n applies to this VIP. The delay only keeps a node from taking VIPs that
+ * other nodes own. The node may keep its own VIPs, and an unowned VIP goes to the elected node. A legacy
+ * owner does not count, because it has already stopped answering by then. */
 static bool is_in_failback_delay(
         const struct failover *d, const struct failover_vip *p, const struct failover_peer *n)
 {
@@ -41,7 +42,7 @@ static bool is_leaving(const struct failover *d, const struct failover_peer *n)
         return n == d->self ? d->leaving : n->meta && n->meta->leaving;
 }
 
-/* It will not begin to answer for anything. */
+/* True if @n will not start answering for any VIP. */
 static bool declines_new_vips(const struct failover *d, const struct failover_peer *n)
 {
         return is_leaving(d, n) || (n != d->self && n->meta && n->meta->ineligible);
@@ -54,9 +55,10 @@ enum failover_link_rank {
         RANK_DAMPENED_OFF_SUBNET,
         RANK_DOWN,
         N_LINK_RANKS
-}; /* the best first */
+}; /* Ordered from best to worst. */
 
-/* After a switch has restarted, the links of all nodes are shaky. They still go before one that has not come back. */
+/* After a switch restart, the links of all nodes are dampened. A dampened link therefore still ranks above a
+ * link that has not come back. */
 static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip, size_t rank)
 {
         const struct desired_vip *v = &d->set->vips[vip];
@@ -77,7 +79,8 @@ static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip
         return reach == NODE_META_OFF_SUBNET ? RANK_OFF_SUBNET : RANK_DAMPENED_OFF_SUBNET;
 }
 
-/* What speaks against this node of ours; the line's order decides among equals. */
+/* Returns the penalty of a metallb-c candidate. The lowest penalty wins, and the order of the candidate list
+ * breaks ties. */
 static unsigned penalty(const struct failover *d, size_t vip, size_t rank)
 {
         const struct failover_peer *n = d->vips[vip].candidates[rank];
@@ -86,9 +89,10 @@ static unsigned penalty(const struct failover *d, size_t vip, size_t rank)
                 is_in_failback_delay(d, &d->vips[vip], n);
 }
 
-/* Between two of MetalLB's, and between one of theirs and one of ours, the order alone decides, since theirs know of nothing
- * else. So one of theirs has an address as soon as none of ours is before it, however good its link is, and never where one is:
- * then it is silent, and ours settle it among themselves. */
+/* Between two legacy speakers, and between a legacy speaker and a metallb-c speaker, only the list order
+ * decides, because legacy speakers know no other rule. A legacy speaker therefore gets the VIP whenever no
+ * metallb-c speaker precedes it, regardless of link quality. If a metallb-c speaker does precede it, the
+ * legacy speaker stays silent, and the metallb-c speakers decide among themselves. */
 struct failover_peer *failover_best_candidate(
         const struct failover *d, size_t vip, const struct failover_peer *without)
 {
@@ -96,7 +100,7 @@ struct failover_peer *failover_best_candidate(
         const struct failover_vip *p = &d->vips[vip];
         struct failover_peer *best = NULL;
         unsigned least = UINT32_MAX;
-        bool saw_native = false; /* one was there that stays */
+        bool saw_native = false; /* An earlier candidate is a metallb-c speaker that accepts VIPs. */
 
         if (!v->candidates)
                 return without == d->self ? NULL : d->self;
@@ -145,7 +149,7 @@ bool failover_outranks_self(const struct failover *d, size_t vip, const struct f
         return failover_rank(d, vip, n) < failover_rank(d, vip, d->self);
 }
 
-/* ---- one address ---- */
+/* ---- state changes of one VIP ---- */
 
 void failover_emit_event(struct failover *d, size_t vip, enum failover_event_type type,
         enum failover_cause why, const struct failover_peer *n, const uint8_t *mac)
@@ -181,7 +185,7 @@ static void enlist(struct failover *d, size_t vip, uint64_t due_ms)
 void failover_vip_wait(struct failover *d, size_t vip, uint64_t until_ms)
 {
         d->vips[vip].next_ms = until_ms;
-        if (until_ms != NEVER) /* else tick_all() drops it */
+        if (until_ms != NEVER) /* For NEVER, tick_waiting() removes the VIP from the list. */
                 enlist(d, vip, until_ms);
 }
 
@@ -236,13 +240,13 @@ void failover_vip_lose(
         failover_vip_set_state(d, vip, FAILOVER_BACKUP, now_ms);
         failover_vip_set_owner(p, to);
         first = failover_best_candidate(d, vip, NULL);
-        d->dirty |= to && to != first && first != d->self; /* a third node takes it from that one */
+        d->dirty |= to && to != first && first != d->self; /* A third node will take the VIP over from @to. */
         if (answered || was_blocked)
                 failover_emit_event(
                         d, vip, answered ? FAILOVER_EVENT_LOST : FAILOVER_EVENT_REASSIGNED, why, to, NULL);
 }
 
-/* None of its links that may carry the address has a carrier: whatever it says, nobody hears it. */
+/* True if no link on which @n may announce the VIP has a carrier, so that no host hears its frames. */
 static bool has_no_usable_link(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         size_t rank = failover_rank(d, vip, n);
@@ -250,11 +254,12 @@ static bool has_no_usable_link(const struct failover *d, size_t vip, const struc
         return rank != SIZE_MAX && link_rank_of(d, vip, rank) == RANK_DOWN;
 }
 
-/* First in line is somebody else, or nobody. */
+/* Handles a VIP for which another node, or no node, is elected. */
 static void give_up(struct failover *d, size_t vip, struct failover_peer *to, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
-        /* It may have taken it before we knew that it was to: then nothing but an answer will be heard of it. */
+        /* The new owner may have taken the VIP before this node learned of the election. It will then not
+         * announce again, and is heard only if it replies to a probe. */
         bool recently_defended =
                 p->peer_defended_ms != 0 && now_ms - p->peer_defended_ms < d->conf.handover_ms;
 
@@ -272,9 +277,10 @@ static void give_up(struct failover *d, size_t vip, struct failover_peer *to, ui
         }
 }
 
-/* It is ours by the line, and we are silent. A good-bye alone is not enough: it may have been recorded and sent again. One of ours
- * goes on answering after it, but not to its successor (failover_should_reply()), so that the question costs nothing; one of MetalLB's
- * answers to everybody until its process has ended. */
+/* Handles a VIP for which this node is elected but does not answer yet. The owner's leave message alone is
+ * not enough for a takeover, because the message may be a replay. A metallb-c speaker that has left keeps
+ * answering, but not to its successor (see failover_should_reply()), so the probe costs nothing. A legacy
+ * speaker answers every host until its process exits. */
 static void begin_takeover(struct failover *d, size_t vip, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
@@ -300,10 +306,11 @@ static void begin_takeover(struct failover *d, size_t vip, uint64_t now_ms)
         }
 }
 
-/* It lives, and has said that it cannot go on with what it answers for: it waits for us, or is silent already. */
+/* True if the alive peer @n has advertised that it cannot keep the VIP. The peer is then waiting for this
+ * node to take over, or has already stopped answering. */
 static bool gives_away(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        if (d->set->vips[vip].probe_first) /* an old set: who comes next is not known */
+        if (d->set->vips[vip].probe_first) /* The set is outdated, so the next owner is unknown. */
                 return false;
         return d->vips[vip].owner_reset || is_leaving(d, n) || has_no_usable_link(d, vip, n);
 }
@@ -314,15 +321,16 @@ static void take(struct failover *d, size_t vip, uint64_t now_ms)
 
         if ((p->state == FAILOVER_PROBING || p->state == FAILOVER_BLOCKED) && d->conf.probes == 0 &&
                 !d->set->vips[vip].probe_first && !failover_legacy_owner(d, vip))
-                failover_vip_acquire(
-                        d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms); /* whoever decides has decided */
+                /* Probing is no longer required, because the control loop has decided that the VIP belongs
+                 * here. */
+                failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms);
         switch (p->state) {
         case FAILOVER_BACKUP: begin_takeover(d, vip, now_ms); break;
-        case FAILOVER_YIELDING: /* it never stopped */
+        case FAILOVER_YIELDING: /* This node never stopped answering. */
                 failover_vip_set_state(d, vip, FAILOVER_ACTIVE, now_ms);
                 d->conf.announce(d->conf.ctx, vip);
                 break;
-        case FAILOVER_CHECKING_OWNER: /* unless its owner is back or was given up since */
+        case FAILOVER_CHECKING_OWNER: /* Keep checking, unless the owner has returned or was declared down. */
                 if (p->owner->down || failover_peer_is_up(d, p->owner))
                         begin_takeover(d, vip, now_ms);
                 break;
@@ -355,7 +363,7 @@ void failover_vip_evaluate(struct failover *d, size_t vip, uint64_t now_ms)
         }
         take(d, vip, now_ms);
         failover_vip_fast_ping_blocker(d, vip);
-        /* Whom we took it from is pinged on, so that its return is noticed at once. */
+        /* Keep pinging the peers from which this node took over, so that their return is noticed at once. */
         for (size_t i = 0; i < candidate_list_count(d->set->vips[vip].candidates) && d->conf.use_memberlist;
                 i++) {
                 struct failover_peer *n = d->vips[vip].candidates[i];
@@ -375,13 +383,13 @@ static void consider_all(struct failover *d, uint64_t now_ms)
         d->dirty = false;
         d->fast_ping_changed = true;
         for (struct failover_peer *n = d->peers; n; n = n->hh.next)
-                n->fast_pinged = n->down &&
-                        n->status == FAILOVER_PEER_ALIVE; /* only its answer tells that it is there */
+                /* Only an answered ping shows that such a peer is back. */
+                n->fast_pinged = n->down && n->status == FAILOVER_PEER_ALIVE;
         for (size_t i = 0; i < d->set->n; i++)
                 failover_vip_evaluate(d, i, now_ms);
 }
 
-/* ---- input ---- */
+/* ---- inputs ---- */
 
 static const struct desired empty_set;
 
@@ -419,7 +427,8 @@ struct failover *failover_free(struct failover *d)
         return NULL;
 }
 
-/* It begins to withhold itself: it has restarted, or stood still, and knows nothing of what it had. */
+/* Called when @n starts its failback delay. The node has restarted or stalled, and no longer knows which VIPs
+ * it owned. */
 static void mark_owner_reset(struct failover *d, const struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++)
@@ -454,7 +463,7 @@ int failover_update_peer(struct failover *d, const char *name, enum failover_pee
                         failover_announce_to(d, n);
         }
         if (n->status != status)
-                n->died_ms = now_ms; /* if it did */
+                n->died_ms = now_ms; /* Meaningful only if the peer died or left. */
         n->status = status;
         failover_peer_update_macs_unknown(d, n);
         d->dirty = true;
@@ -514,8 +523,8 @@ void failover_start_failback_delay(struct failover *d, uint64_t now_ms)
                         ? MIN(d->failback_delay_ms * 2, MAX(d->conf.failback_ms, FAILBACK_MAX_MS))
                         : starts ? MAX(d->conf.initial_failback_ms, d->conf.failback_ms)
                                  : d->conf.failback_ms;
-                if (!starts ||
-                        d->conf.initial_failback_ms > d->conf.failback_ms) /* a start alone is no relapse */
+                /* A first start does not count as a flap. */
+                if (!starts || d->conf.initial_failback_ms > d->conf.failback_ms)
                         d->last_flap_ms = now_ms;
                 mark_owner_reset(d, d->self);
         }
@@ -534,15 +543,17 @@ void failover_leave(struct failover *d, uint64_t now_ms)
 
 void failover_on_stall(struct failover *d, uint64_t now_ms)
 {
-        bool others = !d->conf.use_memberlist; /* nobody tells who else may have been given what is ours */
+        /* Without memberlist, it is unknown whether another node may have taken over. */
+        bool others = !d->conf.use_memberlist;
 
         for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
                 others |= n != d->self &&
                         (((n->n_candidacies || n->owns_vips) && failover_peer_is_up(d, n)) ||
                                 failover_peer_may_be_alive(n, now_ms));
-                n->missed = 0; /* who did not answer was we */
+                n->missed = 0; /* This node was stalled, so the misses say nothing about the peer. */
                 n->missing_ms = 0;
-                failover_liveness_end(d, n); /* answers were not waited for: from the beginning */
+                /* Start over, because this node was not listening for replies. */
+                failover_liveness_end(d, n);
         }
         for (size_t i = 0; i < d->set->n && others; i++)
                 if (failover_state_answers(d->vips[i].state))
@@ -550,9 +561,10 @@ void failover_on_stall(struct failover *d, uint64_t now_ms)
         d->due_ms = now_ms;
 }
 
-/* ---- time ---- */
+/* ---- timers ---- */
 
-/* That a ping was answered may not be told, when whom to ping has changed meanwhile; that one was missed is told each time. */
+/* Treats a peer that has stopped missing pings as recovered. An answered ping may go unreported if the list
+ * of pinged peers changed meanwhile, whereas every missed ping is reported. */
 static void check_peer_recovered(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         if ((!n->down && n->missed == 0) || n->status != FAILOVER_PEER_ALIVE)
@@ -563,8 +575,9 @@ static void check_peer_recovered(struct failover *d, struct failover_peer *n, ui
                 failover_on_ping_answered(d, n->name, now_ms);
 }
 
-/* A LAN that was in two may heal while gossip does not, and then neither owner announces anything. Only the node itself is
- * asked, as in a hold, wherever it stands: it may not know of us. */
+/* Probes a peer that seems dead. A partitioned LAN may heal while gossip stays interrupted, and then neither
+ * owner announces anything. As during a block, the probe is unicast to the peer. The peer's rank does not
+ * matter, because the peer may not know of this node. */
 static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         uint64_t dead_ms = n->status == FAILOVER_PEER_DEAD ? now_ms - n->died_ms : 0;
@@ -589,7 +602,8 @@ static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_
         d->due_ms = MIN(d->due_ms, n->next_dead_probe_ms);
 }
 
-/* In the order in which they came; those that begin to wait meanwhile come next time. */
+/* Ticks the waiting VIPs in the order in which they were listed. VIPs that are listed meanwhile are handled
+ * by the next call. */
 static void tick_waiting(struct failover *d, uint64_t now_ms)
 {
         size_t kept = 0, end = d->n_waiting;
@@ -618,10 +632,10 @@ static void tick_all(struct failover *d, uint64_t now_ms)
                 check_peer_recovered(d, n, now_ms);
         for (struct failover_peer *n = d->peers; n; n = n->hh.next)
                 failover_liveness_tick(d, n, now_ms);
-        if (d->dirty) /* somebody was given up: its addresses are free now */
+        if (d->dirty) /* A peer was declared down, so its VIPs can be taken over. */
                 consider_all(d, now_ms);
         for (struct failover_peer *n = d->peers; n && d->conf.use_memberlist; n = n->hh.next)
-                probe_dead_peer(d, n, now_ms); /* at those from whom something was just taken, too */
+                probe_dead_peer(d, n, now_ms); /* Includes peers whose VIPs were just taken over. */
         tick_waiting(d, now_ms);
         for (const struct failover_peer *n = d->peers; n; n = n->hh.next)
                 if (n->phase != FAILOVER_LIVENESS_IDLE)
@@ -653,14 +667,15 @@ uint64_t failover_deadline(const struct failover *d)
         return d->due_ms;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 bool failover_get_flags(struct failover *d, struct failover_flags *ret)
 {
         const struct failover_flags was = d->reported_flags;
 
         *ret = d->reported_flags = (struct failover_flags){ .in_failback_delay = d->in_failback_delay,
-                .leaving = d->leaving || d->set == &empty_set, /* for the others it is the same */
+                /* To peers, a node without a set is the same as a leaving node. */
+                .leaving = d->leaving || d->set == &empty_set,
                 .ineligible = d->set->node_ineligible };
         return ret->in_failback_delay != was.in_failback_delay || ret->leaving != was.leaving ||
                 ret->ineligible != was.ineligible;

@@ -60,7 +60,8 @@ static void add_mac(struct failover *d, struct failover_peer *n, struct failover
         memcpy(at->mac, mac, 6);
         at->node = n;
         HASH_FIND(hh, d->macs, at->mac, 6, known);
-        if (known && known->node->status != FAILOVER_PEER_ALIVE) { /* the machine has another name now */
+        if (known && known->node->status != FAILOVER_PEER_ALIVE) {
+                /* The machine has a different node name now. */
                 HASH_DEL(d->macs, known);
                 known->hh.tbl = NULL;
                 known = NULL;
@@ -69,8 +70,9 @@ static void add_mac(struct failover *d, struct failover_peer *n, struct failover
                 HASH_ADD(hh, d->macs, mac, 6, at);
 }
 
-/* A node that has just started, or runs MetalLB now, tells no links: it has those it had before. Without memory
- * for the index the node's MACs are nobody's until its next meta. */
+/* A node that has just started, or that now runs MetalLB, advertises no links, so it keeps its previous MAC
+ * addresses. If the index cannot be allocated, the node's MAC addresses are unknown until its next metadata
+ * arrives. */
 void failover_peer_set_meta(struct failover *d, struct failover_peer *n, struct node_meta *meta)
 {
         free(n->meta);

@@ -8,28 +8,34 @@
 
 #include "speaker/failover/internal.h"
 
-#define RETRY_MS               UINT64_C(5)
-#define RETRY_MAX_MS           UINT64_C(250)
-#define PAUSE_MS               300 /* for a better placed rival who asks for the same */
-#define UNICAST_PROBE_GAP_MS   200
-#define LATE_REPLY_MS          60 /* answers to the last broadcast question still come in */
-#define BLOCKED_CHECK_MS       1000 /* a member answers for it, ... */
-#define BLOCKED_FIRST_MS       250 /* ... and holds that began a moment ago often end as soon */
-#define BLOCKED_APART_MS       300 /* two who hold the same for each other */
-#define BLOCKED_SOON_MS        100 /* it may have been old news */
-#define FOREIGN_CHECK_MS       5000
-#define LEGACY_PROBES          2 /* one of MetalLB's is silent after so many questions ... */
-#define LEGACY_GAP_MS          8 /* ... of which each has so long */
-#define DISPUTE_MS             5000
-#define YIELD_SOON_MS          100 /* between questions, for a moment ... */
-#define YIELD_PROBE_MS         400 /* ... and of many less often: */
-#define YIELD_EACH_MS          5
-#define YIELD_PROBES_PER_REPLY 8 /* questions of ours for one answer to it, that its hold can end */
-#define YIELD_MAX_MS           5000 /* for a successor that could not be heard */
+#define RETRY_MS     UINT64_C(5)
+#define RETRY_MAX_MS UINT64_C(250)
+/* Probing pauses this long if a higher-ranked peer probes for the same VIP. */
+#define PAUSE_MS             300
+#define UNICAST_PROBE_GAP_MS 200
+#define LATE_REPLY_MS        60 /* Replies to the last broadcast probe may still arrive for this long. */
+#define BLOCKED_CHECK_MS     1000 /* Interval between rechecks of a VIP that a peer blocks. */
+#define BLOCKED_FIRST_MS     250 /* The first such interval, because a new block often ends soon. */
+#define BLOCKED_APART_MS     300 /* Offset between the rechecks of two nodes that block each other. */
+#define BLOCKED_SOON_MS      100 /* Recheck delay for an unreported block, whose cause may be outdated. */
+#define FOREIGN_CHECK_MS     5000
+/* A legacy speaker has stopped answering after this many unanswered probes. */
+#define LEGACY_PROBES 2
+#define LEGACY_GAP_MS 8 /* Time to wait for a reply to each of those probes. */
+#define DISPUTE_MS    5000
+#define YIELD_SOON_MS 100 /* Interval between probes at the start of a handover. */
+/* The later interval. With many waiting VIPs, it is YIELD_EACH_MS per VIP. */
+#define YIELD_PROBE_MS 400
+#define YIELD_EACH_MS  5
+/* One reply to the successor is allowed per this many own probes, so that the successor's block can end. */
+#define YIELD_PROBES_PER_REPLY 8
+#define YIELD_MAX_MS           5000 /* Longest wait for a successor that this node cannot hear. */
 #define DEFEND_MS              10000
 #define DEFEND_AGAIN_MS        300
 #define TIE_BREAK_MS           2000
-#define FRESH_MS               850 /* after taking, others' announcements are old news: three FIGHT_AGAIN_MS */
+/* For this long after a takeover, announcements by other nodes count as outdated. About three times
+ * DEFEND_AGAIN_MS. */
+#define FRESH_MS 850
 
 bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uint64_t now_ms)
 {
@@ -45,14 +51,15 @@ bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uin
         return true;
 }
 
-/* When to try again what ask() did not do. The budget is full soon, and so are packet sockets open; a cable may be missing for days. */
+/* Returns when to retry after failover_send_probe() has failed. The rate limit recovers quickly and packet
+ * sockets open quickly, but a cable may stay unplugged for days, so the delay grows. */
 static uint64_t retry_time(const struct failover *d, uint64_t since_ms, uint64_t now_ms)
 {
         return now_ms +
                 (d->tokens == 0 ? RETRY_MS : MIN(MAX((now_ms - since_ms) / 8, RETRY_MS), RETRY_MAX_MS));
 }
 
-/* ---- is an owner gone? ---- */
+/* ---- liveness check of an owner ---- */
 
 void failover_liveness_end(struct failover *d, struct failover_peer *n)
 {
@@ -61,7 +68,7 @@ void failover_liveness_end(struct failover *d, struct failover_peer *n)
         n->block_reported = false;
 }
 
-/* It would be heard if it announced the address. */
+/* True if this node would hear @n announce the VIP. */
 static bool shares_subnet(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         size_t rank = n ? failover_rank(d, vip, n) : SIZE_MAX;
@@ -73,7 +80,8 @@ static bool shares_subnet(const struct failover *d, size_t vip, const struct fai
         return node_meta_shares_subnet(n->meta, at->interfaces, at->n_interfaces, d->self->meta);
 }
 
-/* How well it can announce the address. NODE_META_UNREACHABLE: not at all, or it does not tell. */
+/* Returns how well @n can announce the VIP. NODE_META_UNREACHABLE also means that the node's metadata does
+ * not say. */
 static enum node_meta_reach peer_reachability(
         const struct failover *d, size_t vip, const struct failover_peer *n)
 {
@@ -86,14 +94,15 @@ static enum node_meta_reach peer_reachability(
                 v->candidates->entries[rank].n_interfaces);
 }
 
-/* It is on the address's LAN and we are not: from silence where we ask follows nothing. */
+/* True if @n is on the VIP's LAN and this node is not. An unanswered probe from this node then proves
+ * nothing. */
 static bool is_far(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         return peer_reachability(d, vip, n) == NODE_META_REACHABLE &&
                 peer_reachability(d, vip, d->self) == NODE_META_OFF_SUBNET && !shares_subnet(d, vip, n);
 }
 
-/* The address would be ours if @n were gone. */
+/* True if @n owns the VIP, and this node would take over if @n were down. */
 static bool concerns(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         const struct failover_vip *p = &d->vips[vip];
@@ -113,7 +122,7 @@ bool failover_liveness_blocks(const struct failover *d, size_t vip)
         return h && h->phase == FAILOVER_LIVENESS_ANSWERED && h->block_reported && concerns(d, vip, h);
 }
 
-/* Up to REPS addresses, both families among them where there are both. */
+/* Selects up to SAMPLE_VIPS VIPs, including both address families if both are present. */
 static void choose_sample_vips(const struct failover *d, struct failover_peer *n)
 {
         unsigned of[2] = { 0, 0 };
@@ -136,7 +145,8 @@ static void declare_down(struct failover *d, struct failover_peer *n)
         d->dirty = true;
 }
 
-/* One of MetalLB's has said good-bye: it answers until its process has ended, and is asked often, since that is soon. */
+/* True if @n is a legacy speaker that has just left. It answers until its process exits, which happens soon,
+ * so it is probed at short intervals. */
 static bool is_ending(const struct failover *d, const struct failover_peer *n, uint64_t now_ms)
 {
         return n->status == FAILOVER_PEER_LEFT && failover_peer_is_legacy(d, n) &&
@@ -167,7 +177,7 @@ static void tick_liveness_probing(struct failover *d, struct failover_peer *n, u
                                                              : FAILOVER_LIVENESS_GAP_MS);
 }
 
-/* One lost ping is no news. */
+/* Emits FAILOVER_EVENT_BLOCKED once per block. A single lost ping is not worth reporting. */
 static void report_blocked(struct failover *d, struct failover_peer *n, size_t vip, uint64_t now_ms)
 {
         if (n->block_reported || (n->status == FAILOVER_PEER_ALIVE && n->missed < FAILOVER_MISSED_PINGS) ||
@@ -181,7 +191,8 @@ static void report_blocked(struct failover *d, struct failover_peer *n, size_t v
 static void tick_liveness_answered(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         bool ending = is_ending(d, n, now_ms);
-        /* A hold that has just begun may be of a link that was back for a moment, and not of gossip that is cut. */
+        /* Use half the timeout for a new block, which may be caused by a link that came back briefly rather
+         * than by interrupted gossip. */
         uint64_t haste = n->answered_ms - n->started_ms < FAILOVER_BLOCK_TIMEOUT_MS ? 2 : 1;
 
         if (now_ms - n->answered_ms >=
@@ -245,9 +256,10 @@ void failover_liveness_answered(
         report_blocked(d, n, vip, now_ms);
 }
 
-/* ---- what one address waits for ---- */
+/* ---- deadlines of one VIP ---- */
 
-/* One of MetalLB's answers for what is ours, and we have had no reason so far to think that it will not cease. */
+/* True if a legacy speaker answers for a VIP for which this node is elected, and is still expected to
+ * stop. */
 static bool waits_for_legacy_owner(const struct failover *d, const struct failover_vip *p)
 {
         return p->state == FAILOVER_BLOCKED && !p->reported && p->owner &&
@@ -262,7 +274,8 @@ void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by
              reported = p->state == FAILOVER_BLOCKED && p->reported;
         uint64_t check_ms, pause;
 
-        if (p->state == FAILOVER_RECHECKING) /* for the others it was ours until now */
+        /* The rest of the speaker has considered this node the owner until now. */
+        if (p->state == FAILOVER_RECHECKING)
                 failover_vip_lose(d, vip,
                         member || !d->conf.use_memberlist ? FAILOVER_CAUSE_PEER_CONFLICT
                                                           : FAILOVER_CAUSE_FOREIGN_HOST,
@@ -279,7 +292,7 @@ void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by
         p->foreign = !member && p->reported;
         failover_vip_set_owner(p, by);
         failover_vip_fast_ping_blocker(d, vip);
-        p->owner_reset = false; /* whatever it has said before: it has it now */
+        p->owner_reset = false; /* Whatever the blocker advertised earlier, it owns the VIP now. */
         pause = !report ? BLOCKED_SOON_MS : member || !d->conf.use_memberlist ? check_ms : FOREIGN_CHECK_MS;
         if (waits_for_legacy_owner(d, p))
                 pause = MAX((now_ms - p->blocked_since_ms) / 16, (uint64_t)LEGACY_GAP_MS);
@@ -287,7 +300,8 @@ void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by
                 by->disputed_ms = now_ms;
                 d->disputed = by;
         }
-        /* Both may hold: not both again at the same moment. One of MetalLB's never does. */
+        /* Two nodes may block each other, so they must not recheck at the same moment. A legacy speaker is
+         * never blocked. */
         if (by && !failover_peer_is_legacy(d, by) && strcmp(by->name, d->self->name) < 0)
                 pause += BLOCKED_APART_MS;
         failover_vip_wait(d, vip, now_ms + pause);
@@ -325,11 +339,12 @@ void failover_on_peer_macs_learned(struct failover *d, struct failover_peer *n)
                 p->foreign = p->reported = false;
                 d->blocked_changed = true;
                 failover_vip_set_owner(p, n);
-                failover_vip_wait(d, i, 0); /* it may be waiting for our question: see yielding() */
+                /* The peer may be waiting for a probe from this node; see tick_yielding(). */
+                failover_vip_wait(d, i, 0);
         }
 }
 
-/* Asks @times, @gap apart, and says whether all of it passed in silence. */
+/* Sends @times probes, @gap milliseconds apart, one per call. Returns true once all have gone unanswered. */
 static bool probes_went_unanswered(
         struct failover *d, size_t vip, unsigned times, uint32_t gap, uint64_t now_ms)
 {
@@ -343,13 +358,14 @@ static bool probes_went_unanswered(
         }
         p->probes_sent++;
         if (d->tokens < FAILOVER_PROBE_BURST / 2 && times > 1 && p->state != FAILOVER_BLOCKED)
-                p->probes_sent = times; /* many at once: one question each must do */
+                p->probes_sent = times; /* Many VIPs are being probed, so one probe each must do. */
         failover_vip_wait(d, vip, now_ms + gap);
         return false;
 }
 
-/* Like asked_enough(), when one of MetalLB's has had the address until now. Its silence is all that tells us to begin. When very
- * many move at once, we begin without: two answers are better than none. */
+/* Like probes_went_unanswered(), for a VIP that a legacy speaker has owned until now. The absence of replies
+ * is the only signal to take over. If so many VIPs move at once that the rate limit is reached, take over
+ * without that signal, because two replies are better than none. */
 static bool legacy_owner_stopped(struct failover *d, size_t vip, uint64_t now_ms)
 {
         return probes_went_unanswered(d, vip, LEGACY_PROBES, LEGACY_GAP_MS, now_ms) || d->tokens == 0;
@@ -367,13 +383,16 @@ static void tick_probing(struct failover *d, size_t vip, uint64_t now_ms)
                         h && h != d->self ? FAILOVER_CAUSE_HANDOVER : FAILOVER_CAUSE_FIRST_USE, now_ms);
 }
 
-/* A rival was shown that it is ours. As long as we have only just taken it, it may need a moment. */
+/* Follows up on an announcement that defended the VIP, by probing whether the other node has stopped
+ * answering. Shortly after a takeover, the other node is given more time. */
 static void tick_defending(struct failover *d, size_t vip, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
 
-        if (p->probes_sent > 0) { /* it has understood: the next time is another story */
-                /* Who was doubted has not turned out a stranger. It has gone, and clients have its MAC. */
+        if (p->probes_sent > 0) {
+                /* The other node has stopped, so a further claim counts as a new conflict. */
+                /* The doubted host did not turn out to be foreign. It has stopped answering, but clients have
+                 * cached its MAC address. */
                 if (failover_vip_is_doubted(p, now_ms) &&
                         (p->warned_ms == 0 || now_ms - p->warned_ms >= 2 * DEFEND_MS))
                         d->conf.announce(d->conf.ctx, vip);
@@ -387,9 +406,10 @@ static void tick_defending(struct failover *d, size_t vip, uint64_t now_ms)
         failover_vip_wait(d, vip, now_ms + (p->probes_sent ? DEFEND_AGAIN_MS : FRESH_MS));
 }
 
-/* Nobody has been heard who took it: the new owner may have had it all the time (the LAN was in two), may be slow, or may
- * believe that it is ours, since the API tells each node at another moment, and one of them nothing for as long as it is
- * gone. Silence would help nobody. */
+/* Handles a handover in which the new owner has not been heard yet. The new owner may have owned the VIP all
+ * along (during a LAN partition), may be slow, or may believe that this node is the owner. The API server
+ * informs each node at a different time, and a node that cannot reach it learns nothing. This node keeps
+ * answering, because otherwise no node might answer. */
 static void tick_yielding(struct failover *d, size_t vip, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
@@ -446,10 +466,11 @@ void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms)
         }
 }
 
-/* ---- what is heard ---- */
+/* ---- received frames ---- */
 
-/* It may have announced our addresses, or have answered for them, while it was away. Both sides learn of that now, and
- * whoever goes on owning an address announces it last. */
+/* Announces this node's VIPs again because peer @n is back. While it was away, the peer may have announced
+ * these VIPs or answered for them. Both nodes now discover that, and the node that keeps a VIP announces it
+ * last. */
 void failover_announce_to(struct failover *d, const struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++)
@@ -458,7 +479,7 @@ void failover_announce_to(struct failover *d, const struct failover_peer *n)
                         d->conf.announce(d->conf.ctx, i);
 }
 
-/* A stranger claims what we announce. */
+/* Handles a foreign host's claim of a VIP that this node owns. */
 static void on_foreign_conflict(struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
@@ -480,8 +501,9 @@ static void on_foreign_conflict(struct failover *d, size_t vip, const uint8_t ma
         }
 }
 
-/* The ends of lines are not kept: of two that do not know which of them is before the other, one must know it all the same.
- * Not for long: we may be a stranger to it. */
+/* Candidate lists are truncated, so two conflicting peers may be unable to rank each other. Break the tie by
+ * node name. Defend for TIE_BREAK_MS only: the peer may see this node as a foreign host and never back
+ * off. */
 static bool wins_tie_break(
         const struct failover *d, size_t vip, const struct failover_peer *by, uint64_t now_ms)
 {
@@ -489,7 +511,8 @@ static bool wins_tie_break(
                 strcmp(d->self->name, by->name) < 0;
 }
 
-/* It hears what is ours at once, not address by address as it announces them. */
+/* Announces all of this node's VIPs at once to a peer that seems dead, rather than one by one as the peer
+ * claims them. */
 static void meet(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         if (failover_peer_is_up(d, n) || (n->announced_to_ms != 0 && now_ms - n->announced_to_ms < DEFEND_MS))
@@ -498,19 +521,21 @@ static void meet(struct failover *d, struct failover_peer *n, uint64_t now_ms)
         failover_announce_to(d, n);
 }
 
-/* A member (@by NULL: one of MetalLB's, we do not know which) announces what we own. */
+/* Handles a peer's claim of a VIP that this node owns. @by is NULL for a legacy speaker that cannot be
+ * identified. */
 static void on_peer_conflict(struct failover *d, size_t vip, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
         bool better = by && failover_outranks_self(d, vip, by);
 
-        if (better && !failover_peer_is_up(d, by)) { /* the ring takes it for dead, and the LAN does not */
+        if (better && !failover_peer_is_up(d, by)) {
+                /* Memberlist considers the peer dead, but the peer is active on the LAN. */
                 by->down = false;
                 d->dirty = true;
                 failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
                 failover_announce_to(d, by);
-        } else if (better) { /* most likely it has its reasons, and we shall hear of them in a moment */
+        } else if (better) { /* The peer probably has a reason, which this node will learn shortly. */
                 failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
                 if (failover_best_candidate(d, vip, NULL) == d->self)
                         failover_vip_block(d, vip, by, mac, false, now_ms);
@@ -519,7 +544,8 @@ static void on_peer_conflict(struct failover *d, size_t vip, struct failover_pee
                         (now_ms - p->since_ms < FRESH_MS || wins_tie_break(d, vip, by, now_ms)))) {
                 p->peer_defended_ms = now_ms;
                 p->probes_sent = 0;
-                failover_vip_wait(d, vip, now_ms + DEFEND_AGAIN_MS); /* then ask whether it has understood */
+                /* Then probe whether the peer has stopped answering. */
+                failover_vip_wait(d, vip, now_ms + DEFEND_AGAIN_MS);
                 d->conf.announce(d->conf.ctx, vip);
                 if (by)
                         meet(d, by, now_ms);
@@ -529,8 +555,9 @@ static void on_peer_conflict(struct failover *d, size_t vip, struct failover_pee
         }
 }
 
-/* One of MetalLB's may have heard before us that it has moved, or not yet. If it is ours all the same when everybody has heard, the
- * LAN is asked. */
+/* Handles a claim by a host that may be a legacy speaker. That speaker may have learned of a move earlier
+ * than this node, or may not have learned of it yet. If this node still owns the VIP once all speakers have
+ * had time to learn, it probes the LAN. */
 static void doubt(struct failover *d, size_t vip, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
@@ -542,21 +569,22 @@ static void doubt(struct failover *d, size_t vip, uint64_t now_ms)
         failover_vip_wait(d, vip, now_ms + MOVE_MS);
 }
 
-/* The API and the ring tell one node later than another that an address has moved. */
+/* True unless the VIP has been blocked for MOVE_MS. The API server and memberlist inform some nodes of a move
+ * later than others. */
 static bool is_new(const struct failover_vip *p, uint64_t now_ms)
 {
         return p->state != FAILOVER_BLOCKED || now_ms - p->blocked_since_ms < MOVE_MS;
 }
 
-/* A MAC that nobody has told may be a member's: in a moment we know. Without a ring it may be of any node that has the address,
- * and does not know yet that it is ours. */
+/* True if an unknown MAC address may belong to a speaker. It may belong to a new peer, which will be known
+ * shortly. Without memberlist, it may belong to any previous owner that has not learned of the move yet. */
 static bool may_explain(const struct failover *d, const struct failover_vip *p, uint64_t now_ms)
 {
         return failover_has_new_peer_without_macs(d, now_ms) ||
                 (!d->conf.use_memberlist && is_new(p, now_ms));
 }
 
-/* We asked, before using it for the first time or after a stall, and somebody has it. */
+/* Handles another host's claim of a VIP that this node is probing, before first use or after a stall. */
 static void found_taken(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6],
         uint64_t now_ms)
 {
@@ -564,12 +592,15 @@ static void found_taken(struct failover *d, size_t vip, struct failover_peer *by
         bool stalled = p->state == FAILOVER_RECHECKING, new = is_new(p, now_ms);
         struct failover_peer *legacy = by ? by
                 : new                     ? failover_legacy_owner(d, vip)
-                                          : NULL; /* not all of its MACs are known */
+                                          : NULL; /* Not all MAC addresses of a legacy speaker are known. */
 
         if (stalled && !by && memcmp(p->foreign_mac, mac, sizeof(p->foreign_mac)) == 0 &&
                 !failover_has_new_peer_without_macs(d, now_ms))
-                return; /* it was ours all the same before; one that we have not met may be a new node */
-        if (d->set->vips[vip].probe_first) { /* what we know is old: whoever has it knows better */
+                /* This node kept the VIP despite this foreign host before the stall. Any other unknown host
+                 * may be a new node. */
+                return;
+        if (d->set->vips[vip].probe_first) {
+                /* This node's set is outdated, so defer to the host that answers. */
                 failover_vip_block(d, vip, by, mac, true, now_ms);
                 return;
         }
@@ -596,11 +627,13 @@ static void found_taken(struct failover *d, size_t vip, struct failover_peer *by
         failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_CONFLICT, by, now_ms);
         if (stalled)
                 failover_start_failback_delay(d, now_ms);
-        /* It hands over; or it is the better one; or the ring takes it for dead, and the LAN does not. */
+        /* The peer is handing the VIP over, or ranks higher, or is active on the LAN although memberlist
+         * considers it dead. */
         failover_vip_evaluate(d, vip, now_ms);
 }
 
-/* Whoever it is: the owner that we think gone, another member that was quicker, or a stranger. */
+/* Handles a claim of a VIP that this node does not answer for. The sender may be the owner that seems to be
+ * down, another peer that took over first, or a foreign host. */
 static void on_claim_while_backup(struct failover *d, size_t vip, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
@@ -613,10 +646,9 @@ static void on_claim_while_backup(struct failover *d, size_t vip, struct failove
                 return;
         }
         if (by && by == h && failover_peer_is_up(d, h))
-                return; /* it has come back just now, and gives it away */
-        if (by &&
-                !failover_peer_is_up(
-                        d, by)) { /* the ring has not told yet that it is there, or takes it for dead */
+                return; /* The owner has just returned, and is handing the VIP over. */
+        if (by && !failover_peer_is_up(d, by)) {
+                /* Memberlist has not reported the peer yet, or considers it dead. */
                 failover_vip_set_owner(p, by);
                 p->owner_answers = true;
                 d->dirty = true;
@@ -625,7 +657,8 @@ static void on_claim_while_backup(struct failover *d, size_t vip, struct failove
         }
 }
 
-/* Whoever has just started takes the first in line for the owner; but that one may want nothing for a while, and @mac has it. */
+/* A node that has just started assumes that the first candidate owns the VIP. If that candidate is in its
+ * failback delay, the real owner is the peer with @mac. */
 static void correct_owner(struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
         struct failover_vip *p = &d->vips[vip];
@@ -647,12 +680,13 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
 
         if (p->state == FAILOVER_BACKUP && !p->owner_answers &&
                 (!p->owner || p->owner->phase == FAILOVER_LIVENESS_IDLE)) {
-                correct_owner(d, vip, mac); /* else it is none of our business */
+                correct_owner(d, vip, mac); /* Otherwise the claim does not concern this node. */
                 return;
         }
         by = failover_peer_by_mac(d, mac);
         if (p->state == FAILOVER_BACKUP && p->owner_answers && by &&
-                by == failover_best_candidate(d, vip, NULL)) { /* it has it now */
+                by == failover_best_candidate(d, vip, NULL)) {
+                /* The elected node has taken over. */
                 failover_vip_set_owner(p, by);
                 return;
         }
@@ -674,7 +708,8 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
         case FAILOVER_PROBING:
         case FAILOVER_RECHECKING: found_taken(d, vip, by, mac, now_ms); break;
         case FAILOVER_BLOCKED:
-                if (waits_for_legacy_owner(d, p) || (!by && !p->owner && !p->reported)) /* still undecided */
+                /* The blocker has not been classified yet. */
+                if (waits_for_legacy_owner(d, p) || (!by && !p->owner && !p->reported))
                         found_taken(d, vip, by, mac, now_ms);
                 else
                         failover_vip_block(d, vip, by, mac, true, now_ms);
@@ -685,8 +720,9 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
         }
 }
 
-/* @n asks for what we are about to take. Where we know that it lives, we have passed it over for what it has said of itself, and
- * it will not begin. It asks for another reason, and may go on with that for ever: it gives the address away, say. */
+/* True if this node should let @n go first, when @n probes for a VIP that this node is about to take. A peer
+ * that is known to be alive was skipped because of its own metadata, and will not take the VIP. Such a peer
+ * probes for another reason, such as handing the VIP over, and may do so indefinitely. */
 static bool may_go_first(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         return !failover_peer_is_up(d, n) && failover_rank(d, vip, n) < failover_rank(d, vip, d->self);
@@ -697,13 +733,14 @@ void failover_on_request(struct failover *d, size_t vip, const uint8_t mac[stati
 {
         struct failover_vip *p = &d->vips[vip];
         struct failover_peer *by, *h = p->owner;
-        bool checking_owner = h && h->phase == FAILOVER_LIVENESS_PROBING &&
-                concerns(d, vip, h); /* our share of its addresses */
+        /* The VIP is among those that this node would take over from the owner. */
+        bool checking_owner = h && h->phase == FAILOVER_LIVENESS_PROBING && concerns(d, vip, h);
 
         if (p->may_reply_to_successor &&
                 failover_peer_by_mac(d, mac) == failover_best_candidate(d, vip, NULL))
                 p->may_reply_to_successor = false;
-        if (p->state != FAILOVER_PROBING && !checking_owner) /* whoever asks, it is a question */
+        /* In other states a request needs no action, whoever sent it. */
+        if (p->state != FAILOVER_PROBING && !checking_owner)
                 return;
         by = failover_peer_by_mac(d, mac);
         if (!by && p->state == FAILOVER_PROBING && is_probe && memcmp(mac, local_mac, 6) < 0)
@@ -719,7 +756,7 @@ void failover_on_request(struct failover *d, size_t vip, const uint8_t mac[stati
         }
 }
 
-/* ---- witness ---- */
+/* ---- self-test ---- */
 
 bool failover_should_selftest(const struct failover *d, size_t vip, const char **ret_owner)
 {

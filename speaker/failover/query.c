@@ -22,7 +22,7 @@ bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t m
                 (d->vips[vip].may_reply_to_successor && strcmp(d->self->name, by->name) < 0);
 }
 
-/* Without a ring nobody tells whether one of MetalLB's lives. */
+/* Without memberlist, it is unknown whether a legacy speaker is alive. */
 static bool legacy_speaker_may_be_alive(const struct failover *d, uint64_t now_ms)
 {
         if (!d->conf.use_memberlist)
@@ -58,7 +58,8 @@ bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t
         for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
                 if (!n->fast_pinged || n == d->self)
                         continue;
-                sum += n->hh.hashv * 0x9e3779b97f4a7c15u; /* of its name; any order */
+                /* A sum of name hashes, so the order does not matter. */
+                sum += n->hh.hashv * 0x9e3779b97f4a7c15u;
                 if (*ret_n < max)
                         names[(*ret_n)++] = n->name;
         }
