@@ -14,7 +14,8 @@
 #define RETRY_MS        1000
 #define HOUSEKEEPING_MS 10000
 #define WARN_REPEAT_MS  60000 /* A warning with the same reason is not repeated within this time. */
-#define STALL_MS        250 /* Stall threshold with memberlist: other nodes take over after about this long. */
+/* Stall threshold with memberlist: other nodes take over after about this long. */
+#define STALL_MS 250
 /* Stall threshold without memberlist, where other nodes learn of a failure much later, from the API
  * server. */
 #define STALL_NO_MEMBERLIST_MS 3000
@@ -28,8 +29,8 @@ static void on_deferred_timer(uv_timer_t *t);
 void engine_retry_later(struct engine *e)
 {
         e->sync_again = true;
-        if (!uv_is_active((
-                    uv_handle_t *)&e->deferred_timer)) /* Starting a timer fails only for a closing handle. */
+        /* Starting a timer fails only for a closing handle. */
+        if (!uv_is_active((uv_handle_t *)&e->deferred_timer))
                 (void)uv_timer_start(&e->deferred_timer, on_deferred_timer, RETRY_MS, 0);
 }
 

@@ -41,8 +41,8 @@ struct engine_conf { /* Copied by engine_new(). */
         /* Memberlist settings, which are copied; NULL disables memberlist. */
         const struct memberlist_conf *gossip;
         void (*on_members)(void *ctx); /* Called when the result of engine_get_members() has changed. */
-        void (*on_node_status)(
-                void *ctx); /* Called when the result of engine_get_node_status() has changed. */
+        /* Called when the result of engine_get_node_status() has changed. */
+        void (*on_node_status)(void *ctx);
         void (*on_left)(void *ctx); /* Called when the handover started by engine_leave() has finished. */
         void (*on_warning)(void *ctx, const char *message);
         void *ctx;

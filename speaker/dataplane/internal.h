@@ -45,8 +45,8 @@ struct engine_iface {
         char name[LINKTAB_NAME_MAX];
         uint8_t mac[6];
         bool in_vrf, running;
-        /* Last seen value of the link's counter (see struct link). A change means that the LAN may have
-         * forgotten this node, so all VIPs are announced again. */
+        /* Last seen value of linktab_link.notify_seq. A change means that the LAN may have forgotten this
+         * node, so all VIPs are announced again. */
         unsigned reannounce_gen;
         unsigned mtu;
         unsigned groups_gen; /* Incremented to make the interface join its multicast groups again. */
@@ -98,10 +98,10 @@ struct engine {
         bool owned_changed; /* Ownership has changed since the last apply_ownership_changes(). */
         bool schedule_failed; /* A VIP could not be added to the announcement schedule for lack of memory. */
         size_t n_vips[ENGINE_N_FAMILIES]; /* Number of VIPs in the desired set, per address family. */
-        size_t n_owned,
-                n_requests_pass; /* Number of VIPs with `answering` set, and with `requests_pass` set. */
-        const struct engine_iface
-                *rx_iface; /* The receiving interface, set only while a frame is being processed. */
+        /* Number of VIPs with `answering` set, and with `requests_pass` set. */
+        size_t n_owned, n_requests_pass;
+        /* The receiving interface, set only while a frame is being processed. */
+        const struct engine_iface *rx_iface;
         struct dataplane_metrics metrics;
         struct engine_conf conf;
         /* Queue of sets that could not be applied yet for lack of memory; NULL if empty. */
@@ -121,8 +121,8 @@ struct engine {
         /* There are too many sockets to update in one batch, so the filters pass requests for every VIP in
          * the set. */
         bool pass_all_requests;
-        struct engine_exclude_cache_entry
-                exclude_cache[512]; /* Indexed by the interface index modulo the array size. */
+        /* Indexed by the interface index modulo the array size. */
+        struct engine_exclude_cache_entry exclude_cache[512];
         struct rng rng;
         struct engine_link_list *reported_links; /* The interface list that was last reported. */
         char *last_warning; /* The reason given in the last warning. */
@@ -159,8 +159,8 @@ extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
 /* ---- engine.c: timers and warnings ---- */
 /* Schedules engine_sync_ifaces() in one second, after an allocation failure. */
 void engine_retry_later(struct engine *e);
-void engine_attach_filters_soon(
-        struct engine *e); /* Schedules engine_attach_filters() for the next loop iteration. */
+/* Schedules engine_attach_filters() for the next loop iteration. */
+void engine_attach_filters_soon(struct engine *e);
 /* Reports a warning. Consecutive warnings with the same reason are reported at most once a minute. */
 void engine_warn(struct engine *e, const char *message);
 void engine_send_announcements(struct engine *e); /* Sends the announcements that are due. */
@@ -181,12 +181,12 @@ void engine_rebuild_filters(struct engine *e);
 void engine_sync_ifaces(struct engine *e);
 /* True if more interfaces have sockets than engine_attach_filters() updates in one batch. */
 bool engine_has_many_sockets(const struct engine *e);
-void engine_sync_schedule(
-        struct engine *e); /* Tells the announcement schedule which interfaces are usable. */
+/* Tells the announcement schedule which interfaces are usable. */
+void engine_sync_schedule(struct engine *e);
 /* Attaches the current filters to sockets with an outdated filter, one batch at a time. */
 void engine_attach_filters(struct engine *e);
-void engine_sync_groups(
-        struct engine *e); /* Updates the multicast group memberships if groups_dirty is set. */
+/* Updates the multicast group memberships if groups_dirty is set. */
+void engine_sync_groups(struct engine *e);
 void engine_on_groups_result(void *engine, size_t n_failed, int code);
 void engine_close_sockets(struct engine *e); /* Closes the packet sockets of all interfaces. */
 /* Returns NULL if the engine does not use the interface. */
@@ -199,10 +199,10 @@ int engine_failover_new(struct engine *e) MUST_CHECK;
 /* Called before a full set takes effect. */
 int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
 void engine_failover_on_applied(struct engine *e); /* Called after sets have taken effect. */
-void engine_failover_tick_soon(
-        struct engine *e); /* Schedules failover_tick() after an input to the state machine. */
-void engine_failover_on_ifaces(
-        struct engine *e); /* Called when the list of usable interfaces may have changed. */
+/* Schedules failover_tick() after an input to the state machine. */
+void engine_failover_tick_soon(struct engine *e);
+/* Called when the list of usable interfaces may have changed. */
+void engine_failover_on_ifaces(struct engine *e);
 /* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
 void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct frame_info *h);
 void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct frame_info *h);
@@ -217,8 +217,8 @@ int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, 
  * If @use_dad is false, avoids IPv6 duplicate address detection probes, which signal that this node is about
  * to use the address. */
 unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad);
-void engine_advertise_links(
-        struct engine *e); /* Passes the current result of engine_get_links() to memberlist. */
+/* Passes the current result of engine_get_links() to memberlist. */
+void engine_advertise_links(struct engine *e);
 
 /* ---- selftest_io.c: checks that the LAN answers correctly for other nodes' VIPs ---- */
 int engine_selftest_new(struct engine *e) MUST_CHECK;

@@ -2,8 +2,8 @@
 #pragma once
 /* membership - connects memberlist (speaker/memberlist) to the failover state machine. Member liveness is
  * passed to the state machine. In the other direction, the list of peers to ping at a high rate and this
- * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop, and callbacks
- * are never invoked from within a call.
+ * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop.
+ * on_failover_input and on_warning may be invoked from within a call; the other callbacks never are.
  *
  * Links are subject to flap damping, so that a flapping link does not move VIPs twice a minute. A link that
  * lost its carrier or was removed is advertised as up only after it has been up again for the failback delay.
@@ -22,8 +22,8 @@ struct membership_conf { /* Copied by membership_new(), which fills in the callb
         struct memberlist_conf gossip;
         struct failover *failover; /* Borrowed. */
         uint32_t failback_ms;
-        void (*on_failover_input)(
-                void *ctx); /* Called after input was passed to the failover state machine. */
+        /* Called after input was passed to the failover state machine. */
+        void (*on_failover_input)(void *ctx);
         void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */
         /* Called when a dampened link may be advertised as up. The callback must call membership_set_links()
          * again. */

@@ -19,7 +19,8 @@ enum dataplane_drop_reason {
         DATAPLANE_DROP_SEGMENT, /* Another local interface on the same LAN replies. */
         DATAPLANE_DROP_CONFLICT, /* The sender claims the address for itself. */
         DATAPLANE_DROP_OWN_FRAME, /* Another interface of this node sent the frame. */
-        DATAPLANE_DROP_PROBING, /* This node is still probing for the address, or another host has the address. */
+        /* Never counted: requests for a VIP that is being probed count as DATAPLANE_DROP_UNOWNED. */
+        DATAPLANE_DROP_PROBING,
         DATAPLANE_DROP_STALE, /* The frame arrived while the thread was stalled. */
         /* The sender exceeded the rate limit. From this value on, the request still counts as received. */
         DATAPLANE_DROP_RATE,
@@ -45,6 +46,6 @@ void dataplane_metrics_drop(struct dataplane_metrics *s, bool ipv6, enum datapla
 /* Records how long the loop was busy without polling its sockets. The gauge keeps the maximum. */
 void dataplane_metrics_stall(struct dataplane_metrics *s, double seconds);
 struct dataplane_vip_metrics dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip);
-void dataplane_metrics_remove_vip(
-        struct dataplane_metrics *s, const struct ip *ip); /* Removes all series of the VIP. */
+/* Removes all series of the VIP. */
+void dataplane_metrics_remove_vip(struct dataplane_metrics *s, const struct ip *ip);
 void dataplane_metrics_link(struct dataplane_metrics *s, const char *name, bool exists, bool up);

@@ -104,8 +104,8 @@ static bool handle_claim(struct engine_iface *p, unsigned family, const struct f
                 return false;
         if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac)) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_OWN_FRAME);
-                learn_shared_lan(
-                        p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
+                /* Learn the topology even on interfaces where the VIP is not allowed. */
+                learn_shared_lan(p, h);
                 return true;
         }
         if (!engine_vip_allows_iface(v, p))

@@ -26,9 +26,10 @@
 
 /* Maximum number of warnings that wait for the control loop. Further warnings are dropped, which is
  * acceptable because warnings recur. */
-#define WARNINGS_MAX                 64
-#define WARNING_LEN_MAX              192
-#define EXCLUDE_POLL_MS              2000 /* Interval at which the thread pool checks the exclusion file for changes. */
+#define WARNINGS_MAX    64
+#define WARNING_LEN_MAX 192
+/* Interval at which the thread pool checks the exclusion file for changes. */
+#define EXCLUDE_POLL_MS              2000
 #define EXCLUDE_BYTES_MAX            65536
 #define DEFAULT_REFRESH_MS           30000
 #define DEFAULT_FRAMES_PER_S         500
@@ -59,7 +60,8 @@ struct dataplane_outbox { /* A growable array of items on their way to the contr
         size_t n, cap;
 };
 
-struct dataplane_event_batch { /* The events that the control loop takes from the dataplane thread under one lock. */
+/* The events that the control loop takes from the dataplane thread under one lock. */
+struct dataplane_event_batch {
         struct engine_link_list *links;
         struct dataplane_outbox probe_results, failover_events;
         struct dataplane_member *members;
@@ -678,8 +680,8 @@ int dataplane_new(
                 dataplane_free(w);
                 return r;
         }
-        (void)uv_timer_init(
-                control, &w->heartbeat); /* Neither initializing nor starting the timer can fail. */
+        /* Neither initializing nor starting the timer can fail. */
+        (void)uv_timer_init(control, &w->heartbeat);
         (void)uv_timer_start(&w->heartbeat, on_heartbeat, 0,
                 conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
         w->n_open = 2;

@@ -20,7 +20,8 @@ struct dataplane;
 
 enum dataplane_event_type {
         DATAPLANE_LINKS, /* The interfaces changed. Sets links and n_links. */
-        DATAPLANE_PROBE_RESULTS, /* Probes for VIPs with probe_first finished. Sets probe_results and n_probe_results. */
+        /* Probes for VIPs with probe_first finished. Sets probe_results and n_probe_results. */
+        DATAPLANE_PROBE_RESULTS,
         /* The failover state machine emitted an event. Sets failover. All such events are delivered, in
          * order. */
         DATAPLANE_FAILOVER,
@@ -31,7 +32,8 @@ enum dataplane_event_type {
         DATAPLANE_WARNING,
 };
 
-struct dataplane_probe_result { /* The probe result for a VIP that was published with desired_vip.probe_first. */
+/* The probe result for a VIP that was published with desired_vip.probe_first. */
+struct dataplane_probe_result {
         struct ip ip;
         /* If true, another host has the address and this node does not answer. If false, this node now
          * announces the VIP. */
@@ -58,8 +60,8 @@ struct dataplane_node_status {
         uint64_t failback_until_ms;
         const struct failover_blocked_vip *blocked; /* At most 256 blocked VIPs. Unknown node names are "". */
         size_t n_blocked;
-        struct selftest_failure
-                failures[SELFTEST_FAILURES_MAX]; /* Self-test failures for VIPs of other nodes. */
+        /* Self-test failures for VIPs of other nodes. */
+        struct selftest_failure failures[SELFTEST_FAILURES_MAX];
         size_t n_failures;
 };
 
@@ -76,7 +78,8 @@ struct dataplane_event {
         const char *message;
 };
 
-struct dataplane_conf { /* Copied by dataplane_new(). A field that is zero gets the default shown in brackets. */
+/* Copied by dataplane_new(). A field that is zero gets the default shown in brackets. */
+struct dataplane_conf {
         /* Path of a YAML file with the key announcedInterfacesToExclude, which is re-read when it changes. If
          * the file is missing, no interface is excluded. If permission to read the file is denied, a default
          * list is used and a warning is issued. */

@@ -28,7 +28,8 @@ const char *failover_cause_name(enum failover_cause c)
 
 /* True if the failback delay of @n applies to this VIP. The delay only keeps a node from taking VIPs that
  * other nodes own. The node may keep its own VIPs, and an unowned VIP goes to the elected node. A legacy
- * owner does not count, because it has already stopped answering by then. */
+ * owner does not count, because it knows no delay and has already stopped answering when it saw the node
+ * join. */
 static bool is_in_failback_delay(
         const struct failover *d, const struct failover_vip *p, const struct failover_peer *n)
 {

@@ -63,10 +63,12 @@ enum failover_state {
         FAILOVER_BACKUP, /* Another node is elected. This node does not answer. */
         /* This node is elected, and probes before first use in case another host has the address. */
         FAILOVER_PROBING,
-        FAILOVER_CHECKING_OWNER, /* This node is elected, and takes over once the previous owner is confirmed to be down. */
+        /* This node is elected, and takes over once the previous owner is confirmed to be down. */
+        FAILOVER_CHECKING_OWNER,
         FAILOVER_BLOCKED, /* This node is elected, but another host answers for the VIP. */
         FAILOVER_ACTIVE, /* This node owns the VIP: it answers requests and sends announcements. */
-        FAILOVER_YIELDING, /* Another node is elected. This node keeps answering until it hears the new owner. */
+        /* Another node is elected. This node keeps answering until it hears the new owner. */
+        FAILOVER_YIELDING,
         FAILOVER_RECHECKING, /* This node owned the VIP before a stall, and probes before it resumes. */
         FAILOVER_N_STATES
 };
@@ -92,9 +94,12 @@ enum failover_cause {
         FAILOVER_CAUSE_UNBLOCKED, /* Acquired: the host that blocked the VIP stopped answering. */
         FAILOVER_CAUSE_RESUMED, /* Acquired: no other host took the VIP while this node was stalled. */
         FAILOVER_CAUSE_PEER_ELECTED, /* Lost: another node is now elected. */
-        FAILOVER_CAUSE_WITHDRAWN, /* Lost: the VIP is no longer to be announced, either at all or from this node. */
-        FAILOVER_CAUSE_PEER_CONFLICT, /* Lost or not acquired: a peer with a different view of the cluster announces the VIP. */
-        FAILOVER_CAUSE_FOREIGN_HOST, /* Lost or not acquired: a MAC address that belongs to no peer answers for the VIP. */
+        /* Lost: the VIP is no longer to be announced, either at all or from this node. */
+        FAILOVER_CAUSE_WITHDRAWN,
+        /* Lost or not acquired: a peer with a different view of the cluster announces the VIP. */
+        FAILOVER_CAUSE_PEER_CONFLICT,
+        /* Lost or not acquired: a MAC address that belongs to no peer answers for the VIP. */
+        FAILOVER_CAUSE_FOREIGN_HOST,
         FAILOVER_N_CAUSES
 };
 const char *failover_cause_name(enum failover_cause c);

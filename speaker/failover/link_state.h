@@ -14,7 +14,8 @@ enum link_state { /* Whether an interface can send announcements. Ordered from w
         LINK_STATE_USABLE,
 };
 
-struct link_state_iface { /* One interface as seen by the dataplane thread. Excluded interfaces are not reported. */
+/* One interface as seen by the dataplane thread. Excluded interfaces are not reported. */
+struct link_state_iface {
         char name[16];
         uint8_t mac[6];
         unsigned index;

@@ -27,7 +27,8 @@ struct node_meta_link {
 
 struct node_meta {
         bool native;
-        bool in_failback_delay; /* The node has just started or recovered, so other nodes keep their VIPs for now. */
+        /* The node has just started or recovered, so other nodes keep their VIPs for now. */
+        bool in_failback_delay;
         bool leaving; /* The speaker is shutting down, or does not know yet which VIPs to announce. */
         /* According to the API server, the node may not announce any VIP, so it will not take one over. */
         bool ineligible;
@@ -44,8 +45,8 @@ size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_met
  * allocation fails. */
 struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n) MUST_CHECK;
 
-bool node_meta_is_native(
-        const uint8_t *bytes, size_t n); /* True if the bytes start with metallb-c's header. */
+/* True if the bytes start with metallb-c's header. */
+bool node_meta_is_native(const uint8_t *bytes, size_t n);
 /* Returns a hash that changes when the encoded links change. */
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n);
 
@@ -59,7 +60,8 @@ bool node_meta_shares_subnet(
  * interfaces. Ordered from worst to best. */
 enum node_meta_reach {
         NODE_META_UNREACHABLE, /* None of the interfaces exists and is up. */
-        NODE_META_OFF_SUBNET, /* An interface is up, but none that is up has a subnet containing the address. */
+        /* An interface is up, but none that is up has a subnet containing the address. */
+        NODE_META_OFF_SUBNET,
         NODE_META_REACHABLE,
 };
 enum node_meta_reach node_meta_reachability(

@@ -274,7 +274,7 @@ void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by
              reported = p->state == FAILOVER_BLOCKED && p->reported;
         uint64_t check_ms, pause;
 
-        /* The rest of the speaker has considered this node the owner until now. */
+        /* This node counted as the owner until now, so report the loss. */
         if (p->state == FAILOVER_RECHECKING)
                 failover_vip_lose(d, vip,
                         member || !d->conf.use_memberlist ? FAILOVER_CAUSE_PEER_CONFLICT

@@ -11,9 +11,10 @@
 #define NEVER           UINT64_MAX
 #define PROBES_PER_TEST 3
 #define PROBE_GAP_MS    400 /* Interval between probes, and the time to wait for replies to the last probe. */
-#define STEP_MS         100 /* Minimum interval between steps. With many VIPs, each step starts several tests. */
-#define CONFIRM_MS      3000 /* Delay before the test that confirms a first failure. */
-#define RETEST_MS       15000 /* Delay between further tests of a failing VIP. */
+/* Minimum interval between steps. With many VIPs, each step starts several tests. */
+#define STEP_MS    100
+#define CONFIRM_MS 3000 /* Delay before the test that confirms a first failure. */
+#define RETEST_MS  15000 /* Delay between further tests of a failing VIP. */
 
 struct selftest_probe { /* One test in progress. */
         struct ip ip;

@@ -53,8 +53,8 @@ int selftest_new(struct selftest **ret, const struct selftest_conf *conf) MUST_C
 struct selftest *selftest_free(struct selftest *t);
 DEFINE_CLEANUP(struct selftest, selftest_free);
 
-void selftest_set_desired(
-        struct selftest *t, const struct desired *set, uint64_t now_ms); /* @set is borrowed. */
+/* @set is borrowed. */
+void selftest_set_desired(struct selftest *t, const struct desired *set, uint64_t now_ms);
 /* Reports that @mac claims @ip on interface @link. @from_owner is true if @mac may belong to the VIP's
  * owner. */
 void selftest_on_reply(struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link,

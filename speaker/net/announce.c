@@ -213,8 +213,8 @@ static void start_burst(struct announce *a, struct announce_job both[static 2])
         }
 }
 
-static struct announce_job *jobs_new(
-        const struct ip *ip, unsigned ifindex) /* @ifindex is 0 for the jobs of a VIP. */
+/* @ifindex is 0 for the jobs of a VIP. */
+static struct announce_job *jobs_new(const struct ip *ip, unsigned ifindex)
 {
         struct announce_job *both = calloc(2, sizeof(*both));
 

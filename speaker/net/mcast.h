@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* mcast - joins the solicited-node multicast groups of the IPv6 VIPs that this node owns.
+/* mcast - joins the solicited-node multicast groups of the IPv6 VIPs that this node owns or may soon own.
  *
  * Membership makes the NIC's filter accept neighbor solicitations for these VIPs, and makes the kernel report
  * the groups to MLD-snooping switches. The groups are joined on ordinary sockets that never receive data,

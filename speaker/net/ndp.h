@@ -17,7 +17,7 @@
 #include "speaker/net/eth.h"
 #include "speaker/net/frame.h"
 
-#define NDP_FRAME_LEN 86 /* Length of every frame that is sent: an advertisement with one option. */
+#define NDP_FRAME_LEN 86 /* Length of the longest frame that is sent: a message with one option. */
 /* Longer solicitations are ignored; their options cannot be relevant to the speaker. */
 #define NDP_CAPTURE_MAX 512
 

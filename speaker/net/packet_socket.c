@@ -26,12 +26,13 @@
 #define FRAMES_PER_READ   64 /* frames read before returning to the loop */
 #define BATCH_MAX         32 /* sockets opened or closed in parallel in one batch */
 #define THREAD_STACK_SIZE (256 << 10) /* stack size of each thread in a batch */
-#define DRAIN_MAX         16 /* Maximum reads to discard unfiltered frames. One is enough except during a flood. */
-#define RECOVERIES_MAX    5 /* A socket that needs more recoveries than this in one second is reopened. */
-#define BACKOFF_MIN_MS    1000 /* initial delay before a failed socket is retried; doubles each time */
-#define BACKOFF_MAX_MS    30000
-#define SNAP_ARP          64
-#define SNAP_NDP          NDP_CAPTURE_MAX
+/* Maximum reads to discard unfiltered frames. One is enough except during a flood. */
+#define DRAIN_MAX      16
+#define RECOVERIES_MAX 5 /* A socket that needs more recoveries than this in one second is reopened. */
+#define BACKOFF_MIN_MS 1000 /* initial delay before a failed socket is retried; doubles each time */
+#define BACKOFF_MAX_MS 30000
+#define SNAP_ARP       64
+#define SNAP_NDP       NDP_CAPTURE_MAX
 
 enum packet_socket_state { STATE_OPENING, STATE_OPEN, STATE_STOPPING, STATE_CLOSING, STATE_BACKOFF };
 
@@ -180,8 +181,8 @@ static void run_in_parallel(struct packet_socket *list, void *(*operation)(void 
                 if (pthread_create(&threads[n], &attr, operation, ps) == 0)
                         n++;
                 else
-                        (void)operation(
-                                ps); /* No thread is available, so run it here, which is only slower. */
+                        /* No thread is available, so run it here, which is only slower. */
+                        (void)operation(ps);
         }
         (void)operation(list);
         while (n > 0)
@@ -316,8 +317,8 @@ static void finish_open(struct packet_socket *ps)
                 ps->state = STATE_OPEN;
                 ps->failure_reported = false;
                 ps->backoff_ms = BACKOFF_MIN_MS;
-                (void)uv_poll_start(
-                        &ps->poll, UV_READABLE, on_readable); /* fails only for a closing handle */
+                /* fails only for a closing handle */
+                (void)uv_poll_start(&ps->poll, UV_READABLE, on_readable);
                 ps->on_state(ps->ctx, true, NULL);
                 return;
         }
@@ -388,8 +389,8 @@ static void fill_batch(
         while (*waiting && n < BATCH_MAX) {
                 struct packet_socket *ps = queue_pop(waiting);
 
-                if (waiting == &batcher->opens &&
-                        ps->closing) { /* The socket was closed before it was opened. */
+                if (waiting == &batcher->opens && ps->closing) {
+                        /* The socket was closed before it was opened. */
                         finish_close(ps);
                         continue;
                 }
@@ -494,8 +495,8 @@ void packet_socket_set_filter(struct packet_socket *ps, const struct bpf_socket_
 {
         ps->filter = f;
         if (ps->state == STATE_OPEN && !ps->closing && attach_filter_or_fallback(ps) < 0)
-                stop_polling(
-                        ps); /* Reopen the socket, because the old filter does not match the new addresses. */
+                /* Reopen the socket, because the old filter does not match the new addresses. */
+                stop_polling(ps);
 }
 
 int packet_socket_send(struct packet_socket *ps, const uint8_t *frame, size_t len)
