@@ -22,8 +22,8 @@
 #define LEAVE_TIMEOUT_MS 1200 /* Slightly longer than the one second allowed for a handover. */
 #define BLOCKED_MAX      256 /* Maximum number of blocked VIPs in a status report. */
 
-static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const struct engine_iface *p,
-        const uint8_t *mac)
+static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip,
+        const struct engine_iface *iface, const uint8_t *mac)
 {
         struct arp_msg m = { .op = ARP_REQUEST };
 
@@ -31,14 +31,14 @@ static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, co
                 memcpy(m.eth_dst, mac, sizeof(m.eth_dst));
         else
                 memset(m.eth_dst, 0xff, sizeof(m.eth_dst));
-        memcpy(m.eth_src, p->mac, sizeof(m.eth_src));
-        memcpy(m.sha, p->mac, sizeof(m.sha));
+        memcpy(m.eth_src, iface->mac, sizeof(m.eth_src));
+        memcpy(m.sha, iface->mac, sizeof(m.sha));
         memcpy(m.tpa, ip->b, sizeof(m.tpa));
         arp_build(out, &m);
 }
 
-static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const struct engine_iface *p,
-        const struct ip *from, const uint8_t *mac)
+static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip,
+        const struct engine_iface *iface, const struct ip *from, const uint8_t *mac)
 {
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = from != NULL };
         struct ip group = ndp_solicited_node_group(ip);
@@ -48,53 +48,55 @@ static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, 
                 mac ? mac
                     : (const uint8_t[]){ 0x33, 0x33, group.b[12], group.b[13], group.b[14], group.b[15] },
                 sizeof(m.eth_dst));
-        memcpy(m.eth_src, p->mac, sizeof(m.eth_src));
+        memcpy(m.eth_src, iface->mac, sizeof(m.eth_src));
         memcpy(m.dst, group.b, sizeof(m.dst));
         memcpy(m.target, ip->b, sizeof(m.target));
         if (from) {
                 memcpy(m.src, from->b, sizeof(m.src));
-                memcpy(m.lladdr, p->mac, sizeof(m.lladdr));
+                memcpy(m.lladdr, iface->mac, sizeof(m.lladdr));
         }
         return ndp_build(out, &m);
 }
 
-static const struct ip *link_local(const struct engine_iface *p)
+static const struct ip *link_local(const struct engine_iface *iface)
 {
-        for (size_t i = 0; i < p->link->n_addrs; i++)
-                if (p->link->addrs[i].ip.family == IP_V6 && ip_is_link_local(&p->link->addrs[i].ip))
-                        return &p->link->addrs[i].ip;
+        for (size_t i = 0; i < iface->link->n_addrs; i++)
+                if (iface->link->addrs[i].ip.family == IP_V6 && ip_is_link_local(&iface->link->addrs[i].ip))
+                        return &iface->link->addrs[i].ip;
         return NULL;
 }
 
-static unsigned probe_on_iface(struct engine_iface *p, const struct ip *ip, const uint8_t *mac, bool use_dad)
+static unsigned probe_on_iface(
+        struct engine_iface *iface, const struct ip *ip, const uint8_t *mac, bool use_dad)
 {
-        struct packet_socket *r = p->family[engine_family_index(ip)].socket;
+        struct packet_socket *sock = iface->family[engine_family_index(ip)].socket;
         uint8_t frame[MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)];
         const struct ip *from;
         unsigned sent;
 
         if (ip->family == IP_V4) {
-                build_arp(frame, ip, p, mac);
-                return packet_socket_send(r, frame, ARP_FRAME_LEN) == 0;
+                build_arp(frame, ip, iface, mac);
+                return packet_socket_send(sock, frame, ARP_FRAME_LEN) == 0;
         }
-        from = link_local(p);
-        sent = (use_dad || !from) && packet_socket_send(r, frame, build_ndp(frame, ip, p, NULL, mac)) == 0;
+        from = link_local(iface);
+        sent = (use_dad || !from) &&
+                packet_socket_send(sock, frame, build_ndp(frame, ip, iface, NULL, mac)) == 0;
         if (from)
-                sent += packet_socket_send(r, frame, build_ndp(frame, ip, p, from, mac)) == 0;
+                sent += packet_socket_send(sock, frame, build_ndp(frame, ip, iface, from, mac)) == 0;
         return sent;
 }
 
-/* True if frames on interface @p are relevant to the VIP. If any allowed interface is on the VIP's subnet,
+/* True if frames on interface @iface are relevant to the VIP. If any allowed interface is on the VIP's subnet,
  * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
  * that LAN may still answer on another LAN, such as a management network. */
 static bool is_client_facing(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
 {
-        if (linktab_link_subnet_contains(p->link, &v->ip))
+        if (linktab_link_subnet_contains(iface->link, &v->ip))
                 return true;
         for (size_t i = 0; i < e->n_ifaces; i++)
-                if (e->ifaces[i] != p && engine_vip_allows_iface(v, e->ifaces[i]) && e->ifaces[i]->running &&
-                        linktab_link_subnet_contains(e->ifaces[i]->link, &v->ip))
+                if (e->ifaces[i] != iface && engine_vip_allows_iface(v, e->ifaces[i]) &&
+                        e->ifaces[i]->running && linktab_link_subnet_contains(e->ifaces[i]->link, &v->ip))
                         return false;
         return true;
 }
@@ -104,11 +106,11 @@ unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const 
         unsigned sent = 0;
 
         for (size_t i = 0; i < e->n_ifaces; i++) {
-                struct engine_iface *p = e->ifaces[i];
+                struct engine_iface *iface = e->ifaces[i];
 
-                if (engine_can_send(&p->family[engine_family_index(&v->ip)]) &&
-                        engine_vip_allows_iface(v, p) && is_client_facing(e, v, p))
-                        sent += probe_on_iface(p, &v->ip, mac, use_dad);
+                if (engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
+                        engine_vip_allows_iface(v, iface) && is_client_facing(e, v, iface))
+                        sent += probe_on_iface(iface, &v->ip, mac, use_dad);
         }
         return sent;
 }
@@ -117,9 +119,9 @@ static bool any_socket_opening(const struct engine *e)
 {
         for (size_t i = 0; i < e->n_ifaces; i++)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
-                        const struct engine_iface_family *s = &e->ifaces[i]->family[f];
+                        const struct engine_iface_family *fam = &e->ifaces[i]->family[f];
 
-                        if (s->socket && !s->failed && s->iface->running && !engine_can_send(s))
+                        if (fam->socket && !fam->failed && fam->iface->running && !engine_can_send(fam))
                                 return true;
                 }
         return false;
@@ -342,35 +344,35 @@ void engine_failover_on_ifaces(struct engine *e)
                 engine_failover_tick_soon(e);
 }
 
-void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct frame_info *h)
+void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info)
 {
-        struct engine *e = p->engine;
+        struct engine *e = iface->engine;
 
-        if (!is_client_facing(e, &e->desired->vips[vip], p)) {
-                dataplane_metrics_drop(&e->metrics, h->claimed.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
+        if (!is_client_facing(e, &e->desired->vips[vip], iface)) {
+                dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
                 return;
         }
-        engine_selftest_on_reply(p, vip, h);
-        if (failover_is_foreign_host(e->failover, vip, h->sender_mac, uv_now(e->loop))) {
-                dataplane_metrics_drop(&e->metrics, h->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
+        engine_selftest_on_reply(iface, vip, info);
+        if (failover_is_foreign_host(e->failover, vip, info->sender_mac, uv_now(e->loop))) {
+                dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
                 series_add(e->vips[vip].metrics.conflicts, 1);
         }
-        e->rx_iface = p;
-        failover_on_announcement(e->failover, vip, h->sender_mac, uv_now(e->loop));
+        e->rx_iface = iface;
+        failover_on_announcement(e->failover, vip, info->sender_mac, uv_now(e->loop));
         e->rx_iface = NULL;
         engine_failover_tick_soon(e);
 }
 
-void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct frame_info *h)
+void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info)
 {
-        struct engine *e = p->engine;
+        struct engine *e = iface->engine;
 
-        if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac) ||
-                !is_client_facing(e, &e->desired->vips[vip], p))
+        if (linktab_by_mac(netlink_monitor_table(e->links), info->sender_mac) ||
+                !is_client_facing(e, &e->desired->vips[vip], iface))
                 return;
-        e->rx_iface = p;
-        failover_on_request(
-                e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
+        e->rx_iface = iface;
+        failover_on_request(e->failover, vip, info->sender_mac, info->sender.family == IP_NONE, iface->mac,
+                uv_now(e->loop));
         e->rx_iface = NULL;
         engine_failover_tick_soon(e);
 }

@@ -46,23 +46,23 @@ bool engine_has_many_sockets(const struct engine *e)
  * where the previous batch stopped, so that every socket is updated even if the filter changes constantly. */
 void engine_attach_filters(struct engine *e)
 {
-        size_t begun = e->filter_cursor, all = e->n_ifaces * ENGINE_N_FAMILIES;
+        size_t start = e->filter_cursor, all = e->n_ifaces * ENGINE_N_FAMILIES;
         unsigned n = 0;
 
         for (size_t i = 0; i < all; i++) {
-                size_t at = (begun + i) % all;
+                size_t at = (start + i) % all;
                 unsigned f = at % ENGINE_N_FAMILIES;
-                struct engine_iface_family *s = &e->ifaces[at / ENGINE_N_FAMILIES]->family[f];
+                struct engine_iface_family *fam = &e->ifaces[at / ENGINE_N_FAMILIES]->family[f];
 
-                if (!s->socket || s->filter_gen == e->filter_gen[f])
+                if (!fam->socket || fam->filter_gen == e->filter_gen[f])
                         continue;
                 e->filter_cursor = at;
                 if (n++ == FILTERS_PER_BATCH) {
                         engine_attach_filters_soon(e);
                         return;
                 }
-                s->filter_gen = e->filter_gen[f];
-                packet_socket_set_filter(s->socket, &e->filter[f]);
+                fam->filter_gen = e->filter_gen[f];
+                packet_socket_set_filter(fam->socket, &e->filter[f]);
         }
 }
 
@@ -70,31 +70,31 @@ void engine_attach_filters(struct engine *e)
 void engine_sync_schedule(struct engine *e)
 {
         for (size_t i = 0; i < e->n_ifaces; i++) {
-                struct engine_iface *p = e->ifaces[i];
+                struct engine_iface *iface = e->ifaces[i];
 
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
-                        struct engine_iface_family *s = &p->family[f];
-                        bool on = engine_can_send(s);
+                        struct engine_iface_family *fam = &iface->family[f];
+                        bool on = engine_can_send(fam);
 
-                        if (on && (!s->scheduled || p->reannounce)) {
-                                s->scheduled =
-                                        announce_add_iface(e->announce, engine_families[f], p->index) == 0;
-                                if (!s->scheduled)
+                        if (on && (!fam->scheduled || iface->reannounce)) {
+                                fam->scheduled = announce_add_iface(
+                                                         e->announce, engine_families[f], iface->index) == 0;
+                                if (!fam->scheduled)
                                         engine_retry_later(e);
-                        } else if (!on && s->scheduled) {
-                                announce_remove_iface(e->announce, engine_families[f], p->index);
-                                s->scheduled = false;
+                        } else if (!on && fam->scheduled) {
+                                announce_remove_iface(e->announce, engine_families[f], iface->index);
+                                fam->scheduled = false;
                         }
                 }
-                p->reannounce = false;
+                iface->reannounce = false;
         }
         engine_failover_on_ifaces(e);
 }
 
-static bool has_vip(const struct engine *e, const struct engine_iface *p)
+static bool has_vip(const struct engine *e, const struct engine_iface *iface)
 {
-        for (size_t i = 0; i < p->link->n_addrs; i++)
-                if (desired_find(e->desired, &p->link->addrs[i].ip))
+        for (size_t i = 0; i < iface->link->n_addrs; i++)
+                if (desired_find(e->desired, &iface->link->addrs[i].ip))
                         return true;
         return false;
 }
@@ -127,18 +127,20 @@ void engine_segments_changed(struct engine *e)
         engine_send_announcements_soon(e);
 }
 
-static void copy_identity(struct link_state_iface *w, const struct linktab_link *l)
+static void copy_identity(struct link_state_iface *out, const struct linktab_link *l)
 {
-        memcpy(w->name, l->name, sizeof(w->name));
-        memcpy(w->mac, l->mac, sizeof(w->mac));
-        w->index = l->index;
+        memcpy(out->name, l->name, sizeof(out->name));
+        memcpy(out->mac, l->mac, sizeof(out->mac));
+        out->index = l->index;
 }
 
-static enum link_state link_state_of(const struct engine_iface_family *s)
+static enum link_state link_state_of(const struct engine_iface_family *fam)
 {
-        if (!s->iface->running)
+        if (!fam->iface->running)
                 return LINK_STATE_NO_CARRIER;
-        return s->failed ? LINK_STATE_NO_SOCKET : engine_can_send(s) ? LINK_STATE_USABLE : LINK_STATE_UNKNOWN;
+        return fam->failed             ? LINK_STATE_NO_SOCKET
+                : engine_can_send(fam) ? LINK_STATE_USABLE
+                                       : LINK_STATE_UNKNOWN;
 }
 
 /* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
@@ -167,16 +169,16 @@ static bool has_own_subnet(const struct linktab_link *l)
 }
 
 static void fill_link_state(
-        struct link_state_iface *w, const struct engine_iface *p, struct ip_prefix **subnet_buf)
+        struct link_state_iface *out, const struct engine_iface *iface, struct ip_prefix **subnet_buf)
 {
-        copy_identity(w, p->link);
-        w->up = p->running && !p->family[ENGINE_V4].failed && !p->family[ENGINE_V6].failed;
-        w->in_vrf = p->in_vrf;
-        w->arp = link_state_of(&p->family[ENGINE_V4]);
-        w->ndp = link_state_of(&p->family[ENGINE_V6]);
-        w->subnets = *subnet_buf;
-        w->n_subnets = copy_subnets(*subnet_buf, p->link);
-        *subnet_buf += w->n_subnets;
+        copy_identity(out, iface->link);
+        out->up = iface->running && !iface->family[ENGINE_V4].failed && !iface->family[ENGINE_V6].failed;
+        out->in_vrf = iface->in_vrf;
+        out->arp = link_state_of(&iface->family[ENGINE_V4]);
+        out->ndp = link_state_of(&iface->family[ENGINE_V6]);
+        out->subnets = *subnet_buf;
+        out->n_subnets = copy_subnets(*subnet_buf, iface->link);
+        *subnet_buf += out->n_subnets;
 }
 
 /* Interfaces that have only link-local addresses, typically those of containers and virtual machines, are
@@ -249,17 +251,17 @@ static void report_links_if_changed(struct engine *e)
 
 static void on_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns)
 {
-        struct engine_iface_family *s = ctx;
+        struct engine_iface_family *fam = ctx;
 
-        engine_handle_frame(s->iface, (unsigned)(s - s->iface->family), frame, len, at_ns);
+        engine_handle_frame(fam->iface, (unsigned)(fam - fam->iface->family), frame, len, at_ns);
 }
 
 static void on_socket_state(void *ctx, bool open, const char *message)
 {
-        struct engine_iface_family *s = ctx;
-        struct engine *e = s->iface->engine;
+        struct engine_iface_family *fam = ctx;
+        struct engine *e = fam->iface->engine;
 
-        s->failed = message != NULL;
+        fam->failed = message != NULL;
         if (!open && !message)
                 series_add(e->metrics.reopened, 1);
         if (message)
@@ -276,58 +278,58 @@ static uint32_t ring_buffer_bytes(const struct engine *e)
         return e->n_ifaces <= 8 ? 128 << 10 : e->n_ifaces <= 32 ? 64 << 10 : 16 << 10;
 }
 
-static void set_socket_wanted(struct engine_iface_family *s, unsigned f, bool want)
+static void set_socket_wanted(struct engine_iface_family *fam, unsigned f, bool want)
 {
-        struct engine_iface *p = s->iface;
-        struct engine *e = p->engine;
+        struct engine_iface *iface = fam->iface;
+        struct engine *e = iface->engine;
         struct packet_socket_conf conf = {
-                .batcher = &e->gate,
-                .name = p->name,
-                .ifindex = p->index,
+                .batcher = &e->batcher,
+                .name = iface->name,
+                .ifindex = iface->index,
                 .family = engine_families[f],
                 .buffer_bytes = ring_buffer_bytes(e),
                 .filter = &e->filter[f],
                 .on_frame = on_frame,
                 .on_state = on_socket_state,
-                .ctx = s,
+                .ctx = fam,
         };
 
-        if (want && !s->socket) {
-                if (packet_socket_new(&s->socket, e->loop, &conf) < 0) {
+        if (want && !fam->socket) {
+                if (packet_socket_new(&fam->socket, e->loop, &conf) < 0) {
                         engine_retry_later(e);
                         return;
                 }
-                s->filter_gen = e->filter_gen[f];
+                fam->filter_gen = e->filter_gen[f];
                 e->groups_dirty |= f == ENGINE_V6;
                 e->n_open++;
-        } else if (!want && s->socket) {
-                packet_socket_close(TAKE(s->socket), engine_on_child_closed, e);
-                s->failed = false;
+        } else if (!want && fam->socket) {
+                packet_socket_close(TAKE(fam->socket), engine_on_child_closed, e);
+                fam->failed = false;
         }
 }
 
-static bool needs_socket(const struct engine *e, const struct engine_iface *p, unsigned f)
+static bool needs_socket(const struct engine *e, const struct engine_iface *iface, unsigned f)
 {
         for (size_t i = 0; i < e->desired->n && e->n_vips[f] > 0; i++)
                 if (engine_family_index(&e->desired->vips[i].ip) == f &&
-                        engine_vip_allows_iface(&e->desired->vips[i], p))
+                        engine_vip_allows_iface(&e->desired->vips[i], iface))
                         return true;
         return false;
 }
 
 static void iface_remove(struct engine *e, size_t at)
 {
-        struct engine_iface *p = e->ifaces[at];
+        struct engine_iface *iface = e->ifaces[at];
 
         for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
-                if (p->family[f].scheduled)
-                        announce_remove_iface(e->announce, engine_families[f], p->index);
-                set_socket_wanted(&p->family[f], f, false);
+                if (iface->family[f].scheduled)
+                        announce_remove_iface(e->announce, engine_families[f], iface->index);
+                set_socket_wanted(&iface->family[f], f, false);
         }
-        if (segment_reset(e->segment, p->index))
+        if (segment_reset(e->segment, iface->index))
                 reannounce_on_shared(e);
-        dataplane_metrics_link(&e->metrics, p->name, false, false);
-        free(p);
+        dataplane_metrics_link(&e->metrics, iface->name, false, false);
+        free(iface);
         e->groups_dirty = true;
         e->n_ifaces--;
         memmove(e->ifaces + at, e->ifaces + at + 1, (e->n_ifaces - at) * sizeof(struct engine_iface *));
@@ -336,7 +338,7 @@ static void iface_remove(struct engine *e, size_t at)
 static int iface_new(struct engine *e, const struct linktab_link *l, struct engine_iface **ret)
 {
         size_t at = e->n_ifaces;
-        struct engine_iface *p;
+        struct engine_iface *iface;
 
         if (e->n_ifaces == e->cap_ifaces) {
                 size_t cap = e->cap_ifaces ? e->cap_ifaces * 2 : 8;
@@ -347,52 +349,52 @@ static int iface_new(struct engine *e, const struct linktab_link *l, struct engi
                 e->ifaces = v;
                 e->cap_ifaces = cap;
         }
-        p = calloc(1, sizeof(*p));
-        if (!p)
+        iface = calloc(1, sizeof(*iface));
+        if (!iface)
                 return -ENOMEM;
-        p->engine = e;
-        p->index = l->index;
+        iface->engine = e;
+        iface->index = l->index;
         for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
-                p->family[f].iface = p;
+                iface->family[f].iface = iface;
         while (at > 0 && e->ifaces[at - 1]->index > l->index)
                 at--;
         memmove(e->ifaces + at + 1, e->ifaces + at, (e->n_ifaces - at) * sizeof(struct engine_iface *));
-        e->ifaces[at] = p;
+        e->ifaces[at] = iface;
         e->n_ifaces++;
-        *ret = p;
+        *ret = iface;
         return 0;
 }
 
-static void iface_update(struct engine *e, struct engine_iface *p, const struct linktab_link *l)
+static void iface_update(struct engine *e, struct engine_iface *iface, const struct linktab_link *l)
 {
-        bool renamed = strcmp(p->name, l->name) != 0, mac_changed = !eth_mac_equal(p->mac, l->mac);
+        bool renamed = strcmp(iface->name, l->name) != 0, mac_changed = !eth_mac_equal(iface->mac, l->mac);
         bool running = linktab_link_is_running(l);
 
-        p->link = l;
-        p->in_vrf = l->in_vrf;
+        iface->link = l;
+        iface->in_vrf = l->in_vrf;
         if (renamed) {
-                if (p->name[0] != '\0')
-                        dataplane_metrics_link(&e->metrics, p->name, false, false);
-                memcpy(p->name, l->name, sizeof(p->name));
+                if (iface->name[0] != '\0')
+                        dataplane_metrics_link(&e->metrics, iface->name, false, false);
+                memcpy(iface->name, l->name, sizeof(iface->name));
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
-                        if (p->family[f].socket)
-                                packet_socket_rename(p->family[f].socket, p->name);
+                        if (iface->family[f].socket)
+                                packet_socket_rename(iface->family[f].socket, iface->name);
         }
-        memcpy(p->mac, l->mac, sizeof(p->mac));
-        if ((mac_changed || running != p->running) && segment_reset(e->segment, p->index))
+        memcpy(iface->mac, l->mac, sizeof(iface->mac));
+        if ((mac_changed || running != iface->running) && segment_reset(e->segment, iface->index))
                 reannounce_on_shared(e);
-        p->reannounce |= renamed || mac_changed || p->reannounce_gen != l->notify_seq;
-        p->reannounce_gen = l->notify_seq;
-        if ((running && !p->running) || (l->mtu >= MTU_MIN && p->mtu < MTU_MIN)) {
-                p->groups_gen++;
+        iface->reannounce |= renamed || mac_changed || iface->reannounce_gen != l->notify_seq;
+        iface->reannounce_gen = l->notify_seq;
+        if ((running && !iface->running) || (l->mtu >= MTU_MIN && iface->mtu < MTU_MIN)) {
+                iface->groups_gen++;
                 e->groups_dirty = true;
         }
         e->groups_dirty |= renamed;
-        p->running = running;
-        p->mtu = l->mtu;
+        iface->running = running;
+        iface->mtu = l->mtu;
         if (l->l2_parent != 0)
-                (void)segment_record_stacked(e->segment, p->index, l->l2_parent);
-        dataplane_metrics_link(&e->metrics, p->name, true, running);
+                (void)segment_record_stacked(e->segment, iface->index, l->l2_parent);
+        dataplane_metrics_link(&e->metrics, iface->name, true, running);
 }
 
 void engine_on_groups_result(void *ctx, size_t n_failed, int code)
@@ -430,14 +432,14 @@ void engine_sync_groups(struct engine *e)
                 return;
         }
         for (size_t i = 0; i < e->n_ifaces; i++) {
-                const struct engine_iface *p = e->ifaces[i];
+                const struct engine_iface *iface = e->ifaces[i];
 
-                for (size_t k = 0; p->family[ENGINE_V6].socket && k < e->desired->n; k++) {
+                for (size_t k = 0; iface->family[ENGINE_V6].socket && k < e->desired->n; k++) {
                         const struct desired_vip *vip = &e->desired->vips[k];
 
                         if (vip->ip.family == IP_V6 && (e->vips[k].answering || e->vips[k].in_top_two) &&
-                                engine_vip_allows_iface(vip, p))
-                                v[n++] = (struct mcast_membership){ p->index, p->groups_gen,
+                                engine_vip_allows_iface(vip, iface))
+                                v[n++] = (struct mcast_membership){ iface->index, iface->groups_gen,
                                         ndp_solicited_node_group(&vip->ip) };
                 }
         }
@@ -472,15 +474,15 @@ static void match_ifaces(struct engine *e, const struct linktab *tab)
                 e->ifaces[i]->seen = false;
         for (size_t i = 0; i < linktab_count(tab); i++) {
                 const struct linktab_link *l = linktab_at(tab, i);
-                struct engine_iface *p;
+                struct engine_iface *iface;
 
                 if (!is_usable(e, l))
                         continue;
-                p = engine_find_iface(e, l->index);
-                if (!p && iface_new(e, l, &p) < 0)
+                iface = engine_find_iface(e, l->index);
+                if (!iface && iface_new(e, l, &iface) < 0)
                         engine_retry_later(e);
                 else
-                        p->seen = true;
+                        iface->seen = true;
         }
         for (size_t i = e->n_ifaces; i-- > 0;)
                 if (!e->ifaces[i]->seen)
@@ -511,12 +513,12 @@ void engine_sync_ifaces(struct engine *e)
         for (size_t i = 0; i < e->n_ifaces; i++) {
                 e->ifaces[i]->has_vip = has_vip(e, e->ifaces[i]);
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
-                        struct engine_iface_family *s = &e->ifaces[i]->family[f];
+                        struct engine_iface_family *fam = &e->ifaces[i]->family[f];
 
                         /* No frames arrive without a carrier, so a new socket waits for the carrier. An
                          * existing socket stays open. */
-                        set_socket_wanted(
-                                s, f, (s->socket || s->iface->running) && needs_socket(e, s->iface, f));
+                        set_socket_wanted(fam, f,
+                                (fam->socket || fam->iface->running) && needs_socket(e, fam->iface, f));
                 }
         }
         if (engine_has_many_sockets(e) != e->pass_all_requests)

@@ -107,7 +107,7 @@ struct engine {
         /* Queue of sets that could not be applied yet for lack of memory; NULL if empty. */
         struct desired *pending;
         struct exclude *exclude;
-        struct packet_socket_batcher gate;
+        struct packet_socket_batcher batcher;
         struct mcast *groups;
         bool groups_dirty; /* The wanted multicast memberships have changed, or some joins have failed. */
         size_t groups_failed;
@@ -149,9 +149,9 @@ struct engine {
         void *closed_ctx;
 };
 
-static inline bool engine_can_send(const struct engine_iface_family *s)
+static inline bool engine_can_send(const struct engine_iface_family *fam)
 {
-        return s->socket && packet_socket_is_open(s->socket) && s->iface->running;
+        return fam->socket && packet_socket_is_open(fam->socket) && fam->iface->running;
 }
 
 extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
@@ -204,8 +204,8 @@ void engine_failover_tick_soon(struct engine *e);
 /* Called when the list of usable interfaces may have changed. */
 void engine_failover_on_ifaces(struct engine *e);
 /* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
-void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct frame_info *h);
-void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct frame_info *h);
+void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info);
+void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info);
 /* Returns a time in milliseconds that keeps advancing while the machine is suspended. */
 uint64_t engine_boottime_ms(void);
 /* Checks whether the loop was stalled for so long that other nodes may have taken over. If so, the VIPs are
@@ -223,17 +223,17 @@ void engine_advertise_links(struct engine *e);
 /* ---- selftest_io.c: checks that the LAN answers correctly for other nodes' VIPs ---- */
 int engine_selftest_new(struct engine *e) MUST_CHECK;
 void engine_selftest_on_applied(struct engine *e); /* Called after sets have taken effect. */
-void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct frame_info *h);
+void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const struct frame_info *info);
 
 /* ---- responder.c: replies and announcements ---- */
 const struct desired_vip *engine_find_vip(
         const struct engine *e, const struct ip *ip, struct engine_vip **ret);
-bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *p);
-/* True if @p is the interface that replies for @v, among this node's interfaces on the same LAN. */
+bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *iface);
+/* True if @iface is the interface that replies for @v, among this node's interfaces on the same LAN. */
 bool engine_is_preferred_iface(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *p);
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
 void engine_handle_frame(
-        struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns);
+        struct engine_iface *iface, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns);
 /* Returns false if the announcement must be retried. */
 bool engine_send_announcement(struct engine *e, const struct announce_item *item);
 bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex);

@@ -68,13 +68,13 @@ struct membership {
 
 static void on_timer(uv_timer_t *t);
 
-static void schedule(struct membership *r, uint64_t in_ms)
+static void schedule(struct membership *ms, uint64_t in_ms)
 {
-        if (r->closing)
+        if (ms->closing)
                 return;
-        if (uv_is_active((uv_handle_t *)&r->timer) && uv_timer_get_due_in(&r->timer) <= in_ms)
+        if (uv_is_active((uv_handle_t *)&ms->timer) && uv_timer_get_due_in(&ms->timer) <= in_ms)
                 return;
-        (void)uv_timer_start(&r->timer, on_timer, in_ms, 0); /* Fails only for a closing handle. */
+        (void)uv_timer_start(&ms->timer, on_timer, in_ms, 0); /* Fails only for a closing handle. */
 }
 
 /* ---- events from memberlist ---- */
@@ -96,157 +96,157 @@ static bool is_legacy(const struct swim_member *m)
                 !node_meta_is_native(m->meta, m->n_meta);
 }
 
-static void update_member(struct membership *r, const struct swim_member *m)
+static void update_member(struct membership *ms, const struct swim_member *m)
 {
         struct node_meta *meta;
 
-        r->members_changed = true;
-        schedule(r, 0);
+        ms->members_changed = true;
+        schedule(ms, 0);
         if (m->self)
                 return;
         meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
         if ((!meta && status_of(m->status) == FAILOVER_PEER_ALIVE) ||
-                failover_update_peer(r->conf.failover, m->name, status_of(m->status), meta, uv_now(r->loop)) <
-                        0)
-                r->conf.on_warning(r->conf.ctx, "no memory for what the ring says of a member");
-        if (is_legacy(m) && r->neigh_ms == 0) {
-                r->neigh_ms = uv_now(r->loop) + NEIGH_FIRST_MS;
-                schedule(r, NEIGH_FIRST_MS);
+                failover_update_peer(
+                        ms->conf.failover, m->name, status_of(m->status), meta, uv_now(ms->loop)) < 0)
+                ms->conf.on_warning(ms->conf.ctx, "no memory for what the ring says of a member");
+        if (is_legacy(m) && ms->neigh_ms == 0) {
+                ms->neigh_ms = uv_now(ms->loop) + NEIGH_FIRST_MS;
+                schedule(ms, NEIGH_FIRST_MS);
         }
 }
 
-static void update_all_members(struct membership *r)
+static void update_all_members(struct membership *ms)
 {
-        const struct swim *s = memberlist_swim(r->gossip);
+        const struct swim *s = memberlist_swim(ms->gossip);
         struct swim_member m;
 
         for (size_t i = 0; i < swim_member_count(s); i++)
                 if (swim_member_at(s, i, &m))
-                        update_member(r, &m);
+                        update_member(ms, &m);
 }
 
 static void on_swim(void *ctx, const struct swim_event *ev)
 {
-        struct membership *r = ctx;
-        uint64_t now = uv_now(r->loop);
+        struct membership *ms = ctx;
+        uint64_t now = uv_now(ms->loop);
 
-        if (r->closing)
+        if (ms->closing)
                 return;
         if (!ev->member) {
-                update_all_members(r);
-                r->conf.on_failover_input(r->conf.ctx);
+                update_all_members(ms);
+                ms->conf.on_failover_input(ms->conf.ctx);
                 return;
         }
         switch (ev->type) {
         case SWIM_JOIN:
         case SWIM_LEAVE:
-        case SWIM_UPDATE: update_member(r, ev->member); break;
+        case SWIM_UPDATE: update_member(ms, ev->member); break;
         case SWIM_FAST_PING_MISSED:
-                failover_on_ping_missed(r->conf.failover, ev->member->name, ev->n_missed, now);
+                failover_on_ping_missed(ms->conf.failover, ev->member->name, ev->n_missed, now);
                 break;
         case SWIM_FAST_PING_RECOVERED:
-                failover_on_ping_answered(r->conf.failover, ev->member->name, now);
+                failover_on_ping_answered(ms->conf.failover, ev->member->name, now);
                 break;
         case SWIM_SUSPECTED:
                 /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
                  * control loop. */
-                r->members_changed = true;
-                schedule(r, 0);
+                ms->members_changed = true;
+                schedule(ms, 0);
                 return;
         case SWIM_REFUTED:
         case SWIM_CONFLICT: return;
         }
-        r->conf.on_failover_input(r->conf.ctx);
+        ms->conf.on_failover_input(ms->conf.ctx);
 }
 
 static void on_gossip_warning(void *ctx, const char *message)
 {
-        struct membership *r = ctx;
+        struct membership *ms = ctx;
 
-        if (!r->closing)
-                r->conf.on_warning(r->conf.ctx, message);
+        if (!ms->closing)
+                ms->conf.on_warning(ms->conf.ctx, message);
 }
 
 /* ---- this node's metadata ---- */
 
-static struct link_damping *damping_of(struct membership *r, const char *name)
+static struct link_damping *damping_of(struct membership *ms, const char *name)
 {
-        struct link_damping *spare = &r->damping[0];
+        struct link_damping *spare = &ms->damping[0];
 
         for (size_t i = 0; i < LINKS_MAX; i++) {
-                if (strcmp(r->damping[i].name, name) == 0)
-                        return &r->damping[i];
-                if (r->damping[i].name[0] == '\0')
-                        spare = &r->damping[i];
+                if (strcmp(ms->damping[i].name, name) == 0)
+                        return &ms->damping[i];
+                if (ms->damping[i].name[0] == '\0')
+                        spare = &ms->damping[i];
         }
         *spare = (struct link_damping){ .up = true };
         (void)snprintf(spare->name, sizeof(spare->name), "%s", name);
         return spare;
 }
 
-static void on_link_lost(struct membership *r, struct link_damping *d)
+static void on_link_lost(struct membership *ms, struct link_damping *d)
 {
-        uint64_t now = uv_now(r->loop);
+        uint64_t now = uv_now(ms->loop);
         bool again = d->lost_ms != 0 && now - d->lost_ms < DAMP_RESET_MS;
 
-        d->delay_ms = again ? MIN(d->delay_ms * 2, (uint32_t)DAMP_MAX_MS) : r->conf.failback_ms;
+        d->delay_ms = again ? MIN(d->delay_ms * 2, (uint32_t)DAMP_MAX_MS) : ms->conf.failback_ms;
         d->lost_ms = now;
         d->up = false;
 }
 
-static void detect_removed_links(struct membership *r, const struct link_state_iface *links, size_t n)
+static void detect_removed_links(struct membership *ms, const struct link_state_iface *links, size_t n)
 {
         for (size_t i = 0; i < LINKS_MAX; i++) {
-                struct link_damping *d = &r->damping[i];
+                struct link_damping *d = &ms->damping[i];
                 size_t k = 0;
 
                 while (k < n && strcmp(links[k].name, d->name) != 0)
                         k++;
                 if (d->name[0] != '\0' && d->up && k == n)
-                        on_link_lost(r, d);
+                        on_link_lost(ms, d);
         }
 }
 
 /* Updates the link's flap damping state. Returns true if the link is to be advertised as up. */
-static bool update_damping(struct membership *r, const struct link_state_iface *l)
+static bool update_damping(struct membership *ms, const struct link_state_iface *l)
 {
-        struct link_damping *d = damping_of(r, l->name);
-        uint64_t now = uv_now(r->loop);
+        struct link_damping *d = damping_of(ms, l->name);
+        uint64_t now = uv_now(ms->loop);
 
         if (d->up && !l->up)
-                on_link_lost(r, d);
+                on_link_lost(ms, d);
         else if (!d->up && l->up)
                 d->trusted_ms = now + d->delay_ms;
         d->up = l->up;
         if (!l->up || now >= d->trusted_ms)
                 return l->up;
-        schedule(r, d->trusted_ms - now);
+        schedule(ms, d->trusted_ms - now);
         return false;
 }
 
-static void publish_meta(struct membership *r)
+static void publish_meta(struct membership *ms)
 {
         struct node_meta m = { .native = true,
-                .in_failback_delay = r->flags.in_failback_delay,
-                .leaving = r->flags.leaving,
-                .ineligible = r->flags.ineligible,
-                .links = r->links,
-                .n_links = r->n_links };
+                .in_failback_delay = ms->flags.in_failback_delay,
+                .leaving = ms->flags.leaving,
+                .ineligible = ms->flags.ineligible,
+                .links = ms->links,
+                .n_links = ms->n_links };
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, &m);
         struct node_meta *own = node_meta_decode(bytes, n);
         const char *successors[SUCCESSORS_MAX];
-        size_t n_successors = failover_get_successors(r->conf.failover, successors, SUCCESSORS_MAX);
+        size_t n_successors = failover_get_successors(ms->conf.failover, successors, SUCCESSORS_MAX);
 
         if (own)
-                failover_set_local_meta(r->conf.failover, own, uv_now(r->loop));
-        if (!own || memberlist_set_meta(r->gossip, bytes, n) < 0)
-                r->conf.on_warning(r->conf.ctx, "no memory to tell the ring about this node");
-        memberlist_send_alive_to(r->gossip, successors, n_successors);
-        r->conf.on_failover_input(r->conf.ctx);
+                failover_set_local_meta(ms->conf.failover, own, uv_now(ms->loop));
+        if (!own || memberlist_set_meta(ms->gossip, bytes, n) < 0)
+                ms->conf.on_warning(ms->conf.ctx, "no memory to tell the ring about this node");
+        memberlist_send_alive_to(ms->gossip, successors, n_successors);
+        ms->conf.on_failover_input(ms->conf.ctx);
 }
 
-void membership_set_links(struct membership *r, const struct link_state_iface *links, size_t n)
+void membership_set_links(struct membership *ms, const struct link_state_iface *links, size_t n)
 {
         size_t n_subnets = 0, used = 0;
         struct ip_prefix *subnets;
@@ -256,17 +256,17 @@ void membership_set_links(struct membership *r, const struct link_state_iface *l
                 n_subnets += links[i].n_subnets;
         subnets = calloc(n_subnets + 1, sizeof(*subnets));
         if (!subnets) {
-                r->conf.on_warning(r->conf.ctx, "no memory to tell the ring about this node's links");
+                ms->conf.on_warning(ms->conf.ctx, "no memory to tell the ring about this node's links");
                 return;
         }
-        detect_removed_links(r, links, n);
+        detect_removed_links(ms, links, n);
         for (size_t i = 0; i < n; i++) {
-                struct node_meta_link *to = &r->links[i];
+                struct node_meta_link *to = &ms->links[i];
 
                 memset(to, 0, sizeof(*to));
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
-                to->up = update_damping(r, &links[i]);
+                to->up = update_damping(ms, &links[i]);
                 to->dampened = links[i].up && !to->up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
@@ -276,78 +276,78 @@ void membership_set_links(struct membership *r, const struct link_state_iface *l
                         to->n_subnets++;
                 }
         }
-        r->n_links = n;
-        free(r->subnets);
-        r->subnets = subnets;
-        publish_meta(r);
+        ms->n_links = n;
+        free(ms->subnets);
+        ms->subnets = subnets;
+        publish_meta(ms);
 }
 
 /* Triggers a metadata update for links whose damping delay has expired. */
-static void expire_damping(struct membership *r)
+static void expire_damping(struct membership *ms)
 {
         bool changed = false;
 
         for (size_t i = 0; i < LINKS_MAX; i++) {
-                struct link_damping *d = &r->damping[i];
-                uint64_t now = uv_now(r->loop);
+                struct link_damping *d = &ms->damping[i];
+                uint64_t now = uv_now(ms->loop);
 
                 if (d->name[0] == '\0' || !d->up || d->trusted_ms == 0)
                         continue;
                 if (now < d->trusted_ms) {
-                        schedule(r, d->trusted_ms - now);
+                        schedule(ms, d->trusted_ms - now);
                         continue;
                 }
                 d->trusted_ms = 0;
                 changed = true;
         }
         if (changed)
-                r->conf.on_damping_expired(r->conf.ctx);
+                ms->conf.on_damping_expired(ms->conf.ctx);
 }
 
 static void on_left(void *ctx)
 {
-        struct membership *r = ctx;
+        struct membership *ms = ctx;
 
-        if (!r->closing)
-                r->left(r->left_ctx);
+        if (!ms->closing)
+                ms->left(ms->left_ctx);
 }
 
 /* Sends a pending leave message once all VIPs are handed over or the deadline has passed. Legacy speakers
  * take over when they receive the message; metallb-c speakers have taken over before that. */
-static void leave_when_ready(struct membership *r)
+static void leave_when_ready(struct membership *ms)
 {
-        uint64_t now = uv_now(r->loop);
+        uint64_t now = uv_now(ms->loop);
 
-        if (r->leave_ms == 0)
+        if (ms->leave_ms == 0)
                 return;
-        if (!failover_is_idle(r->conf.failover) && now < r->leave_ms) {
-                schedule(r, r->leave_ms - now);
+        if (!failover_is_idle(ms->conf.failover) && now < ms->leave_ms) {
+                schedule(ms, ms->leave_ms - now);
                 return;
         }
-        r->leave_ms = 0;
-        memberlist_leave(r->gossip, LEAVE_TIMEOUT_MS, on_left, r);
+        ms->leave_ms = 0;
+        memberlist_leave(ms->gossip, LEAVE_TIMEOUT_MS, on_left, ms);
 }
 
-void membership_after_tick(struct membership *r)
+void membership_after_tick(struct membership *ms)
 {
         const char *names[FAST_PING_MAX], *disputed;
         size_t n;
 
-        if (r->closing)
+        if (ms->closing)
                 return;
-        if (failover_get_fast_ping_peers(r->conf.failover, names, FAST_PING_MAX, &n)) {
-                const struct swim_fast_ping_conf w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
+        if (failover_get_fast_ping_peers(ms->conf.failover, names, FAST_PING_MAX, &n)) {
+                const struct swim_fast_ping_conf ping = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
                         FAST_PING_PER_S };
 
-                if (memberlist_set_fast_ping(r->gossip, &w) < 0)
-                        r->conf.on_warning(r->conf.ctx, "no memory to watch the owners of addresses");
+                if (memberlist_set_fast_ping(ms->gossip, &ping) < 0)
+                        ms->conf.on_warning(ms->conf.ctx, "no memory to watch the owners of addresses");
         }
-        disputed = failover_take_conflicting_peer(r->conf.failover);
+        disputed = failover_take_conflicting_peer(ms->conf.failover);
         if (disputed)
-                memberlist_push_pull_with(r->gossip, disputed);
-        if (failover_get_flags(r->conf.failover, &r->flags))
-                publish_meta(r);
-        leave_when_ready(r);
+                memberlist_push_pull_with(ms->gossip, disputed);
+        if (failover_get_flags(ms->conf.failover, &ms->flags))
+                publish_meta(ms);
+        leave_when_ready(ms);
 }
 
 /* ---- MAC addresses of legacy speakers ---- */
@@ -375,18 +375,18 @@ static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[stati
 
 /* Looks up the MAC addresses of legacy speakers in the kernel's neighbor table. Failed lookups are retried
  * later. */
-static void learn_legacy_macs(struct membership *r)
+static void learn_legacy_macs(struct membership *ms)
 {
-        const struct swim *s = memberlist_swim(r->gossip);
+        const struct swim *s = memberlist_swim(ms->gossip);
         CLEANUP(freep) struct legacy_peer *v = NULL;
         struct legacy_peer_list all = { .n = 0 };
-        uint64_t now = uv_now(r->loop), again = NEIGH_MS;
+        uint64_t now = uv_now(ms->loop), again = NEIGH_MS;
         struct swim_member m;
 
-        if (r->neigh_ms == 0)
+        if (ms->neigh_ms == 0)
                 return;
-        if (now < r->neigh_ms) {
-                schedule(r, r->neigh_ms - now);
+        if (now < ms->neigh_ms) {
+                schedule(ms, ms->neigh_ms - now);
                 return;
         }
         all.v = v = calloc(swim_member_count(s) + 1, sizeof(*v));
@@ -395,25 +395,25 @@ static void learn_legacy_macs(struct membership *r)
                         v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
         if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
-                        if (failover_set_peer_macs(r->conf.failover, v[i].name,
+                        if (failover_set_peer_macs(ms->conf.failover, v[i].name,
                                     (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
                                 v[i].n == 0)
                                 again = NEIGH_SOON_MS;
-        r->neigh_ms = v && all.n == 0 ? 0 : now + again;
-        if (r->neigh_ms != 0)
-                schedule(r, again);
+        ms->neigh_ms = v && all.n == 0 ? 0 : now + again;
+        if (ms->neigh_ms != 0)
+                schedule(ms, again);
 }
 
 /* ---- member list for the control loop ---- */
 
-bool membership_is_joined(const struct membership *r)
+bool membership_is_joined(const struct membership *ms)
 {
-        return memberlist_initial_join_done(r->gossip);
+        return memberlist_initial_join_done(ms->gossip);
 }
 
-static size_t count_suspects(const struct membership *r)
+static size_t count_suspects(const struct membership *ms)
 {
-        const struct swim *s = memberlist_swim(r->gossip);
+        const struct swim *s = memberlist_swim(ms->gossip);
         struct swim_member m;
         size_t n = 0;
 
@@ -423,22 +423,22 @@ static size_t count_suspects(const struct membership *r)
 }
 
 /* Polls the number of suspect members, because memberlist emits no event when a suspicion ends. */
-static void poll_suspects(struct membership *r)
+static void poll_suspects(struct membership *ms)
 {
-        if (r->n_suspects == 0 && !r->members_changed)
+        if (ms->n_suspects == 0 && !ms->members_changed)
                 return;
-        if (count_suspects(r) != r->n_suspects) {
-                r->n_suspects = count_suspects(r);
-                r->members_changed = true;
+        if (count_suspects(ms) != ms->n_suspects) {
+                ms->n_suspects = count_suspects(ms);
+                ms->members_changed = true;
         }
-        if (r->n_suspects > 0)
-                schedule(r, SUSPECT_POLL_MS);
+        if (ms->n_suspects > 0)
+                schedule(ms, SUSPECT_POLL_MS);
 }
 
-struct dataplane_member *membership_get_members(const struct membership *r, size_t *ret_n)
+struct dataplane_member *membership_get_members(const struct membership *ms, size_t *ret_n)
 {
-        const struct swim *s = memberlist_swim(r->gossip);
-        size_t n = r->joined ? swim_member_count(s) : 0, at = 0, text = 0;
+        const struct swim *s = memberlist_swim(ms->gossip);
+        size_t n = ms->joined ? swim_member_count(s) : 0, at = 0, text = 0;
         struct dataplane_member *all;
         struct swim_member m;
         char *names;
@@ -475,73 +475,73 @@ struct dataplane_member *membership_get_members(const struct membership *r, size
 
 static void on_timer(uv_timer_t *t)
 {
-        struct membership *r = container_of(t, struct membership, timer);
+        struct membership *ms = container_of(t, struct membership, timer);
 
-        if (r->closing)
+        if (ms->closing)
                 return;
-        leave_when_ready(r);
-        learn_legacy_macs(r);
-        expire_damping(r);
-        if (r->join_started && !r->joined) {
-                r->joined = memberlist_initial_join_done(r->gossip) ||
-                        uv_now(r->loop) >= r->join_started_ms + JOIN_TIMEOUT_MS;
-                if (!r->joined)
-                        schedule(r, 20);
+        leave_when_ready(ms);
+        learn_legacy_macs(ms);
+        expire_damping(ms);
+        if (ms->join_started && !ms->joined) {
+                ms->joined = memberlist_initial_join_done(ms->gossip) ||
+                        uv_now(ms->loop) >= ms->join_started_ms + JOIN_TIMEOUT_MS;
+                if (!ms->joined)
+                        schedule(ms, 20);
         }
-        poll_suspects(r);
-        if (r->joined && (r->members_changed || !r->members_reported)) {
-                r->members_reported = true;
-                r->members_changed = false;
-                r->conf.on_members(r->conf.ctx);
+        poll_suspects(ms);
+        if (ms->joined && (ms->members_changed || !ms->members_reported)) {
+                ms->members_reported = true;
+                ms->members_changed = false;
+                ms->conf.on_members(ms->conf.ctx);
         }
 }
 
 /* ---- lifecycle ---- */
 
-void membership_join(struct membership *r)
+void membership_join(struct membership *ms)
 {
-        if (r->join_started || r->closing)
+        if (ms->join_started || ms->closing)
                 return;
-        r->join_started = true;
-        r->join_started_ms = uv_now(r->loop);
-        memberlist_start(r->gossip);
-        schedule(r, 0);
+        ms->join_started = true;
+        ms->join_started_ms = uv_now(ms->loop);
+        memberlist_start(ms->gossip);
+        schedule(ms, 0);
 }
 
-void membership_set_peers(struct membership *r, const struct ip *peers, size_t n)
+void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n)
 {
         struct swim_addr *list = calloc(n + 1, sizeof(*list));
 
         for (size_t i = 0; list && i < n; i++)
                 list[i].ip = peers[i];
-        if (!list || memberlist_set_peers(r->gossip, list, n) < 0)
-                r->conf.on_warning(r->conf.ctx, "no memory for the addresses of other speakers");
+        if (!list || memberlist_set_peers(ms->gossip, list, n) < 0)
+                ms->conf.on_warning(ms->conf.ctx, "no memory for the addresses of other speakers");
         free(list);
-        schedule(r, 0);
+        schedule(ms, 0);
 }
 
-void membership_set_keys(struct membership *r, const struct keyring *keys)
+void membership_set_keys(struct membership *ms, const struct keyring *keys)
 {
-        memberlist_set_keys(r->gossip, keys);
+        memberlist_set_keys(ms->gossip, keys);
 }
 
-void membership_leave(struct membership *r, void (*done)(void *ctx), void *ctx)
+void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx)
 {
-        r->left = done;
-        r->left_ctx = ctx;
-        r->leave_ms = uv_now(r->loop) + HANDOVER_MS;
-        membership_after_tick(r);
+        ms->left = done;
+        ms->left_ctx = ctx;
+        ms->leave_ms = uv_now(ms->loop) + HANDOVER_MS;
+        membership_after_tick(ms);
 }
 
-static void release_ref(struct membership *r)
+static void release_ref(struct membership *ms)
 {
-        void (*closed)(void *ctx) = r->closed;
-        void *ctx = r->closed_ctx;
+        void (*closed)(void *ctx) = ms->closed;
+        void *ctx = ms->closed_ctx;
 
-        if (--r->n_open > 0)
+        if (--ms->n_open > 0)
                 return;
-        free(r->subnets);
-        free(r);
+        free(ms->subnets);
+        free(ms);
         if (closed)
                 closed(ctx);
 }
@@ -559,40 +559,40 @@ static void on_timer_closed(uv_handle_t *h)
 int membership_new(
         struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e)
 {
-        struct membership *r = calloc(1, sizeof(*r));
+        struct membership *ms = calloc(1, sizeof(*ms));
         struct memberlist_conf gossip = conf->gossip;
         int code;
 
-        if (!r)
+        if (!ms)
                 return err_set(e, -ENOMEM, "no memory");
-        r->loop = loop;
-        r->conf = *conf;
+        ms->loop = loop;
+        ms->conf = *conf;
         gossip.event = on_swim;
         gossip.warning = on_gossip_warning;
-        gossip.ctx = r;
+        gossip.ctx = ms;
         gossip.paused = true;
-        code = memberlist_new(&r->gossip, loop, &gossip, e);
+        code = memberlist_new(&ms->gossip, loop, &gossip, e);
         keyring_wipe(&gossip.keys);
-        keyring_wipe(&r->conf.gossip.keys); /* The transport keeps its own copy of the keys. */
+        keyring_wipe(&ms->conf.gossip.keys); /* The transport keeps its own copy of the keys. */
         if (code < 0) {
-                free(r);
+                free(ms);
                 return code;
         }
-        (void)uv_timer_init(loop, &r->timer); /* Never fails. */
-        r->n_open = 2;
+        (void)uv_timer_init(loop, &ms->timer); /* Never fails. */
+        ms->n_open = 2;
         failover_start_failback_delay(conf->failover, uv_now(loop));
-        schedule(r, 20);
-        *ret = r;
+        schedule(ms, 20);
+        *ret = ms;
         return 0;
 }
 
-void membership_close(struct membership *r, void (*closed)(void *ctx), void *ctx)
+void membership_close(struct membership *ms, void (*closed)(void *ctx), void *ctx)
 {
-        if (r->closing)
+        if (ms->closing)
                 return;
-        r->closing = true;
-        r->closed = closed;
-        r->closed_ctx = ctx;
-        memberlist_close(TAKE(r->gossip), on_gossip_closed, r);
-        uv_close((uv_handle_t *)&r->timer, on_timer_closed);
+        ms->closing = true;
+        ms->closed = closed;
+        ms->closed_ctx = ctx;
+        memberlist_close(TAKE(ms->gossip), on_gossip_closed, ms);
+        uv_close((uv_handle_t *)&ms->timer, on_timer_closed);
 }

@@ -34,27 +34,27 @@ struct membership_conf { /* Copied by membership_new(), which fills in the callb
 
 int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf,
         struct err *e) MUST_CHECK;
-void membership_close(struct membership *r, void (*closed)(void *ctx), void *ctx);
+void membership_close(struct membership *ms, void (*closed)(void *ctx), void *ctx);
 
 /* Starts joining the cluster. Until this call, no member learns of this node. MetalLB's speakers give up this
  * node's VIPs as soon as they see it join, so call this only when the node is about to know its VIPs. Further
  * calls do nothing. */
-void membership_join(struct membership *r);
+void membership_join(struct membership *ms);
 /* Sets the IP addresses of the other speakers' Pods. */
-void membership_set_peers(struct membership *r, const struct ip *peers, size_t n);
-void membership_set_keys(struct membership *r, const struct keyring *keys);
+void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n);
+void membership_set_keys(struct membership *ms, const struct keyring *keys);
 /* Sets this node's links. Call after every change. */
-void membership_set_links(struct membership *r, const struct link_state_iface *links, size_t n);
+void membership_set_links(struct membership *ms, const struct link_state_iface *links, size_t n);
 /* Call after failover_tick(). Updates the peers to ping at a high rate, and this node's metadata. */
-void membership_after_tick(struct membership *r);
+void membership_after_tick(struct membership *ms);
 /* Leaves the cluster; call after failover_leave(). First tells the successors that they may take over this
  * node's VIPs. Then broadcasts the leave message, once the handover is complete or after a short timeout.
  * Calls @done when the leave message has gone out, or after one second. The failover state machine keeps
  * running until then, and until it hears a successor. */
-void membership_leave(struct membership *r, void (*done)(void *ctx), void *ctx);
+void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx);
 
 /* True once the cluster's membership is known; see memberlist_initial_join_done(). */
-bool membership_is_joined(const struct membership *r);
+bool membership_is_joined(const struct membership *ms);
 /* Returns the members in a single allocation, which the caller frees with free(), or NULL if allocation
  * fails. *ret_n is 0 until the cluster has been joined. */
-struct dataplane_member *membership_get_members(const struct membership *r, size_t *ret_n) MUST_CHECK;
+struct dataplane_member *membership_get_members(const struct membership *ms, size_t *ret_n) MUST_CHECK;

@@ -22,43 +22,44 @@ const struct desired_vip *engine_find_vip(
         return v;
 }
 
-bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *p)
+bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *iface)
 {
         if (v->n_interfaces == 0)
-                return !p->in_vrf;
-        return desired_vip_allows(v, p->name);
+                return !iface->in_vrf;
+        return desired_vip_allows(v, iface->name);
 }
 
 /* Orders interfaces for replying. The interface with the lowest rank replies. */
-static uint64_t iface_rank(const struct engine_iface *p, const struct ip *ip)
+static uint64_t iface_rank(const struct engine_iface *iface, const struct ip *ip)
 {
-        return (linktab_link_subnet_contains(p->link, ip) ? 0 : (uint64_t)1 << 32) + p->index;
+        return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;
 }
 
-static bool can_announce_on(const struct desired_vip *v, const struct engine_iface *p)
+static bool can_announce_on(const struct desired_vip *v, const struct engine_iface *iface)
 {
-        return engine_can_send(&p->family[engine_family_index(&v->ip)]) && engine_vip_allows_iface(v, p);
+        return engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
+                engine_vip_allows_iface(v, iface);
 }
 
 bool engine_is_preferred_iface(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
 {
-        for (size_t i = 0; i < e->n_ifaces && p->shared; i++) {
+        for (size_t i = 0; i < e->n_ifaces && iface->shared; i++) {
                 const struct engine_iface *q = e->ifaces[i];
 
-                if (q->shared && can_announce_on(v, q) && iface_rank(q, &v->ip) < iface_rank(p, &v->ip) &&
-                        segment_same(e->segment, p->index, q->index))
+                if (q->shared && can_announce_on(v, q) && iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
+                        segment_same(e->segment, iface->index, q->index))
                         return false;
         }
         return true;
 }
 
-/* Returns the local interface that sent a frame which arrived on @p, or NULL if that is ambiguous. VLAN
+/* Returns the local interface that sent a frame which arrived on @iface, or NULL if that is ambiguous. VLAN
  * interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the sender
- * is the interface with the same VLAN ID as @p, because a switch preserves VLAN IDs. */
-static const struct engine_iface *sender_of(const struct engine_iface *p, const uint8_t mac[static 6])
+ * is the interface with the same VLAN ID as @iface, because a switch preserves VLAN IDs. */
+static const struct engine_iface *sender_of(const struct engine_iface *iface, const uint8_t mac[static 6])
 {
-        const struct engine *e = p->engine;
+        const struct engine *e = iface->engine;
         const struct engine_iface *any = NULL, *same_vlan = NULL;
         unsigned n_any = 0, n_same_vlan = 0;
 
@@ -69,7 +70,7 @@ static const struct engine_iface *sender_of(const struct engine_iface *p, const 
                         continue;
                 any = q;
                 n_any++;
-                if (q->link->vlan != p->link->vlan)
+                if (q->link->vlan != iface->link->vlan)
                         continue;
                 same_vlan = q;
                 n_same_vlan++;
@@ -78,83 +79,84 @@ static const struct engine_iface *sender_of(const struct engine_iface *p, const 
 }
 
 /* Handles a frame that this node itself sent. If the sending interface can be identified, that interface and
- * @p are on the same LAN. */
-static void learn_shared_lan(struct engine_iface *p, const struct frame_info *h)
+ * @iface are on the same LAN. */
+static void learn_shared_lan(struct engine_iface *iface, const struct frame_info *info)
 {
-        struct engine *e = p->engine;
+        struct engine *e = iface->engine;
         const struct engine_iface *from;
 
-        if (!eth_mac_equal(h->sender_mac, h->eth_src))
+        if (!eth_mac_equal(info->sender_mac, info->eth_src))
                 return;
-        from = sender_of(p, h->eth_src);
-        if (from && segment_record_received(e->segment, from->index, p->index))
+        from = sender_of(iface, info->eth_src);
+        if (from && segment_record_received(e->segment, from->index, iface->index))
                 engine_segments_changed(e);
 }
 
 /* Handles a frame in which the sender claims an IP address. Returns true if the address is a VIP that
  * concerns this interface; such a frame gets no reply. */
-static bool handle_claim(struct engine_iface *p, unsigned family, const struct frame_info *h)
+static bool handle_claim(struct engine_iface *iface, unsigned family, const struct frame_info *info)
 {
-        struct engine *e = p->engine;
+        struct engine *e = iface->engine;
         const struct desired_vip *v;
         struct engine_vip *vip;
 
-        v = h->claimed.family != IP_NONE ? engine_find_vip(e, &h->claimed, &vip) : NULL;
+        v = info->claimed.family != IP_NONE ? engine_find_vip(e, &info->claimed, &vip) : NULL;
         if (!v)
                 return false;
-        if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac)) {
+        if (linktab_by_mac(netlink_monitor_table(e->links), info->sender_mac)) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_OWN_FRAME);
                 /* Learn the topology even on interfaces where the VIP is not allowed. */
-                learn_shared_lan(p, h);
+                learn_shared_lan(iface, info);
                 return true;
         }
-        if (!engine_vip_allows_iface(v, p))
+        if (!engine_vip_allows_iface(v, iface))
                 return false;
-        engine_failover_on_announcement(p, (size_t)(v - e->desired->vips), h);
+        engine_failover_on_announcement(iface, (size_t)(v - e->desired->vips), info);
         return true;
 }
 
 /* Returns 0 if the request should be answered, otherwise the reason for dropping the request. */
-static unsigned drop_reason(struct engine_iface *p, const struct frame_info *h, struct engine_vip **ret)
+static unsigned drop_reason(
+        struct engine_iface *iface, const struct frame_info *info, struct engine_vip **ret)
 {
-        struct engine *e = p->engine;
-        const struct desired_vip *v = engine_find_vip(e, &h->target, ret);
+        struct engine *e = iface->engine;
+        const struct desired_vip *v = engine_find_vip(e, &info->target, ret);
 
         if (!v)
                 return DATAPLANE_DROP_UNOWNED;
-        if (!engine_vip_allows_iface(v, p))
+        if (!engine_vip_allows_iface(v, iface))
                 return DATAPLANE_DROP_INTERFACE;
-        if (!failover_should_reply(e->failover, (size_t)(v - e->desired->vips), h->eth_src)) {
-                engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
+        if (!failover_should_reply(e->failover, (size_t)(v - e->desired->vips), info->eth_src)) {
+                engine_failover_on_request(iface, (size_t)(v - e->desired->vips), info);
                 return DATAPLANE_DROP_UNOWNED;
         }
         if (failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_YIELDING)
-                engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
-        if (p->has_vip && linktab_link_has_ip(p->link, &h->target))
+                engine_failover_on_request(iface, (size_t)(v - e->desired->vips), info);
+        if (iface->has_vip && linktab_link_has_ip(iface->link, &info->target))
                 return DATAPLANE_DROP_KERNEL;
-        if (!engine_is_preferred_iface(e, v, p))
+        if (!engine_is_preferred_iface(e, v, iface))
                 return DATAPLANE_DROP_SEGMENT;
-        return ratelimit_allow(e->limit, h->eth_src, uv_now(e->loop)) ? 0 : DATAPLANE_DROP_RATE;
+        return ratelimit_allow(e->limit, info->eth_src, uv_now(e->loop)) ? 0 : DATAPLANE_DROP_RATE;
 }
 
 /* Logs a reply with the same text as MetalLB, because users search for that text. */
-static void log_reply(const struct engine_iface *p, unsigned family, const struct frame_info *h)
+static void log_reply(const struct engine_iface *iface, unsigned family, const struct frame_info *info)
 {
         char ip[IP_TEXT_MAX], sender[IP_TEXT_MAX] = "", to[MAC_TEXT_MAX], local_mac[MAC_TEXT_MAX];
 
         if (!log_enabled(LOG_DEBUG))
                 return;
-        if (h->sender.family != IP_NONE)
-                (void)ip_format(&h->sender, sender);
-        (void)mac_format(h->sender_mac, to);
-        (void)mac_format(p->mac, local_mac);
-        (void)ip_format(&h->target, ip);
+        if (info->sender.family != IP_NONE)
+                (void)ip_format(&info->sender, sender);
+        (void)mac_format(info->sender_mac, to);
+        (void)mac_format(iface->mac, local_mac);
+        (void)ip_format(&info->target, ip);
         if (family == ENGINE_V4)
-                log_debug("got ARP request for service IP, sending response", F_STR("interface", p->name),
+                log_debug("got ARP request for service IP, sending response", F_STR("interface", iface->name),
                         F_STR("ip", ip), F_STR("senderIP", sender), F_STR("senderMAC", to),
                         F_STR("responseMAC", local_mac));
         else
-                log_debug("got NDP request for service IP, sending response", F_STR("interface", p->name),
+                log_debug("got NDP request for service IP, sending response", F_STR("interface", iface->name),
                         F_STR("ip", ip), F_STR("senderIP", sender), F_STR("senderLLAddr", to),
                         F_STR("responseMAC", local_mac));
 }
@@ -178,13 +180,13 @@ static bool is_stale(const struct engine *e, uint64_t at_ns)
 }
 
 void engine_handle_frame(
-        struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
+        struct engine_iface *iface, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
 {
-        struct engine *e = p->engine;
+        struct engine *e = iface->engine;
         uint8_t out[FRAME_MAX];
         enum frame_result result;
         struct engine_vip *vip = NULL;
-        struct frame_info h;
+        struct frame_info info;
         uint64_t now;
         unsigned why;
 
@@ -193,21 +195,21 @@ void engine_handle_frame(
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
                 return;
         }
-        result = family == ENGINE_V4 ? arp_classify(&h, frame, len, p->mac)
-                                     : ndp_classify(&h, frame, len, p->mac);
+        result = family == ENGINE_V4 ? arp_classify(&info, frame, len, iface->mac)
+                                     : ndp_classify(&info, frame, len, iface->mac);
         if (result != FRAME_OK) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)result);
                 return;
         }
-        if (handle_claim(p, family, &h) || h.target.family == IP_NONE)
+        if (handle_claim(iface, family, &info) || info.target.family == IP_NONE)
                 return;
-        why = drop_reason(p, &h, &vip);
+        why = drop_reason(iface, &info, &vip);
         if (why == 0) {
                 if (family == ENGINE_V4)
-                        arp_build_reply(out, &h, p->mac);
+                        arp_build_reply(out, &info, iface->mac);
                 else
-                        ndp_build_reply(out, &h, p->mac);
-                if (packet_socket_send(p->family[family].socket, out,
+                        ndp_build_reply(out, &info, iface->mac);
+                if (packet_socket_send(iface->family[family].socket, out,
                             family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) < 0)
                         why = DATAPLANE_DROP_SEND;
         }
@@ -219,7 +221,7 @@ void engine_handle_frame(
                 return;
         }
         series_add(vip->metrics.responses, 1);
-        log_reply(p, family, &h);
+        log_reply(iface, family, &info);
         now = now_ns();
         series_observe(e->metrics.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
 }
@@ -230,10 +232,11 @@ bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
 {
         struct engine *e = engine;
         const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct engine_iface *p = engine_find_iface(e, ifindex);
+        const struct engine_iface *iface = engine_find_iface(e, ifindex);
 
-        return v && p && failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE &&
-                can_announce_on(v, p) && engine_is_preferred_iface(e, v, p);
+        return v && iface &&
+                failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE &&
+                can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
 }
 
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
@@ -253,15 +256,15 @@ unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
  * families of the VIPs that it may announce. */
 static bool can_receive(const void *sender, unsigned index)
 {
-        const struct engine_iface_family *s = sender;
-        const struct engine_iface *p = engine_find_iface(s->iface->engine, index);
+        const struct engine_iface_family *fam = sender;
+        const struct engine_iface *iface = engine_find_iface(fam->iface->engine, index);
 
-        return p && engine_can_send(&p->family[s - s->iface->family]);
+        return iface && engine_can_send(&iface->family[fam - fam->iface->family]);
 }
 
 bool engine_send_announcement(struct engine *e, const struct announce_item *item)
 {
-        struct engine_iface *p = engine_find_iface(e, item->ifindex);
+        struct engine_iface *iface = engine_find_iface(e, item->ifindex);
         bool v6 = item->ip.family == IP_V6;
         uint8_t out[FRAME_MAX];
         struct engine_vip *vip = NULL;
@@ -269,7 +272,7 @@ bool engine_send_announcement(struct engine *e, const struct announce_item *item
 
         /* Wait for the new filter. The old filter would drop the requests that the announcement may
          * trigger. */
-        if (p->family[v6].filter_gen != e->filter_gen[v6])
+        if (iface->family[v6].filter_gen != e->filter_gen[v6])
                 return false;
         /* engine_should_announce() has just found both the VIP and the interface. */
         (void)engine_find_vip(e, &item->ip, &vip);
@@ -278,15 +281,16 @@ bool engine_send_announcement(struct engine *e, const struct announce_item *item
                 if (!(item->forms & form))
                         continue;
                 if (v6)
-                        ndp_build_announcement(out, &item->ip, p->mac);
+                        ndp_build_announcement(out, &item->ip, iface->mac);
                 else
-                        arp_build_announcement(out, &item->ip, p->mac,
+                        arp_build_announcement(out, &item->ip, iface->mac,
                                 form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
-                r = packet_socket_send(p->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
+                r = packet_socket_send(iface->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
                 series_add(vip->metrics.gratuitous, r == 0);
         }
-        if (r == 0 && p->shared &&
-                segment_record_sent(e->segment, p->index, uv_now(e->loop), can_receive, &p->family[v6]))
+        if (r == 0 && iface->shared &&
+                segment_record_sent(
+                        e->segment, iface->index, uv_now(e->loop), can_receive, &iface->family[v6]))
                 engine_segments_changed(e);
         return r != -ENOBUFS && r != -EAGAIN;
 }

@@ -74,11 +74,11 @@ void engine_selftest_on_applied(struct engine *e)
         arm_timer(e);
 }
 
-void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct frame_info *h)
+void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const struct frame_info *info)
 {
-        struct engine *e = p->engine;
+        struct engine *e = iface->engine;
 
         if (e->selftest)
-                selftest_on_reply(e->selftest, &h->claimed, h->sender_mac, p->name,
-                        failover_is_owner_mac(e->failover, vip, h->sender_mac));
+                selftest_on_reply(e->selftest, &info->claimed, info->sender_mac, iface->name,
+                        failover_is_owner_mac(e->failover, vip, info->sender_mac));
 }

@@ -116,45 +116,45 @@ struct dataplane {
 
 /* ---- functions that run on the dataplane thread ---- */
 
-static struct queued_warning *queue_slot(struct dataplane *w)
+static struct queued_warning *queue_slot(struct dataplane *dp)
 {
         struct queued_warning *q;
 
-        if (w->n == WARNINGS_MAX)
+        if (dp->n == WARNINGS_MAX)
                 return NULL;
-        q = &w->warnings[(w->head + w->n++) % WARNINGS_MAX];
+        q = &dp->warnings[(dp->head + dp->n++) % WARNINGS_MAX];
         memset(q, 0, sizeof(*q));
         return q;
 }
 
-static void notify(struct dataplane *w)
+static void notify(struct dataplane *dp)
 {
-        if (w->has_events)
-                (void)uv_async_send(&w->events); /* Fails only if the handle is not an async handle. */
+        if (dp->has_events)
+                (void)uv_async_send(&dp->events); /* Fails only if the handle is not an async handle. */
 }
 
 static void on_links(void *ctx)
 {
-        struct dataplane *w = ctx;
-        struct engine_link_list *links = engine_get_links(w->engine), *old;
+        struct dataplane *dp = ctx;
+        struct engine_link_list *links = engine_get_links(dp->engine), *old;
 
         if (!links) /* Out of memory. The next change sends a new snapshot. */
                 return;
-        uv_mutex_lock(&w->lock);
-        old = w->links;
-        w->links = links;
-        uv_mutex_unlock(&w->lock);
+        uv_mutex_lock(&dp->lock);
+        old = dp->links;
+        dp->links = links;
+        uv_mutex_unlock(&dp->lock);
         free(old);
-        notify(w);
+        notify(dp);
 }
 
 /* Appends an item to an outbox. Every item matters, so only the number of VIPs limits the size. */
-static void outbox_add(struct dataplane *w, struct dataplane_outbox *o, const void *item, size_t size)
+static void outbox_add(struct dataplane *dp, struct dataplane_outbox *o, const void *item, size_t size)
 {
         size_t cap;
         void *grown;
 
-        uv_mutex_lock(&w->lock);
+        uv_mutex_lock(&dp->lock);
         if (o->n == o->cap) {
                 cap = MAX(2 * o->cap, (size_t)16);
                 grown = realloc(o->v, cap * size);
@@ -169,130 +169,130 @@ static void outbox_add(struct dataplane *w, struct dataplane_outbox *o, const vo
                 memcpy((char *)o->v + o->n * size, item, size);
                 o->n++;
         }
-        uv_mutex_unlock(&w->lock);
-        notify(w);
+        uv_mutex_unlock(&dp->lock);
+        notify(dp);
 }
 
 static void on_probe_results(void *ctx, const struct dataplane_probe_result *v, size_t n)
 {
-        struct dataplane *w = ctx;
+        struct dataplane *dp = ctx;
 
         for (size_t i = 0; i < n; i++)
-                outbox_add(w, &w->probe_results, &v[i], sizeof(v[i]));
+                outbox_add(dp, &dp->probe_results, &v[i], sizeof(v[i]));
 }
 
 static void on_failover(void *ctx, const struct failover_event *ev)
 {
         struct queued_failover_event t = { .ev = *ev };
-        struct dataplane *w = ctx;
+        struct dataplane *dp = ctx;
 
         if (ev->node)
                 (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* Any valid Node name fits. */
-        outbox_add(w, &w->failover_events, &t, sizeof(t));
+        outbox_add(dp, &dp->failover_events, &t, sizeof(t));
 }
 
 static void on_members(void *ctx)
 {
-        struct dataplane *w = ctx;
+        struct dataplane *dp = ctx;
         struct dataplane_member *now, *old;
         size_t n;
 
-        now = engine_get_members(w->engine, &n);
+        now = engine_get_members(dp->engine, &n);
         if (!now) /* Out of memory. The next change sends a new snapshot. */
                 return;
-        uv_mutex_lock(&w->lock);
-        old = w->members;
-        w->members = now;
-        w->n_members = n;
-        w->has_members = true;
-        uv_mutex_unlock(&w->lock);
+        uv_mutex_lock(&dp->lock);
+        old = dp->members;
+        dp->members = now;
+        dp->n_members = n;
+        dp->has_members = true;
+        uv_mutex_unlock(&dp->lock);
         free(old);
-        notify(w);
+        notify(dp);
 }
 
 static void on_node_status(void *ctx)
 {
-        struct dataplane *w = ctx;
-        struct dataplane_node_status *now = engine_get_node_status(w->engine), *old;
+        struct dataplane *dp = ctx;
+        struct dataplane_node_status *now = engine_get_node_status(dp->engine), *old;
 
         if (!now) /* Out of memory. The next change sends a new snapshot. */
                 return;
-        uv_mutex_lock(&w->lock);
-        old = w->node_status;
-        w->node_status = now;
-        uv_mutex_unlock(&w->lock);
+        uv_mutex_lock(&dp->lock);
+        old = dp->node_status;
+        dp->node_status = now;
+        uv_mutex_unlock(&dp->lock);
         free(old);
-        notify(w);
+        notify(dp);
 }
 
 static void on_left(void *ctx)
 {
-        struct dataplane *w = ctx;
+        struct dataplane *dp = ctx;
 
-        uv_mutex_lock(&w->lock);
-        w->has_left = true;
-        uv_mutex_unlock(&w->lock);
-        notify(w);
+        uv_mutex_lock(&dp->lock);
+        dp->has_left = true;
+        uv_mutex_unlock(&dp->lock);
+        notify(dp);
 }
 
 static void on_warning(void *ctx, const char *message)
 {
-        struct dataplane *w = ctx;
+        struct dataplane *dp = ctx;
         struct queued_warning *q;
 
-        uv_mutex_lock(&w->lock);
-        q = queue_slot(w);
+        uv_mutex_lock(&dp->lock);
+        q = queue_slot(dp);
         if (q)
                 /* Truncation is acceptable, because the text is only logged. */
                 (void)snprintf(q->message, sizeof(q->message), "%s", message);
-        uv_mutex_unlock(&w->lock);
-        notify(w);
+        uv_mutex_unlock(&dp->lock);
+        notify(dp);
 }
 
 static void on_engine_closed(void *ctx)
 {
-        struct dataplane *w = ctx;
+        struct dataplane *dp = ctx;
 
-        w->engine = NULL;
-        uv_close((uv_handle_t *)&w->wake, NULL);
+        dp->engine = NULL;
+        uv_close((uv_handle_t *)&dp->wake, NULL);
 }
 
 static void on_wake(uv_async_t *a)
 {
-        struct dataplane *w = container_of(a, struct dataplane, wake);
+        struct dataplane *dp = container_of(a, struct dataplane, wake);
         struct exclude *x;
         struct desired *d;
         struct keyring *keys;
         struct dataplane_peer_list *peers;
 
-        atomic_store(&w->alive, true);
-        if (w->stopping)
+        atomic_store(&dp->alive, true);
+        if (dp->stopping)
                 return;
-        if (atomic_load(&w->stop)) {
-                w->stopping = true;
-                engine_close(w->engine, on_engine_closed, w);
+        if (atomic_load(&dp->stop)) {
+                dp->stopping = true;
+                engine_close(dp->engine, on_engine_closed, dp);
                 return;
         }
-        x = atomic_exchange(&w->next_exclude, NULL);
+        x = atomic_exchange(&dp->next_exclude, NULL);
         if (x)
-                engine_set_exclude(w->engine, x);
-        keys = atomic_exchange(&w->next_keys, NULL);
+                engine_set_exclude(dp->engine, x);
+        keys = atomic_exchange(&dp->next_keys, NULL);
         if (keys) {
-                engine_set_keys(w->engine, keys);
+                engine_set_keys(dp->engine, keys);
                 keyring_wipe(keys);
                 free(keys);
         }
-        if (atomic_load(&w->join))
-                engine_join(w->engine);
-        peers = atomic_exchange(&w->next_peers, NULL);
+        if (atomic_load(&dp->join))
+                engine_join(dp->engine);
+        peers = atomic_exchange(&dp->next_peers, NULL);
         if (peers)
-                engine_set_peers(w->engine, peers->ips, peers->n);
+                engine_set_peers(dp->engine, peers->ips, peers->n);
         free(peers);
-        d = atomic_exchange(&w->next_desired, NULL);
+        d = atomic_exchange(&dp->next_desired, NULL);
         if (d)
-                engine_set_desired(w->engine, d);
-        if (atomic_load(&w->leave))
-                engine_leave(w->engine);
+                engine_set_desired(dp->engine, d);
+        if (atomic_load(&dp->leave))
+                engine_leave(dp->engine);
 }
 
 /* The first version of struct sched_attr from sched_setattr(2), which glibc does not declare. */
@@ -320,123 +320,123 @@ static void request_short_timeslice(void)
 
 static void thread_main(void *arg)
 {
-        struct dataplane *w = arg;
+        struct dataplane *dp = arg;
         int r;
 
-        uv_mutex_lock(&w->lock); /* Wait until start() has finished the setup. */
-        uv_mutex_unlock(&w->lock);
+        uv_mutex_lock(&dp->lock); /* Wait until start() has finished the setup. */
+        uv_mutex_unlock(&dp->lock);
         (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
         request_short_timeslice();
-        (void)uv_run(&w->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
-        r = uv_loop_close(&w->loop);
+        (void)uv_run(&dp->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
+        r = uv_loop_close(&dp->loop);
         assert(r == 0);
         (void)r;
-        uv_mutex_lock(&w->lock);
-        w->done = true;
-        uv_mutex_unlock(&w->lock);
-        notify(w);
+        uv_mutex_lock(&dp->lock);
+        dp->done = true;
+        uv_mutex_unlock(&dp->lock);
+        notify(dp);
 }
 
 /* ---- functions that run on the control loop ---- */
 
-static void dataplane_free(struct dataplane *w)
+static void dataplane_free(struct dataplane *dp)
 {
         struct keyring *keys;
 
-        (void)desired_free(atomic_load(&w->next_desired));
-        (void)exclude_free(atomic_load(&w->next_exclude));
-        uv_mutex_destroy(&w->lock);
-        free(atomic_load(&w->next_peers));
-        keys = atomic_load(&w->next_keys);
+        (void)desired_free(atomic_load(&dp->next_desired));
+        (void)exclude_free(atomic_load(&dp->next_exclude));
+        uv_mutex_destroy(&dp->lock);
+        free(atomic_load(&dp->next_peers));
+        keys = atomic_load(&dp->next_keys);
         if (keys)
                 keyring_wipe(keys);
         free(keys);
-        free(w->links);
-        free(w->probe_results.v);
-        free(w->failover_events.v);
-        free(w->members);
-        free(w->node_status);
-        free(w->exclude_file);
-        free(w);
+        free(dp->links);
+        free(dp->probe_results.v);
+        free(dp->failover_events.v);
+        free(dp->members);
+        free(dp->node_status);
+        free(dp->exclude_file);
+        free(dp);
 }
 
 static void on_handle_closed(uv_handle_t *h)
 {
-        struct dataplane *w = h->data;
-        void (*closed)(void *ctx) = w->closed;
-        void *ctx = w->closed_ctx;
+        struct dataplane *dp = h->data;
+        void (*closed)(void *ctx) = dp->closed;
+        void *ctx = dp->closed_ctx;
 
-        if (--w->n_open > 0)
+        if (--dp->n_open > 0)
                 return;
-        dataplane_free(w);
+        dataplane_free(dp);
         closed(ctx);
 }
 
-static void finish(struct dataplane *w)
+static void finish(struct dataplane *dp)
 {
         /* Returns at once, because notifying this loop was the thread's last action. */
-        (void)uv_thread_join(&w->thread);
-        w->events.data = w->exclude_poll.data = w->heartbeat.data = w;
-        uv_close((uv_handle_t *)&w->events, on_handle_closed);
-        uv_close((uv_handle_t *)&w->heartbeat, on_handle_closed);
-        if (w->has_exclude_poll)
-                uv_close((uv_handle_t *)&w->exclude_poll, on_handle_closed);
+        (void)uv_thread_join(&dp->thread);
+        dp->events.data = dp->exclude_poll.data = dp->heartbeat.data = dp;
+        uv_close((uv_handle_t *)&dp->events, on_handle_closed);
+        uv_close((uv_handle_t *)&dp->heartbeat, on_handle_closed);
+        if (dp->has_exclude_poll)
+                uv_close((uv_handle_t *)&dp->exclude_poll, on_handle_closed);
 }
 
-static void deliver_links(struct dataplane *w, struct engine_link_list *links)
+static void deliver_links(struct dataplane *dp, struct engine_link_list *links)
 {
         struct dataplane_event ev = { .type = DATAPLANE_LINKS, .links = links->v, .n_links = links->n };
 
-        w->conf.on_event(w->conf.ctx, &ev);
+        dp->conf.on_event(dp->conf.ctx, &ev);
 }
 
-static void deliver_failover_events(struct dataplane *w, struct queued_failover_event *v, size_t n)
+static void deliver_failover_events(struct dataplane *dp, struct queued_failover_event *v, size_t n)
 {
-        for (size_t i = 0; i < n && !w->closing; i++) {
+        for (size_t i = 0; i < n && !dp->closing; i++) {
                 struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &v[i].ev };
 
                 v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : NULL;
-                w->conf.on_event(w->conf.ctx, &ev);
+                dp->conf.on_event(dp->conf.ctx, &ev);
         }
 }
 
 /* Delivers all pending events except warnings. */
-static void deliver_batch(struct dataplane *w, const struct dataplane_event_batch *b)
+static void deliver_batch(struct dataplane *dp, const struct dataplane_event_batch *b)
 {
         struct dataplane_event ev = {
                 .type = DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members
         };
 
-        if (b->links && !w->closing)
-                deliver_links(w, b->links);
-        if (b->has_members && !w->closing)
-                w->conf.on_event(w->conf.ctx, &ev);
-        deliver_failover_events(w, b->failover_events.v, b->failover_events.n);
+        if (b->links && !dp->closing)
+                deliver_links(dp, b->links);
+        if (b->has_members && !dp->closing)
+                dp->conf.on_event(dp->conf.ctx, &ev);
+        deliver_failover_events(dp, b->failover_events.v, b->failover_events.n);
         ev = (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = b->node_status };
-        if (b->node_status && !w->closing)
-                w->conf.on_event(w->conf.ctx, &ev);
+        if (b->node_status && !dp->closing)
+                dp->conf.on_event(dp->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_PROBE_RESULTS,
                 .probe_results = b->probe_results.v,
                 .n_probe_results = b->probe_results.n };
-        if (b->probe_results.n > 0 && !w->closing)
-                w->conf.on_event(w->conf.ctx, &ev);
+        if (b->probe_results.n > 0 && !dp->closing)
+                dp->conf.on_event(dp->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_LEFT };
-        if (b->has_left && !w->closing)
-                w->conf.on_event(w->conf.ctx, &ev);
+        if (b->has_left && !dp->closing)
+                dp->conf.on_event(dp->conf.ctx, &ev);
 }
 
-static void take_batch(struct dataplane *w, struct dataplane_event_batch *b)
+static void take_batch(struct dataplane *dp, struct dataplane_event_batch *b)
 {
-        *b = (struct dataplane_event_batch){ .links = TAKE(w->links),
-                .probe_results = w->probe_results,
-                .failover_events = w->failover_events,
-                .members = TAKE(w->members),
-                .n_members = w->n_members,
-                .node_status = TAKE(w->node_status),
-                .has_members = w->has_members,
-                .has_left = w->has_left };
-        w->probe_results = w->failover_events = (struct dataplane_outbox){ .n = 0 };
-        w->has_members = w->has_left = false;
+        *b = (struct dataplane_event_batch){ .links = TAKE(dp->links),
+                .probe_results = dp->probe_results,
+                .failover_events = dp->failover_events,
+                .members = TAKE(dp->members),
+                .n_members = dp->n_members,
+                .node_status = TAKE(dp->node_status),
+                .has_members = dp->has_members,
+                .has_left = dp->has_left };
+        dp->probe_results = dp->failover_events = (struct dataplane_outbox){ .n = 0 };
+        dp->has_members = dp->has_left = false;
 }
 
 static void batch_fini(struct dataplane_event_batch *b)
@@ -448,41 +448,41 @@ static void batch_fini(struct dataplane_event_batch *b)
         free(b->node_status);
 }
 
-static void deliver_warning(struct dataplane *w, const struct queued_warning *q)
+static void deliver_warning(struct dataplane *dp, const struct queued_warning *q)
 {
         struct dataplane_event ev = { .type = DATAPLANE_WARNING, .message = q->message };
 
-        w->conf.on_event(w->conf.ctx, &ev);
+        dp->conf.on_event(dp->conf.ctx, &ev);
 }
 
 static void on_events(uv_async_t *a)
 {
-        struct dataplane *w = container_of(a, struct dataplane, events);
+        struct dataplane *dp = container_of(a, struct dataplane, events);
         bool more = true, done;
         struct queued_warning q;
 
         while (more) {
                 CLEANUP(batch_fini) struct dataplane_event_batch b;
 
-                uv_mutex_lock(&w->lock);
-                done = w->done;
-                take_batch(w, &b);
-                more = w->n > 0;
+                uv_mutex_lock(&dp->lock);
+                done = dp->done;
+                take_batch(dp, &b);
+                more = dp->n > 0;
                 if (more) {
-                        q = w->warnings[w->head];
-                        w->head = (w->head + 1) % WARNINGS_MAX;
-                        w->n--;
+                        q = dp->warnings[dp->head];
+                        dp->head = (dp->head + 1) % WARNINGS_MAX;
+                        dp->n--;
                 }
-                uv_mutex_unlock(&w->lock);
-                if (w->closing) { /* No events are delivered after dataplane_close(). */
+                uv_mutex_unlock(&dp->lock);
+                if (dp->closing) { /* No events are delivered after dataplane_close(). */
                         if (done)
-                                finish(w);
+                                finish(dp);
                         return;
                 }
-                deliver_batch(w, &b);
-                if (more && !w->closing)
-                        deliver_warning(w, &q);
-                if (w->closing)
+                deliver_batch(dp, &b);
+                if (more && !dp->closing)
+                        deliver_warning(dp, &q);
+                if (dp->closing)
                         return; /* The thread sends one more notification when it exits. */
         }
 }
@@ -532,7 +532,7 @@ static int exclude_load(struct exclude **ret, const char *path, struct err *e)
 
 static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
 {
-        struct dataplane *w = container_of(h, struct dataplane, exclude_poll);
+        struct dataplane *dp = container_of(h, struct dataplane, exclude_poll);
         struct exclude *x = NULL;
         struct dataplane_event ev = { .type = DATAPLANE_WARNING };
         struct err e = { "" };
@@ -540,39 +540,39 @@ static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t
         (void)status;
         (void)was;
         (void)is;
-        if (w->closing)
+        if (dp->closing)
                 return;
-        if (exclude_load(&x, w->exclude_file, &e) < 0) {
+        if (exclude_load(&x, dp->exclude_file, &e) < 0) {
                 (void)err_wrap(&e, 0, "excluded interfaces stay as they were");
                 ev.message = e.text;
-                w->conf.on_event(w->conf.ctx, &ev);
+                dp->conf.on_event(dp->conf.ctx, &ev);
                 return;
         }
-        (void)exclude_free(atomic_exchange(&w->next_exclude, x));
-        (void)uv_async_send(&w->wake);
+        (void)exclude_free(atomic_exchange(&dp->next_exclude, x));
+        (void)uv_async_send(&dp->wake);
 }
 
 static void on_heartbeat(uv_timer_t *t)
 {
-        struct dataplane *w = container_of(t, struct dataplane, heartbeat);
+        struct dataplane *dp = container_of(t, struct dataplane, heartbeat);
 
-        w->missed = atomic_exchange(&w->alive, false) ? 0 : w->missed + 1;
-        (void)uv_async_send(&w->wake);
+        dp->missed = atomic_exchange(&dp->alive, false) ? 0 : dp->missed + 1;
+        (void)uv_async_send(&dp->wake);
 }
 
-bool dataplane_is_alive(const struct dataplane *w)
+bool dataplane_is_alive(const struct dataplane *dp)
 {
-        return w->missed < MISSED_HEARTBEATS_MAX;
+        return dp->missed < MISSED_HEARTBEATS_MAX;
 }
 
 /* Creates the dataplane loop and its engine, before the thread exists. Takes ownership of *@x on success. */
-static int loop_new(struct dataplane *w, struct exclude **x, struct err *e)
+static int loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
 {
         struct engine_conf conf = {
-                .refresh_ms = w->conf.refresh_ms ? w->conf.refresh_ms : DEFAULT_REFRESH_MS,
-                .max_frames_s = w->conf.max_frames_s ? w->conf.max_frames_s : DEFAULT_FRAMES_PER_S,
-                .max_sender_s = w->conf.max_sender_s ? w->conf.max_sender_s : DEFAULT_SENDER_REPLIES_PER_S,
-                .reg = w->conf.reg,
+                .refresh_ms = dp->conf.refresh_ms ? dp->conf.refresh_ms : DEFAULT_REFRESH_MS,
+                .max_frames_s = dp->conf.max_frames_s ? dp->conf.max_frames_s : DEFAULT_FRAMES_PER_S,
+                .max_sender_s = dp->conf.max_sender_s ? dp->conf.max_sender_s : DEFAULT_SENDER_REPLIES_PER_S,
+                .reg = dp->conf.reg,
                 .exclude = *x,
                 .on_links = on_links,
                 .on_probe_results = on_probe_results,
@@ -580,74 +580,74 @@ static int loop_new(struct dataplane *w, struct exclude **x, struct err *e)
                 .on_members = on_members,
                 .on_node_status = on_node_status,
                 .on_left = on_left,
-                .node = w->conf.node,
-                .gossip = w->conf.gossip,
-                .require_subnet = w->conf.require_subnet,
-                .policy = w->conf.policy,
-                .probes = w->conf.probes,
-                .probe_gap_ms = w->conf.probe_gap_ms,
-                .failback_ms = w->conf.failback_ms,
-                .initial_failback_ms = w->conf.initial_failback_ms,
-                .selftest_ms = w->conf.selftest_ms,
+                .node = dp->conf.node,
+                .gossip = dp->conf.gossip,
+                .require_subnet = dp->conf.require_subnet,
+                .policy = dp->conf.policy,
+                .probes = dp->conf.probes,
+                .probe_gap_ms = dp->conf.probe_gap_ms,
+                .failback_ms = dp->conf.failback_ms,
+                .initial_failback_ms = dp->conf.initial_failback_ms,
+                .selftest_ms = dp->conf.selftest_ms,
                 .on_warning = on_warning,
-                .ctx = w,
+                .ctx = dp,
         };
-        int r = uv_loop_init(&w->loop);
+        int r = uv_loop_init(&dp->loop);
 
         if (r < 0)
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
-        r = uv_async_init(&w->loop, &w->wake, on_wake);
+        r = uv_async_init(&dp->loop, &dp->wake, on_wake);
         if (r < 0) {
-                (void)uv_loop_close(&w->loop); /* The loop has no open handles. */
+                (void)uv_loop_close(&dp->loop); /* The loop has no open handles. */
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
         }
-        r = engine_new(&w->engine, &w->loop, &conf, e);
+        r = engine_new(&dp->engine, &dp->loop, &conf, e);
         if (r == 0) {
                 (void)TAKE(*x);
                 return 0;
         }
-        uv_close((uv_handle_t *)&w->wake, NULL);
-        (void)uv_run(&w->loop, UV_RUN_DEFAULT);
-        (void)uv_loop_close(&w->loop);
+        uv_close((uv_handle_t *)&dp->wake, NULL);
+        (void)uv_run(&dp->loop, UV_RUN_DEFAULT);
+        (void)uv_loop_close(&dp->loop);
         return r;
 }
 
 /* Creates the thread with all signals blocked, because the control loop handles signals. */
-static int thread_new(struct dataplane *w)
+static int thread_new(struct dataplane *dp)
 {
         sigset_t all, before;
         int r;
 
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_SETMASK, &all, &before); /* Fails only if the first argument is invalid. */
-        r = uv_thread_create(&w->thread, thread_main, w);
+        r = uv_thread_create(&dp->thread, thread_main, dp);
         (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         return r;
 }
 
 /* Creates the thread and the control loop's async handle. The thread waits for the lock until the handle has
  * been set up. If that setup fails, the thread is stopped again. */
-static int start(struct dataplane *w, uv_loop_t *control, struct err *e)
+static int start(struct dataplane *dp, uv_loop_t *control, struct err *e)
 {
         int r;
 
-        uv_mutex_lock(&w->lock);
-        r = thread_new(w);
+        uv_mutex_lock(&dp->lock);
+        r = thread_new(dp);
         if (r < 0) {
-                uv_mutex_unlock(&w->lock);
-                engine_close(w->engine, on_engine_closed, w);
-                (void)uv_run(&w->loop, UV_RUN_DEFAULT);
-                (void)uv_loop_close(&w->loop);
+                uv_mutex_unlock(&dp->lock);
+                engine_close(dp->engine, on_engine_closed, dp);
+                (void)uv_run(&dp->loop, UV_RUN_DEFAULT);
+                (void)uv_loop_close(&dp->loop);
                 return err_set(e, r, "no thread for layer 2: %s", err_name(r));
         }
-        r = uv_async_init(control, &w->events, on_events);
-        w->has_events = r >= 0;
-        uv_mutex_unlock(&w->lock);
+        r = uv_async_init(control, &dp->events, on_events);
+        dp->has_events = r >= 0;
+        uv_mutex_unlock(&dp->lock);
         if (r >= 0)
                 return 0;
-        atomic_store(&w->stop, true);
-        (void)uv_async_send(&w->wake);
-        (void)uv_thread_join(&w->thread);
+        atomic_store(&dp->stop, true);
+        (void)uv_async_send(&dp->wake);
+        (void)uv_thread_join(&dp->thread);
         return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
 }
 
@@ -655,70 +655,70 @@ int dataplane_new(
         struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
-        struct dataplane *w = calloc(1, sizeof(*w));
+        struct dataplane *dp = calloc(1, sizeof(*dp));
         struct err read_error = { "" }; /* The reason why the exclusion file could not be read. */
         int r = 0;
 
-        if (!w || uv_mutex_init(&w->lock) < 0) {
-                free(w);
+        if (!dp || uv_mutex_init(&dp->lock) < 0) {
+                free(dp);
                 return err_set(e, -ENOMEM, "no memory");
         }
-        w->conf = *conf;
+        dp->conf = *conf;
         if (conf->exclude_file) {
-                w->exclude_file = strdup(conf->exclude_file);
-                r = w->exclude_file ? exclude_load(&x, w->exclude_file, &read_error) : -ENOMEM;
+                dp->exclude_file = strdup(conf->exclude_file);
+                r = dp->exclude_file ? exclude_load(&x, dp->exclude_file, &read_error) : -ENOMEM;
                 if (r == -EACCES)
                         r = exclude_parse(&x, DEFAULT_EXCLUDE_YAML, strlen(DEFAULT_EXCLUDE_YAML), e);
                 else if (r < 0)
                         r = err_set(e, r, "%s", r == -ENOMEM ? "no memory" : read_error.text);
         }
         if (r == 0)
-                r = loop_new(w, &x, e);
+                r = loop_new(dp, &x, e);
         if (r == 0)
-                r = start(w, control, e);
+                r = start(dp, control, e);
         if (r < 0) {
-                dataplane_free(w);
+                dataplane_free(dp);
                 return r;
         }
         /* Neither initializing nor starting the timer can fail. */
-        (void)uv_timer_init(control, &w->heartbeat);
-        (void)uv_timer_start(&w->heartbeat, on_heartbeat, 0,
+        (void)uv_timer_init(control, &dp->heartbeat);
+        (void)uv_timer_start(&dp->heartbeat, on_heartbeat, 0,
                 conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
-        w->n_open = 2;
-        if (w->exclude_file && uv_fs_poll_init(control, &w->exclude_poll) >= 0) {
-                w->has_exclude_poll = true;
-                w->n_open = 3;
-                if (uv_fs_poll_start(
-                            &w->exclude_poll, on_exclude_file_changed, w->exclude_file, EXCLUDE_POLL_MS) < 0)
-                        on_warning(w,
+        dp->n_open = 2;
+        if (dp->exclude_file && uv_fs_poll_init(control, &dp->exclude_poll) >= 0) {
+                dp->has_exclude_poll = true;
+                dp->n_open = 3;
+                if (uv_fs_poll_start(&dp->exclude_poll, on_exclude_file_changed, dp->exclude_file,
+                            EXCLUDE_POLL_MS) < 0)
+                        on_warning(dp,
                                 "no memory to watch the list of excluded interfaces: later changes are not seen");
         }
         if (read_error.text[0] != '\0') {
                 (void)err_wrap(&read_error, 0,
                         "the usual interfaces are excluded (give the volume a defaultMode of 0444)");
-                on_warning(w, read_error.text);
+                on_warning(dp, read_error.text);
         }
-        *ret = w;
+        *ret = dp;
         return 0;
 }
 
-void dataplane_publish(struct dataplane *w, struct desired *d)
+void dataplane_publish(struct dataplane *dp, struct desired *d)
 {
-        if (w->closing) {
+        if (dp->closing) {
                 (void)desired_free(d);
                 return;
         }
-        atomic_store(&w->next_desired, desired_queue(atomic_exchange(&w->next_desired, NULL), d));
-        (void)uv_async_send(&w->wake);
+        atomic_store(&dp->next_desired, desired_queue(atomic_exchange(&dp->next_desired, NULL), d));
+        (void)uv_async_send(&dp->wake);
 }
 
-void dataplane_join(struct dataplane *w)
+void dataplane_join(struct dataplane *dp)
 {
-        atomic_store(&w->join, true);
-        (void)uv_async_send(&w->wake);
+        atomic_store(&dp->join, true);
+        (void)uv_async_send(&dp->wake);
 }
 
-int dataplane_set_peers(struct dataplane *w, const struct ip *ips, size_t n)
+int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n)
 {
         struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
 
@@ -727,43 +727,43 @@ int dataplane_set_peers(struct dataplane *w, const struct ip *ips, size_t n)
         p->n = n;
         if (n > 0)
                 memcpy(p->ips, ips, n * sizeof(*ips));
-        free(atomic_exchange(&w->next_peers, p));
-        (void)uv_async_send(&w->wake);
+        free(atomic_exchange(&dp->next_peers, p));
+        (void)uv_async_send(&dp->wake);
         return 0;
 }
 
-int dataplane_set_keys(struct dataplane *w, const struct keyring *keys)
+int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 {
         struct keyring *copy = malloc(sizeof(*copy)), *old;
 
         if (!copy)
                 return -ENOMEM;
         *copy = *keys;
-        old = atomic_exchange(&w->next_keys, copy);
+        old = atomic_exchange(&dp->next_keys, copy);
         if (old)
                 keyring_wipe(old);
         free(old);
-        (void)uv_async_send(&w->wake);
+        (void)uv_async_send(&dp->wake);
         return 0;
 }
 
-void dataplane_leave(struct dataplane *w)
+void dataplane_leave(struct dataplane *dp)
 {
-        if (w->closing)
+        if (dp->closing)
                 return;
-        atomic_store(&w->leave, true);
-        (void)uv_async_send(&w->wake);
+        atomic_store(&dp->leave, true);
+        (void)uv_async_send(&dp->wake);
 }
 
-void dataplane_close(struct dataplane *w, void (*closed)(void *ctx), void *ctx)
+void dataplane_close(struct dataplane *dp, void (*closed)(void *ctx), void *ctx)
 {
-        if (w->closing)
+        if (dp->closing)
                 return;
-        w->closing = true;
-        w->closed = closed;
-        w->closed_ctx = ctx;
+        dp->closing = true;
+        dp->closed = closed;
+        dp->closed_ctx = ctx;
         /* The heartbeat uses the thread's wake handle, which is about to be closed. */
-        (void)uv_timer_stop(&w->heartbeat);
-        atomic_store(&w->stop, true);
-        (void)uv_async_send(&w->wake);
+        (void)uv_timer_stop(&dp->heartbeat);
+        atomic_store(&dp->stop, true);
+        (void)uv_async_send(&dp->wake);
 }

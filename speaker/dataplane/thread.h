@@ -111,21 +111,21 @@ int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct datap
         struct err *e) MUST_CHECK;
 /* Publishes the next desired set, and takes ownership of @d. Never blocks. A full set may replace earlier
  * sets before the thread has applied them. */
-void dataplane_publish(struct dataplane *w, struct desired *d);
+void dataplane_publish(struct dataplane *dp, struct desired *d);
 /* Allows the thread to join the memberlist cluster. Call when all objects that determine this node's VIPs are
  * known. The thread joins at the latest when it gets the first desired set. See membership_join(). */
-void dataplane_join(struct dataplane *w);
+void dataplane_join(struct dataplane *dp);
 /* Sets the IP addresses of the other speakers' Pods; @peers is copied. Has no effect if memberlist is
  * disabled. Returns 0 or -ENOMEM. */
-int dataplane_set_peers(struct dataplane *w, const struct ip *peers, size_t n) MUST_CHECK;
+int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n) MUST_CHECK;
 /* Replaces the memberlist encryption keys. Returns 0 or -ENOMEM. */
-int dataplane_set_keys(struct dataplane *w, const struct keyring *keys) MUST_CHECK;
+int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CHECK;
 /* Hands all VIPs over to other nodes. DATAPLANE_LEFT is delivered when the other nodes have taken over, or
  * after about one second. */
-void dataplane_leave(struct dataplane *w);
+void dataplane_leave(struct dataplane *dp);
 /* False if the thread has missed six heartbeats in a row. The control loop counts the heartbeats, so time in
  * which both threads were stalled does not count, as when the process was stopped or the machine was
  * suspended or overloaded. */
-bool dataplane_is_alive(const struct dataplane *w);
+bool dataplane_is_alive(const struct dataplane *dp);
 /* Withdraws all VIPs and stops the thread. Asynchronous: calls @closed on the control loop when done. */
-void dataplane_close(struct dataplane *w, void (*closed)(void *ctx), void *ctx);
+void dataplane_close(struct dataplane *dp, void (*closed)(void *ctx), void *ctx);

@@ -58,7 +58,7 @@ static int cmp_void(const void *a, const void *b)
         return cmp(a, b);
 }
 
-static int membership_set(int fd, int option, const struct mcast_membership *m)
+static int set_group_option(int fd, int option, const struct mcast_membership *m)
 {
         struct ipv6_mreq req = { .ipv6mr_interface = m->ifindex };
 
@@ -99,7 +99,7 @@ static int try_join(struct mcast *g, struct mcast_entry *j)
         if (r < 0)
                 return r;
         sock = &g->sockets[at];
-        r = membership_set(sock->fd, IPV6_JOIN_GROUP, &j->m);
+        r = set_group_option(sock->fd, IPV6_JOIN_GROUP, &j->m);
         if (r == 0) {
                 j->socket = at;
                 sock->n++;
@@ -130,7 +130,7 @@ static void leave(struct mcast *g, const struct mcast_entry *j)
                 return;
         /* This fails only if the interface was deleted, and then the kernel has already dropped the
          * membership. */
-        (void)membership_set(g->sockets[j->socket].fd, IPV6_LEAVE_GROUP, &j->m);
+        (void)set_group_option(g->sockets[j->socket].fd, IPV6_LEAVE_GROUP, &j->m);
         g->sockets[j->socket].n--;
         g->sockets[j->socket].full = false;
 }
