@@ -89,7 +89,7 @@ static unsigned probe_on_iface(
 /* True if frames on interface @iface are relevant to the VIP. If any allowed interface is on the VIP's subnet,
  * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
  * that LAN may still answer on another LAN, such as a management network. */
-static bool is_client_facing(
+static bool engine_is_client_facing(
         const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
 {
         if (linktab_link_subnet_contains(iface->link, &v->ip))
@@ -109,13 +109,13 @@ unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const 
                 struct engine_iface *iface = e->ifaces[i];
 
                 if (engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
-                        engine_vip_allows_iface(v, iface) && is_client_facing(e, v, iface))
+                        engine_vip_allows_iface(v, iface) && engine_is_client_facing(e, v, iface))
                         sent += probe_on_iface(iface, &v->ip, mac, use_dad);
         }
         return sent;
 }
 
-static bool any_socket_opening(const struct engine *e)
+static bool engine_any_socket_opening(const struct engine *e)
 {
         for (size_t i = 0; i < e->n_ifaces; i++)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
@@ -175,7 +175,7 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 {
         struct engine *e = ctx;
 
-        if (uv_now(e->loop) - e->opening_ms < SOCKET_WAIT_MS && any_socket_opening(e))
+        if (uv_now(e->loop) - e->opening_ms < SOCKET_WAIT_MS && engine_any_socket_opening(e))
                 return 0;
         return engine_send_probe(e, &e->desired->vips[vip], mac, true);
 }
@@ -241,7 +241,7 @@ static void arm_timer(struct engine *e)
 
 /* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
  * on_left is called shortly after the handover time has run out. */
-static void check_left(struct engine *e)
+static void engine_check_left(struct engine *e)
 {
         if (!e->leaving || !e->cluster_left)
                 return;
@@ -251,7 +251,7 @@ static void check_left(struct engine *e)
         e->conf.on_left(e->conf.ctx);
 }
 
-static void notify_node_status(struct engine *e)
+static void engine_notify_node_status(struct engine *e)
 {
         uint64_t until_ms = failover_failback_deadline(e->failover);
         bool joined = e->membership && membership_is_joined(e->membership),
@@ -284,8 +284,8 @@ static void on_failover_timer(uv_timer_t *t)
                 apply_ownership_changes(e);
         if (e->membership)
                 membership_after_tick(e->membership);
-        notify_node_status(e);
-        check_left(e);
+        engine_notify_node_status(e);
+        engine_check_left(e);
         arm_timer(e);
 }
 
@@ -338,7 +338,7 @@ void engine_failover_on_applied(struct engine *e)
 
 void engine_failover_on_ifaces(struct engine *e)
 {
-        if (any_socket_opening(e))
+        if (engine_any_socket_opening(e))
                 e->opening_ms = uv_now(e->loop);
         if (e->owned_changed)
                 engine_failover_tick_soon(e);
@@ -348,7 +348,7 @@ void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, con
 {
         struct engine *e = iface->engine;
 
-        if (!is_client_facing(e, &e->desired->vips[vip], iface)) {
+        if (!engine_is_client_facing(e, &e->desired->vips[vip], iface)) {
                 dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
                 return;
         }
@@ -368,7 +368,7 @@ void engine_failover_on_request(struct engine_iface *iface, size_t vip, const st
         struct engine *e = iface->engine;
 
         if (linktab_by_mac(netlink_monitor_table(e->links), info->sender_mac) ||
-                !is_client_facing(e, &e->desired->vips[vip], iface))
+                !engine_is_client_facing(e, &e->desired->vips[vip], iface))
                 return;
         e->rx_iface = iface;
         failover_on_request(e->failover, vip, info->sender_mac, info->sender.family == IP_NONE, iface->mac,

@@ -99,7 +99,7 @@ static bool has_vip(const struct engine *e, const struct engine_iface *iface)
         return false;
 }
 
-static void update_shared_flags(struct engine *e)
+static void engine_update_shared_flags(struct engine *e)
 {
         unsigned n = 0;
 
@@ -110,7 +110,7 @@ static void update_shared_flags(struct engine *e)
         series_set(e->metrics.shared, n);
 }
 
-static void reannounce_on_shared(struct engine *e)
+static void engine_reannounce_on_shared(struct engine *e)
 {
         for (size_t i = 0; i < e->n_ifaces; i++)
                 e->ifaces[i]->reannounce |= e->ifaces[i]->shared;
@@ -119,9 +119,9 @@ static void reannounce_on_shared(struct engine *e)
 void engine_segments_changed(struct engine *e)
 {
         /* Re-announce on interfaces that shared a LAN before, and on interfaces that share a LAN now. */
-        reannounce_on_shared(e);
-        update_shared_flags(e);
-        reannounce_on_shared(e);
+        engine_reannounce_on_shared(e);
+        engine_update_shared_flags(e);
+        engine_reannounce_on_shared(e);
         engine_sync_schedule(e);
         /* Deferred, because the caller may be in the middle of sending an announcement. */
         engine_send_announcements_soon(e);
@@ -231,7 +231,7 @@ static bool link_lists_equal(const struct engine_link_list *a, const struct engi
 }
 
 /* Notifies memberlist and the on_links callback if the interfaces differ from the last report. */
-static void report_links_if_changed(struct engine *e)
+static void engine_report_links_if_changed(struct engine *e)
 {
         struct engine_link_list *now = engine_get_links(e);
 
@@ -267,7 +267,7 @@ static void on_socket_state(void *ctx, bool open, const char *message)
         if (message)
                 engine_warn(e, message);
         engine_sync_schedule(e);
-        report_links_if_changed(e);
+        engine_report_links_if_changed(e);
         engine_send_announcements(e);
 }
 
@@ -327,7 +327,7 @@ static void iface_remove(struct engine *e, size_t at)
                 set_socket_wanted(&iface->family[f], f, false);
         }
         if (segment_reset(e->segment, iface->index))
-                reannounce_on_shared(e);
+                engine_reannounce_on_shared(e);
         dataplane_metrics_link(&e->metrics, iface->name, false, false);
         free(iface);
         e->groups_dirty = true;
@@ -382,7 +382,7 @@ static void iface_update(struct engine *e, struct engine_iface *iface, const str
         }
         memcpy(iface->mac, l->mac, sizeof(iface->mac));
         if ((mac_changed || running != iface->running) && segment_reset(e->segment, iface->index))
-                reannounce_on_shared(e);
+                engine_reannounce_on_shared(e);
         iface->reannounce |= renamed || mac_changed || iface->reannounce_gen != l->notify_seq;
         iface->reannounce_gen = l->notify_seq;
         if ((running && !iface->running) || (l->mtu >= MTU_MIN && iface->mtu < MTU_MIN)) {
@@ -509,7 +509,7 @@ void engine_sync_ifaces(struct engine *e)
         segment_clear_stacked(e->segment);
         for (size_t i = 0; i < e->n_ifaces; i++)
                 iface_update(e, e->ifaces[i], linktab_find(tab, e->ifaces[i]->index));
-        update_shared_flags(e);
+        engine_update_shared_flags(e);
         for (size_t i = 0; i < e->n_ifaces; i++) {
                 e->ifaces[i]->has_vip = has_vip(e, e->ifaces[i]);
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
@@ -527,7 +527,7 @@ void engine_sync_ifaces(struct engine *e)
         engine_attach_filters(e);
         engine_sync_groups(e);
         warn_if_idle(e);
-        report_links_if_changed(e);
+        engine_report_links_if_changed(e);
         engine_send_announcements(e);
 }
 

@@ -35,7 +35,7 @@ static uint64_t iface_rank(const struct engine_iface *iface, const struct ip *ip
         return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;
 }
 
-static bool can_announce_on(const struct desired_vip *v, const struct engine_iface *iface)
+static bool engine_can_announce_on(const struct desired_vip *v, const struct engine_iface *iface)
 {
         return engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
                 engine_vip_allows_iface(v, iface);
@@ -47,7 +47,8 @@ bool engine_is_preferred_iface(
         for (size_t i = 0; i < e->n_ifaces && iface->shared; i++) {
                 const struct engine_iface *q = e->ifaces[i];
 
-                if (q->shared && can_announce_on(v, q) && iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
+                if (q->shared && engine_can_announce_on(v, q) &&
+                        iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
                         segment_same(e->segment, iface->index, q->index))
                         return false;
         }
@@ -236,7 +237,7 @@ bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
 
         return v && iface &&
                 failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE &&
-                can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
+                engine_can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
 }
 
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
@@ -246,7 +247,7 @@ unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
         const struct engine_iface *best = NULL;
 
         for (size_t i = 0; i < e->n_ifaces && v; i++)
-                if (can_announce_on(v, e->ifaces[i]) &&
+                if (engine_can_announce_on(v, e->ifaces[i]) &&
                         (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
                         best = e->ifaces[i];
         return best ? best->index : 0;

@@ -42,7 +42,7 @@
 
 /* The exclusion list that is used if permission to read the file is denied. MetalLB's manifests up to 0.16.1
  * mount the file readable by root only, and this is the file's default content. */
-#define DEFAULT_EXCLUDE_YAML \
+#define EXCLUDE_FILE_DEFAULT_YAML \
         "announcedInterfacesToExclude: ['^docker.*', '^cbr.*', '^dummy.*', '^virbr.*', '^lxcbr.*', '^veth.*', '^lo$'," \
         " '^cali.*', '^tunl.*', '^flannel.*', '^kube-ipvs.*', '^cni.*', '^nodelocaldns.*', '^lxc.*']"
 
@@ -235,7 +235,7 @@ static void on_left(void *ctx)
         notify(dp);
 }
 
-static void on_warning(void *ctx, const char *message)
+static void dataplane_queue_warning(void *ctx, const char *message)
 {
         struct dataplane *dp = ctx;
         struct queued_warning *q;
@@ -249,7 +249,7 @@ static void on_warning(void *ctx, const char *message)
         notify(dp);
 }
 
-static void on_engine_closed(void *ctx)
+static void dataplane_on_engine_closed(void *ctx)
 {
         struct dataplane *dp = ctx;
 
@@ -270,7 +270,7 @@ static void on_wake(uv_async_t *a)
                 return;
         if (atomic_load(&dp->stop)) {
                 dp->stopping = true;
-                engine_close(dp->engine, on_engine_closed, dp);
+                engine_close(dp->engine, dataplane_on_engine_closed, dp);
                 return;
         }
         x = atomic_exchange(&dp->next_exclude, NULL);
@@ -518,7 +518,7 @@ static int read_file(char **ret, size_t *ret_len, const char *path, struct err *
         return 0;
 }
 
-static int exclude_load(struct exclude **ret, const char *path, struct err *e)
+static int exclude_file_load(struct exclude **ret, const char *path, struct err *e)
 {
         CLEANUP(freep) char *text = NULL;
         size_t len = 0;
@@ -542,7 +542,7 @@ static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t
         (void)is;
         if (dp->closing)
                 return;
-        if (exclude_load(&x, dp->exclude_file, &e) < 0) {
+        if (exclude_file_load(&x, dp->exclude_file, &e) < 0) {
                 (void)err_wrap(&e, 0, "excluded interfaces stay as they were");
                 ev.message = e.text;
                 dp->conf.on_event(dp->conf.ctx, &ev);
@@ -566,7 +566,7 @@ bool dataplane_is_alive(const struct dataplane *dp)
 }
 
 /* Creates the dataplane loop and its engine, before the thread exists. Takes ownership of *@x on success. */
-static int loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
+static int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
 {
         struct engine_conf conf = {
                 .refresh_ms = dp->conf.refresh_ms ? dp->conf.refresh_ms : DEFAULT_REFRESH_MS,
@@ -589,7 +589,7 @@ static int loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
                 .failback_ms = dp->conf.failback_ms,
                 .initial_failback_ms = dp->conf.initial_failback_ms,
                 .selftest_ms = dp->conf.selftest_ms,
-                .on_warning = on_warning,
+                .on_warning = dataplane_queue_warning,
                 .ctx = dp,
         };
         int r = uv_loop_init(&dp->loop);
@@ -613,7 +613,7 @@ static int loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
 }
 
 /* Creates the thread with all signals blocked, because the control loop handles signals. */
-static int thread_new(struct dataplane *dp)
+static int dataplane_thread_new(struct dataplane *dp)
 {
         sigset_t all, before;
         int r;
@@ -632,10 +632,10 @@ static int start(struct dataplane *dp, uv_loop_t *control, struct err *e)
         int r;
 
         uv_mutex_lock(&dp->lock);
-        r = thread_new(dp);
+        r = dataplane_thread_new(dp);
         if (r < 0) {
                 uv_mutex_unlock(&dp->lock);
-                engine_close(dp->engine, on_engine_closed, dp);
+                engine_close(dp->engine, dataplane_on_engine_closed, dp);
                 (void)uv_run(&dp->loop, UV_RUN_DEFAULT);
                 (void)uv_loop_close(&dp->loop);
                 return err_set(e, r, "no thread for layer 2: %s", err_name(r));
@@ -666,14 +666,15 @@ int dataplane_new(
         dp->conf = *conf;
         if (conf->exclude_file) {
                 dp->exclude_file = strdup(conf->exclude_file);
-                r = dp->exclude_file ? exclude_load(&x, dp->exclude_file, &read_error) : -ENOMEM;
+                r = dp->exclude_file ? exclude_file_load(&x, dp->exclude_file, &read_error) : -ENOMEM;
                 if (r == -EACCES)
-                        r = exclude_parse(&x, DEFAULT_EXCLUDE_YAML, strlen(DEFAULT_EXCLUDE_YAML), e);
+                        r = exclude_parse(
+                                &x, EXCLUDE_FILE_DEFAULT_YAML, strlen(EXCLUDE_FILE_DEFAULT_YAML), e);
                 else if (r < 0)
                         r = err_set(e, r, "%s", r == -ENOMEM ? "no memory" : read_error.text);
         }
         if (r == 0)
-                r = loop_new(dp, &x, e);
+                r = dataplane_loop_new(dp, &x, e);
         if (r == 0)
                 r = start(dp, control, e);
         if (r < 0) {
@@ -690,13 +691,13 @@ int dataplane_new(
                 dp->n_open = 3;
                 if (uv_fs_poll_start(&dp->exclude_poll, on_exclude_file_changed, dp->exclude_file,
                             EXCLUDE_POLL_MS) < 0)
-                        on_warning(dp,
+                        dataplane_queue_warning(dp,
                                 "no memory to watch the list of excluded interfaces: later changes are not seen");
         }
         if (read_error.text[0] != '\0') {
                 (void)err_wrap(&read_error, 0,
                         "the usual interfaces are excluded (give the volume a defaultMode of 0444)");
-                on_warning(dp, read_error.text);
+                dataplane_queue_warning(dp, read_error.text);
         }
         *ret = dp;
         return 0;
