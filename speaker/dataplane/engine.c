@@ -1,103 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The engine's timers, startup and shutdown. An operation that fails for lack of memory is retried one second
- * later. */
+/* Starts and closes the engine, and runs its periodic work. internal.h lists the other files that implement
+ * engine.h. */
 #include "speaker/dataplane/engine.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/dataplane/internal.h"
-#include "speaker/net/eth.h"
 
-#define RETRY_MS        1000
 #define HOUSEKEEPING_MS 10000
-#define WARN_REPEAT_MS  60000 /* A warning with the same reason is not repeated within this time. */
 /* Stall threshold with memberlist: other nodes take over after about this long. */
 #define STALL_MS 250
 /* Stall threshold without memberlist, where other nodes learn of a failure much later, from the API
  * server. */
 #define STALL_NO_MEMBERLIST_MS 3000
-#define ANNOUNCE_BATCH         32 /* Number of announcements sent before the loop polls the sockets again. */
-
-const enum ip_family engine_families[ENGINE_N_FAMILIES] = { IP_V4, IP_V6 };
-
-static void on_announce_timer(uv_timer_t *t);
-static void on_deferred_timer(uv_timer_t *t);
-
-void engine_retry_later(struct engine *e)
-{
-        e->sync_again = true;
-        /* Starting a timer fails only for a closing handle. */
-        if (!uv_is_active((uv_handle_t *)&e->deferred_timer))
-                (void)uv_timer_start(&e->deferred_timer, on_deferred_timer, RETRY_MS, 0);
-}
-
-void engine_attach_filters_soon(struct engine *e)
-{
-        timer_soon(&e->deferred_timer, on_deferred_timer);
-}
-
-void engine_warn(struct engine *e, const char *message)
-{
-        const char *reason = strchr(message, ':'); /* Skip the interface name at the start of the message. */
-        uint64_t now = uv_now(e->loop);
-
-        reason = reason ? reason : message;
-        if (e->last_warning && strcmp(e->last_warning, reason) == 0 && now - e->warned_ms < WARN_REPEAT_MS)
-                return;
-        free(e->last_warning);
-        e->last_warning = strdup(reason); /* If the copy fails, the warning may be repeated once too often. */
-        e->warned_ms = now;
-        e->conf.on_warning(e->conf.ctx, message);
-}
-
-void engine_send_announcements(struct engine *e)
-{
-        uint64_t now = uv_now(e->loop), due;
-        struct announce_item item;
-
-        if (engine_check_stall(e)) {
-                engine_send_announcements_soon(e);
-                return;
-        }
-        for (unsigned n = 0; n < ANNOUNCE_BATCH && announce_pop(e->announce, now, &item); n++)
-                if (!engine_send_announcement(e, &item))
-                        announce_retry(e->announce, &item, now);
-        due = announce_deadline(e->announce);
-        if (due == UINT64_MAX)
-                (void)uv_timer_stop(&e->announce_timer);
-        else
-                timer_at(&e->announce_timer, on_announce_timer, due);
-}
-
-void engine_send_announcements_soon(struct engine *e)
-{
-        timer_soon(&e->announce_timer, on_announce_timer);
-}
-
-static void on_announce_timer(uv_timer_t *t)
-{
-        struct engine *e = container_of(t, struct engine, announce_timer);
-
-        if (!e->closing)
-                engine_send_announcements(e);
-}
-
-static void on_deferred_timer(uv_timer_t *t)
-{
-        struct engine *e = container_of(t, struct engine, deferred_timer);
-
-        if (e->closing)
-                return;
-        if (e->pending)
-                engine_apply_pending(e);
-        if (e->sync_again)
-                engine_sync_ifaces(e);
-        else
-                engine_attach_filters(e);
-}
 
 static void on_housekeeping_timer(uv_timer_t *t)
 {
@@ -163,30 +80,6 @@ void engine_set_exclude(struct engine *e, struct exclude *x)
         if (!e->closing)
                 engine_sync_ifaces(e);
 }
-
-static struct engine *engine_free(struct engine *e)
-{
-        if (!e)
-                return NULL;
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                free(e->ifaces[i]);
-        free(e->ifaces);
-        (void)exclude_free(e->exclude);
-        (void)desired_free(e->desired);
-        (void)desired_free(e->pending);
-        (void)announce_free(e->announce);
-        (void)failover_free(e->failover);
-        (void)selftest_free(e->selftest);
-        (void)segment_free(e->segment);
-        (void)ratelimit_free(e->limit);
-        (void)mcast_free(e->groups);
-        free(e->vips);
-        free(e->reported_links);
-        free(e->last_warning);
-        free(e);
-        return NULL;
-}
-DEFINE_CLEANUP(struct engine, engine_free);
 
 static int create_components(struct engine *e)
 {
@@ -274,18 +167,6 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         e->exclude = conf->exclude;
         *ret = TAKE(e);
         return 0;
-}
-
-void engine_on_child_closed(void *ctx)
-{
-        struct engine *e = ctx;
-        void (*closed)(void *ctx) = e->closed;
-        void *closed_ctx = e->closed_ctx;
-
-        if (--e->n_open > 0)
-                return;
-        (void)engine_free(e);
-        closed(closed_ctx);
 }
 
 static void on_handle_closed(uv_handle_t *h)

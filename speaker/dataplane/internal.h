@@ -1,7 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* internal - the engine's state, and the functions shared by the files that implement engine.h. No other
- * product code may include this header. */
+ * product code may include this header.
+ *
+ * The files form layers, listed here from the bottom up. A file calls only files that are listed before it:
+ * - state.c, iface_select.c
+ * - filters.c, groups.c, link_report.c, node_status.c, probe_io.c, stall.c
+ * - announcer.c, selftest_io.c, membership_io.c
+ * - failover_io.c
+ * - responder.c
+ * - ifaces.c
+ * - vips.c
+ * - deferred.c
+ * - engine.c
+ *
+ * The exception is scheduling. Any file may call the four functions under "scheduling" below, which only
+ * start a timer. The work then runs from the event loop, so no file is ever re-entered. */
 #include "common/base/rng.h"
 #include "common/runtime/timer.h"
 #include "speaker/dataplane/engine.h"
@@ -154,89 +168,146 @@ static inline bool engine_can_send(const struct engine_iface_family *fam)
         return fam->socket && packet_socket_is_open(fam->socket) && fam->iface->running;
 }
 
-extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
+/* Returns the VIP's entry in the desired set and stores its state in *ret, or returns NULL. */
+static inline const struct desired_vip *engine_find_vip(
+        const struct engine *e, const struct ip *ip, struct engine_vip **ret)
+{
+        const struct desired_vip *v = desired_find(e->desired, ip);
 
-/* ---- engine.c: timers and warnings ---- */
-/* Schedules engine_sync_ifaces() in one second, after an allocation failure. */
+        if (v)
+                *ret = &e->vips[v - e->desired->vips];
+        return v;
+}
+
+static inline bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *iface)
+{
+        if (v->n_interfaces == 0)
+                return !iface->in_vrf;
+        return desired_vip_allows(v, iface->name);
+}
+
+/* ---- scheduling: each function starts a timer and returns ---- */
+/* Schedules engine_sync_ifaces() in one second, after an allocation failure. In deferred.c. */
 void engine_retry_later(struct engine *e);
-/* Schedules engine_attach_filters() for the next loop iteration. */
+/* Schedules engine_attach_filters() for the next loop iteration. In deferred.c. */
 void engine_attach_filters_soon(struct engine *e);
+/* Schedules engine_send_announcements() for the next loop iteration. In announcer.c. */
+void engine_send_announcements_soon(struct engine *e);
+/* Schedules failover_tick() after an input to the state machine. In failover_io.c. */
+void engine_failover_tick_soon(struct engine *e);
+
+/* ---- state.c ---- */
+extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
 /* Reports a warning. Consecutive warnings with the same reason are reported at most once a minute. */
 void engine_warn(struct engine *e, const char *message);
-void engine_send_announcements(struct engine *e); /* Sends the announcements that are due. */
-void engine_send_announcements_soon(struct engine *e);
+struct engine *engine_free(struct engine *e); /* The engine must have no open handles. */
+DEFINE_CLEANUP(struct engine, engine_free);
 /* Decrements n_open, and frees the engine when the count reaches zero. */
 void engine_on_child_closed(void *engine);
 
-/* ---- vips.c: the desired set and the packet filters ---- */
-void engine_apply_pending(struct engine *e); /* Applies the queued desired sets. */
+/* ---- iface_select.c ---- */
+/* Returns NULL if the engine does not use the interface. */
+struct engine_iface *engine_find_iface(const struct engine *e, unsigned index);
+/* True if @v is allowed on @iface, and @iface can send frames of that address family now. */
+bool engine_can_announce_on(const struct desired_vip *v, const struct engine_iface *iface);
+/* True if @iface is the interface that replies for @v, among this node's interfaces on the same LAN. */
+bool engine_is_preferred_iface(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
+/* Returns the index of the usable interface that is closest to the VIP's clients, preferring an interface on
+ * the VIP's subnet. Returns 0 if no interface is usable. */
+unsigned engine_primary_ifindex(void *engine, const struct ip *ip);
+/* True if frames on interface @iface are relevant to the VIP. If any allowed interface is on the VIP's subnet,
+ * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
+ * that LAN may still answer on another LAN, such as a management network. */
+bool engine_is_client_facing(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
+
+/* ---- filters.c ---- */
+/* True if more interfaces have sockets than engine_attach_filters() updates in one batch. */
+bool engine_has_many_sockets(const struct engine *e);
 /* Adds the VIP to the filter ranges that its current state requires. */
 void engine_add_to_ranges(struct engine *e, size_t vip);
 /* Compiles the ranges into BPF programs. engine_attach_filters() attaches the programs to the sockets. */
 void engine_compile_filters(struct engine *e);
 /* Rebuilds the ranges and programs from scratch, which drops obsolete addresses. */
 void engine_rebuild_filters(struct engine *e);
-
-/* ---- ifaces.c: interfaces and their sockets ---- */
-void engine_sync_ifaces(struct engine *e);
-/* True if more interfaces have sockets than engine_attach_filters() updates in one batch. */
-bool engine_has_many_sockets(const struct engine *e);
-/* Tells the announcement schedule which interfaces are usable. */
-void engine_sync_schedule(struct engine *e);
 /* Attaches the current filters to sockets with an outdated filter, one batch at a time. */
 void engine_attach_filters(struct engine *e);
+
+/* ---- groups.c ---- */
 /* Updates the multicast group memberships if groups_dirty is set. */
 void engine_sync_groups(struct engine *e);
-void engine_on_groups_result(void *engine, size_t n_failed, int code);
-void engine_close_sockets(struct engine *e); /* Closes the packet sockets of all interfaces. */
-/* Returns NULL if the engine does not use the interface. */
-struct engine_iface *engine_find_iface(const struct engine *e, unsigned index);
-/* Handles a change in which interfaces share a LAN. All affected interfaces announce their VIPs again. */
-void engine_segments_changed(struct engine *e);
+void engine_on_groups_result(void *engine, size_t n_failed, int code); /* The callback for mcast_new(). */
 
-/* ---- failover_io.c: connection to the failover state machine and memberlist ---- */
-int engine_failover_new(struct engine *e) MUST_CHECK;
-/* Called before a full set takes effect. */
-int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
-void engine_failover_on_applied(struct engine *e); /* Called after sets have taken effect. */
-/* Schedules failover_tick() after an input to the state machine. */
-void engine_failover_tick_soon(struct engine *e);
+/* ---- link_report.c ---- */
+/* Passes the current result of engine_get_links() to memberlist. */
+void engine_advertise_links(struct engine *e);
+/* Notifies memberlist and the on_links callback if the interfaces differ from the last report. */
+void engine_report_links_if_changed(struct engine *e);
+
+/* ---- node_status.c ---- */
+/* Calls on_node_status if this node's status may differ from the last report. */
+void engine_notify_node_status(struct engine *e);
+
+/* ---- probe_io.c ---- */
+/* Sends a probe for the VIP to @mac, or to all hosts if @mac is NULL, and returns the number of frames sent.
+ * If @use_dad is false, avoids IPv6 duplicate address detection probes, which signal that this node is about
+ * to use the address. */
+unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad);
+/* True if a running interface has a packet socket that is neither open nor known to have failed. */
+bool engine_any_socket_opening(const struct engine *e);
 /* Called when the list of usable interfaces may have changed. */
 void engine_failover_on_ifaces(struct engine *e);
-/* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
-void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info);
-void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info);
+
+/* ---- stall.c ---- */
 /* Returns a time in milliseconds that keeps advancing while the machine is suspended. */
 uint64_t engine_boottime_ms(void);
 /* Checks whether the loop was stalled for so long that other nodes may have taken over. If so, the VIPs are
  * probed before this node answers again. Returns true throughout the loop iteration that detects the stall;
  * the caller must then send nothing, because pending link changes have not been read yet. */
 bool engine_check_stall(struct engine *e);
-int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, struct err *err) MUST_CHECK;
-/* Sends a probe for the VIP to @mac, or to all hosts if @mac is NULL, and returns the number of frames sent.
- * If @use_dad is false, avoids IPv6 duplicate address detection probes, which signal that this node is about
- * to use the address. */
-unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad);
-/* Passes the current result of engine_get_links() to memberlist. */
-void engine_advertise_links(struct engine *e);
 
-/* ---- selftest_io.c: checks that the LAN answers correctly for other nodes' VIPs ---- */
+/* ---- announcer.c ---- */
+/* Adds usable interfaces to the announcement schedule, and removes unusable interfaces. */
+void engine_sync_schedule(struct engine *e);
+void engine_update_shared_flags(struct engine *e); /* Recomputes `shared` for every interface. */
+void engine_reannounce_on_shared(struct engine *e); /* Sets `reannounce` on interfaces with `shared` set. */
+/* Handles a change in which interfaces share a LAN. All affected interfaces announce their VIPs again. */
+void engine_segments_changed(struct engine *e);
+/* The may_announce callback of the announcement schedule. */
+bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex);
+void engine_send_announcements(struct engine *e); /* Sends the announcements that are due. */
+
+/* ---- selftest_io.c ---- */
 int engine_selftest_new(struct engine *e) MUST_CHECK;
 void engine_selftest_on_applied(struct engine *e); /* Called after sets have taken effect. */
 void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const struct frame_info *info);
 
-/* ---- responder.c: replies and announcements ---- */
-const struct desired_vip *engine_find_vip(
-        const struct engine *e, const struct ip *ip, struct engine_vip **ret);
-bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *iface);
-/* True if @iface is the interface that replies for @v, among this node's interfaces on the same LAN. */
-bool engine_is_preferred_iface(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
+/* ---- membership_io.c ---- */
+int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, struct err *err) MUST_CHECK;
+/* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
+ * on_left is called shortly after the handover time has run out. */
+void engine_check_left(struct engine *e);
+
+/* ---- failover_io.c ---- */
+int engine_failover_new(struct engine *e) MUST_CHECK;
+/* Called before a full set takes effect. */
+int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
+void engine_failover_on_applied(struct engine *e); /* Called after sets have taken effect. */
+/* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
+void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info);
+void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info);
+
+/* ---- responder.c ---- */
+/* Handles a frame that the kernel received at @at_ns. @family is ENGINE_V4 or ENGINE_V6. */
 void engine_handle_frame(
         struct engine_iface *iface, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns);
-/* Returns false if the announcement must be retried. */
-bool engine_send_announcement(struct engine *e, const struct announce_item *item);
-bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex);
-/* Returns the index of the usable interface that is closest to the VIP's clients, preferring an interface on
- * the VIP's subnet. Returns 0 if no interface is usable. */
-unsigned engine_primary_ifindex(void *engine, const struct ip *ip);
+
+/* ---- ifaces.c ---- */
+/* Brings the interfaces, their sockets and all dependent state in line with the link table and the desired
+ * set. */
+void engine_sync_ifaces(struct engine *e);
+void engine_close_sockets(struct engine *e); /* Closes the packet sockets of all interfaces. */
+
+/* ---- vips.c ---- */
+void engine_apply_pending(struct engine *e); /* Applies the queued desired sets. */

@@ -1,59 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replies to ARP and NDP requests, and sends announcements. The reply path runs for every frame that passes
+/* Handles received ARP and NDP frames, and replies to requests. This path runs for every frame that passes
  * the kernel filter, so it allocates nothing and makes no system call other than the send. */
-#include <errno.h>
 #include <time.h>
 
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
 #include "speaker/dataplane/internal.h"
 #include "speaker/net/arp.h"
+#include "speaker/net/eth.h"
 #include "speaker/net/ndp.h"
 
 #define FRAME_MAX MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
-
-const struct desired_vip *engine_find_vip(
-        const struct engine *e, const struct ip *ip, struct engine_vip **ret)
-{
-        const struct desired_vip *v = desired_find(e->desired, ip);
-
-        if (v)
-                *ret = &e->vips[v - e->desired->vips];
-        return v;
-}
-
-bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *iface)
-{
-        if (v->n_interfaces == 0)
-                return !iface->in_vrf;
-        return desired_vip_allows(v, iface->name);
-}
-
-/* Orders interfaces for replying. The interface with the lowest rank replies. */
-static uint64_t iface_rank(const struct engine_iface *iface, const struct ip *ip)
-{
-        return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;
-}
-
-static bool engine_can_announce_on(const struct desired_vip *v, const struct engine_iface *iface)
-{
-        return engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
-                engine_vip_allows_iface(v, iface);
-}
-
-bool engine_is_preferred_iface(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
-{
-        for (size_t i = 0; i < e->n_ifaces && iface->shared; i++) {
-                const struct engine_iface *q = e->ifaces[i];
-
-                if (q->shared && engine_can_announce_on(v, q) &&
-                        iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
-                        segment_same(e->segment, iface->index, q->index))
-                        return false;
-        }
-        return true;
-}
 
 /* Returns the local interface that sent a frame which arrived on @iface, or NULL if that is ambiguous. VLAN
  * interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the sender
@@ -225,73 +182,4 @@ void engine_handle_frame(
         log_reply(iface, family, &info);
         now = now_ns();
         series_observe(e->metrics.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
-}
-
-/* A VIP that is being handed over is still answered for but no longer announced, because an announcement
- * would suggest that this node is keeping the VIP. */
-bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
-{
-        struct engine *e = engine;
-        const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct engine_iface *iface = engine_find_iface(e, ifindex);
-
-        return v && iface &&
-                failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE &&
-                engine_can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
-}
-
-unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
-{
-        const struct engine *e = engine;
-        const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct engine_iface *best = NULL;
-
-        for (size_t i = 0; i < e->n_ifaces && v; i++)
-                if (engine_can_announce_on(v, e->ifaces[i]) &&
-                        (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
-                        best = e->ifaces[i];
-        return best ? best->index : 0;
-}
-
-/* True if interface @index can receive the address family of @sender. An interface has sockets only for the
- * families of the VIPs that it may announce. */
-static bool can_receive(const void *sender, unsigned index)
-{
-        const struct engine_iface_family *fam = sender;
-        const struct engine_iface *iface = engine_find_iface(fam->iface->engine, index);
-
-        return iface && engine_can_send(&iface->family[fam - fam->iface->family]);
-}
-
-bool engine_send_announcement(struct engine *e, const struct announce_item *item)
-{
-        struct engine_iface *iface = engine_find_iface(e, item->ifindex);
-        bool v6 = item->ip.family == IP_V6;
-        uint8_t out[FRAME_MAX];
-        struct engine_vip *vip = NULL;
-        int r = 0;
-
-        /* Wait for the new filter. The old filter would drop the requests that the announcement may
-         * trigger. */
-        if (iface->family[v6].filter_gen != e->filter_gen[v6])
-                return false;
-        /* engine_should_announce() has just found both the VIP and the interface. */
-        (void)engine_find_vip(e, &item->ip, &vip);
-        for (unsigned form = ANNOUNCE_AS_REQUEST; form <= ANNOUNCE_AS_REPLY && r != -ENOBUFS && r != -EAGAIN;
-                form <<= 1) {
-                if (!(item->forms & form))
-                        continue;
-                if (v6)
-                        ndp_build_announcement(out, &item->ip, iface->mac);
-                else
-                        arp_build_announcement(out, &item->ip, iface->mac,
-                                form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
-                r = packet_socket_send(iface->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
-                series_add(vip->metrics.gratuitous, r == 0);
-        }
-        if (r == 0 && iface->shared &&
-                segment_record_sent(
-                        e->segment, iface->index, uv_now(e->loop), can_receive, &iface->family[v6]))
-                engine_segments_changed(e);
-        return r != -ENOBUFS && r != -EAGAIN;
 }

@@ -1,57 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies full and partial desired sets from the control loop, and builds the kernel packet filters for the
- * VIPs. A set that cannot be applied for lack of memory stays queued, as do all later sets. */
+/* Applies full and partial desired sets from the control loop. A set that cannot be applied for lack of
+ * memory stays queued, as do all later sets. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/dataplane/internal.h"
-
-/* ---- packet filters ---- */
-
-void engine_add_to_ranges(struct engine *e, size_t vip)
-{
-        const struct ip *ip = &e->desired->vips[vip].ip;
-        struct engine_vip *v = &e->vips[vip];
-
-        e->ranges_changed = true;
-        bpf_ranges_add(&e->vip_ranges[engine_family_index(ip)], ip);
-        if (v->requests_pass || !(v->answering || v->is_top_candidate || e->pass_all_requests))
-                return;
-        v->requests_pass = true;
-        e->n_requests_pass++;
-        bpf_ranges_add(&e->request_ranges[engine_family_index(ip)], ip);
-}
-
-void engine_compile_filters(struct engine *e)
-{
-        struct bpf_socket_filter f;
-
-        e->ranges_changed = false;
-        for (unsigned family = 0; family < ENGINE_N_FAMILIES; family++) {
-                memset(&f, 0, sizeof(f));
-                bpf_build_filter(
-                        &f, engine_families[family], &e->vip_ranges[family], &e->request_ranges[family]);
-                if (memcmp(&f, &e->filter[family], sizeof(f)) == 0)
-                        continue;
-                e->filter[family] = f;
-                e->filter_gen[family]++;
-        }
-}
-
-void engine_rebuild_filters(struct engine *e)
-{
-        e->pass_all_requests = engine_has_many_sockets(e);
-        e->ranges_stale = false;
-        e->n_requests_pass = 0;
-        for (unsigned family = 0; family < ENGINE_N_FAMILIES; family++)
-                e->vip_ranges[family].n = e->request_ranges[family].n = 0;
-        for (size_t i = 0; i < e->desired->n; i++) {
-                e->vips[i].requests_pass = false;
-                engine_add_to_ranges(e, i);
-        }
-        engine_compile_filters(e);
-}
 
 /* ---- updating one VIP ---- */
 

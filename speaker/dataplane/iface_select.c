@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds interfaces, and selects the interfaces on which a VIP is answered, announced and probed. Changes no
+ * state. */
+#include "speaker/dataplane/internal.h"
+
+struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
+{
+        size_t lo = 0, hi = e->n_ifaces;
+
+        while (lo < hi) {
+                size_t mid = lo + (hi - lo) / 2;
+
+                if (e->ifaces[mid]->index == index)
+                        return e->ifaces[mid];
+                if (e->ifaces[mid]->index < index)
+                        lo = mid + 1;
+                else
+                        hi = mid;
+        }
+        return NULL;
+}
+
+/* Orders interfaces for replying. The interface with the lowest rank replies. */
+static uint64_t iface_rank(const struct engine_iface *iface, const struct ip *ip)
+{
+        return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;
+}
+
+bool engine_can_announce_on(const struct desired_vip *v, const struct engine_iface *iface)
+{
+        return engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
+                engine_vip_allows_iface(v, iface);
+}
+
+bool engine_is_preferred_iface(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
+{
+        for (size_t i = 0; i < e->n_ifaces && iface->shared; i++) {
+                const struct engine_iface *q = e->ifaces[i];
+
+                if (q->shared && engine_can_announce_on(v, q) &&
+                        iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
+                        segment_same(e->segment, iface->index, q->index))
+                        return false;
+        }
+        return true;
+}
+
+unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
+{
+        const struct engine *e = engine;
+        const struct desired_vip *v = desired_find(e->desired, ip);
+        const struct engine_iface *best = NULL;
+
+        for (size_t i = 0; i < e->n_ifaces && v; i++)
+                if (engine_can_announce_on(v, e->ifaces[i]) &&
+                        (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
+                        best = e->ifaces[i];
+        return best ? best->index : 0;
+}
+
+bool engine_is_client_facing(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
+{
+        if (linktab_link_subnet_contains(iface->link, &v->ip))
+                return true;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                if (e->ifaces[i] != iface && engine_vip_allows_iface(v, e->ifaces[i]) &&
+                        e->ifaces[i]->running && linktab_link_subnet_contains(e->ifaces[i]->link, &v->ip))
+                        return false;
+        return true;
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Connects the engine to the membership module (membership.h): joins and leaves the cluster, and forwards its
+ * callbacks. */
+#include "speaker/dataplane/internal.h"
+
+#define LEAVE_TIMEOUT_MS 1200 /* Slightly longer than the one second allowed for a handover. */
+
+static void on_failover_input(void *ctx)
+{
+        struct engine *e = ctx;
+
+        if (!e->closing)
+                engine_failover_tick_soon(e);
+}
+
+static void on_members(void *ctx)
+{
+        struct engine *e = ctx;
+
+        if (!e->closing)
+                e->conf.on_members(e->conf.ctx);
+}
+
+static void on_damping_expired(void *ctx)
+{
+        struct engine *e = ctx;
+
+        if (!e->closing)
+                engine_advertise_links(e);
+}
+
+static void on_membership_warning(void *ctx, const char *message)
+{
+        struct engine *e = ctx;
+
+        if (!e->closing)
+                engine_warn(e, message);
+}
+
+int engine_membership_new(struct engine *e, const struct memberlist_conf *gossip, struct err *err)
+{
+        const struct membership_conf conf = {
+                .gossip = *gossip,
+                .failover = e->failover,
+                .failback_ms = e->conf.failback_ms,
+                .on_failover_input = on_failover_input,
+                .on_members = on_members,
+                .on_damping_expired = on_damping_expired,
+                .on_warning = on_membership_warning,
+                .ctx = e,
+        };
+        int r = membership_new(&e->membership, e->loop, &conf, err);
+
+        if (r < 0)
+                return r;
+        e->n_open++;
+        return 0;
+}
+
+void engine_join(struct engine *e)
+{
+        if (e->membership && !e->closing)
+                membership_join(e->membership);
+}
+
+void engine_set_peers(struct engine *e, const struct ip *peers, size_t n)
+{
+        if (e->membership && !e->closing)
+                membership_set_peers(e->membership, peers, n);
+}
+
+void engine_set_keys(struct engine *e, const struct keyring *keys)
+{
+        if (e->membership && !e->closing)
+                membership_set_keys(e->membership, keys);
+}
+
+struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n)
+{
+        *ret_n = 0;
+        return e->membership && !e->closing ? membership_get_members(e->membership, ret_n) : NULL;
+}
+
+static void on_membership_left(void *ctx)
+{
+        struct engine *e = ctx;
+
+        e->cluster_left = true;
+        on_failover_input(e);
+}
+
+void engine_leave(struct engine *e)
+{
+        if (e->closing || e->leaving)
+                return;
+        e->leaving = true;
+        e->leaving_ms = uv_now(e->loop);
+        failover_leave(e->failover, e->leaving_ms);
+        if (e->membership)
+                membership_leave(e->membership, on_membership_left, e);
+        else
+                e->cluster_left = true;
+        engine_failover_tick_soon(e);
+}
+
+void engine_check_left(struct engine *e)
+{
+        if (!e->leaving || !e->cluster_left)
+                return;
+        if (!failover_is_idle(e->failover) && uv_now(e->loop) - e->leaving_ms < LEAVE_TIMEOUT_MS)
+                return;
+        e->cluster_left = false;
+        e->conf.on_left(e->conf.ctx);
+}
