@@ -16,14 +16,14 @@
 #define FAST_PING_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
 /* Maximum number of successors that are told of a change directly. Other members learn of the change through
  * gossip. */
-#define SUCCESSORS_MAX   256
-#define LEAVE_TIMEOUT_MS 1000
-#define HANDOVER_MS      150 /* Longest wait for the handover of VIPs before the leave message is sent. */
-#define JOIN_TIMEOUT_MS  5000 /* Longest time for which decisions wait for peers that do not answer a join. */
-#define LINKS_MAX        64
-#define DAMP_MAX_MS      300000
-#define DAMP_RESET_MS    600000
-#define SUSPECT_POLL_MS  500
+#define SUCCESSORS_MAX    256
+#define LEAVE_TIMEOUT_MS  1000
+#define HANDOVER_MS       150 /* Longest wait for the handover of VIPs before the leave message is sent. */
+#define JOIN_TIMEOUT_MS   5000 /* Longest time for which decisions wait for peers that do not answer a join. */
+#define DAMPING_LINKS_MAX 64
+#define DAMP_MAX_MS       300000
+#define DAMP_RESET_MS     600000
+#define SUSPECT_POLL_MS   500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
  * packets to that speaker. */
 #define NEIGH_FIRST_MS 200
@@ -33,7 +33,7 @@
 
 /* Flap damping state of one local link. A link that is deleted and re-created with the same name keeps its
  * state. */
-struct link_damping {
+struct damping_link {
         char name[16]; /* Interface name; "" if the entry is free. */
         bool up;
         uint64_t lost_ms; /* Time at which the link last went down; 0 if never. */
@@ -46,8 +46,8 @@ struct membership {
         struct membership_conf conf;
         struct memberlist *gossip;
         uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
-        struct link_damping damping[LINKS_MAX];
-        struct node_meta_link links[LINKS_MAX];
+        struct damping_link damping[DAMPING_LINKS_MAX];
+        struct node_meta_link links[DAMPING_LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
         struct failover_flags flags;
@@ -90,7 +90,7 @@ static enum failover_peer_status status_of(enum swim_status s)
         return FAILOVER_PEER_UNKNOWN;
 }
 
-static bool is_legacy(const struct swim_member *m)
+static bool legacy_peer_is_alive(const struct swim_member *m)
 {
         return !m->self && status_of(m->status) == FAILOVER_PEER_ALIVE &&
                 !node_meta_is_native(m->meta, m->n_meta);
@@ -109,7 +109,7 @@ static void update_member(struct membership *ms, const struct swim_member *m)
                 failover_update_peer(
                         ms->conf.failover, m->name, status_of(m->status), meta, uv_now(ms->loop)) < 0)
                 ms->conf.on_warning(ms->conf.ctx, "no memory for what the ring says of a member");
-        if (is_legacy(m) && ms->neigh_ms == 0) {
+        if (legacy_peer_is_alive(m) && ms->neigh_ms == 0) {
                 ms->neigh_ms = uv_now(ms->loop) + NEIGH_FIRST_MS;
                 schedule(ms, NEIGH_FIRST_MS);
         }
@@ -169,22 +169,22 @@ static void on_gossip_warning(void *ctx, const char *message)
 
 /* ---- this node's metadata ---- */
 
-static struct link_damping *damping_of(struct membership *ms, const char *name)
+static struct damping_link *damping_of(struct membership *ms, const char *name)
 {
-        struct link_damping *spare = &ms->damping[0];
+        struct damping_link *spare = &ms->damping[0];
 
-        for (size_t i = 0; i < LINKS_MAX; i++) {
+        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
                 if (strcmp(ms->damping[i].name, name) == 0)
                         return &ms->damping[i];
                 if (ms->damping[i].name[0] == '\0')
                         spare = &ms->damping[i];
         }
-        *spare = (struct link_damping){ .up = true };
+        *spare = (struct damping_link){ .up = true };
         (void)snprintf(spare->name, sizeof(spare->name), "%s", name);
         return spare;
 }
 
-static void on_link_lost(struct membership *ms, struct link_damping *d)
+static void on_link_lost(struct membership *ms, struct damping_link *d)
 {
         uint64_t now = uv_now(ms->loop);
         bool again = d->lost_ms != 0 && now - d->lost_ms < DAMP_RESET_MS;
@@ -194,10 +194,10 @@ static void on_link_lost(struct membership *ms, struct link_damping *d)
         d->up = false;
 }
 
-static void detect_removed_links(struct membership *ms, const struct link_state_iface *links, size_t n)
+static void damping_detect_removed(struct membership *ms, const struct link_state_iface *links, size_t n)
 {
-        for (size_t i = 0; i < LINKS_MAX; i++) {
-                struct link_damping *d = &ms->damping[i];
+        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
+                struct damping_link *d = &ms->damping[i];
                 size_t k = 0;
 
                 while (k < n && strcmp(links[k].name, d->name) != 0)
@@ -208,9 +208,9 @@ static void detect_removed_links(struct membership *ms, const struct link_state_
 }
 
 /* Updates the link's flap damping state. Returns true if the link is to be advertised as up. */
-static bool update_damping(struct membership *ms, const struct link_state_iface *l)
+static bool damping_update(struct membership *ms, const struct link_state_iface *l)
 {
-        struct link_damping *d = damping_of(ms, l->name);
+        struct damping_link *d = damping_of(ms, l->name);
         uint64_t now = uv_now(ms->loop);
 
         if (d->up && !l->up)
@@ -251,7 +251,7 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         size_t n_subnets = 0, used = 0;
         struct ip_prefix *subnets;
 
-        n = MIN(n, (size_t)LINKS_MAX);
+        n = MIN(n, (size_t)DAMPING_LINKS_MAX);
         for (size_t i = 0; i < n; i++)
                 n_subnets += links[i].n_subnets;
         subnets = calloc(n_subnets + 1, sizeof(*subnets));
@@ -259,14 +259,14 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
                 ms->conf.on_warning(ms->conf.ctx, "no memory to tell the ring about this node's links");
                 return;
         }
-        detect_removed_links(ms, links, n);
+        damping_detect_removed(ms, links, n);
         for (size_t i = 0; i < n; i++) {
                 struct node_meta_link *to = &ms->links[i];
 
                 memset(to, 0, sizeof(*to));
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
-                to->up = update_damping(ms, &links[i]);
+                to->up = damping_update(ms, &links[i]);
                 to->dampened = links[i].up && !to->up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
@@ -287,8 +287,8 @@ static void expire_damping(struct membership *ms)
 {
         bool changed = false;
 
-        for (size_t i = 0; i < LINKS_MAX; i++) {
-                struct link_damping *d = &ms->damping[i];
+        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
+                struct damping_link *d = &ms->damping[i];
                 uint64_t now = uv_now(ms->loop);
 
                 if (d->name[0] == '\0' || !d->up || d->trusted_ms == 0)
@@ -391,7 +391,7 @@ static void learn_legacy_macs(struct membership *ms)
         }
         all.v = v = calloc(swim_member_count(s) + 1, sizeof(*v));
         for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
-                if (is_legacy(&m))
+                if (legacy_peer_is_alive(&m))
                         v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
         if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
