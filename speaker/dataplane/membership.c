@@ -41,12 +41,17 @@ struct damping_link {
         uint32_t delay_ms;
 };
 
+struct damping { /* Initialize with first_delay_ms set and all else zero. */
+        uint32_t first_delay_ms; /* The delay after a link's first failure. */
+        struct damping_link links[DAMPING_LINKS_MAX];
+};
+
 struct membership {
         uv_loop_t *loop;
         struct membership_conf conf;
         struct memberlist *gossip;
         uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
-        struct damping_link damping[DAMPING_LINKS_MAX];
+        struct damping damping;
         struct node_meta_link links[DAMPING_LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
@@ -92,7 +97,7 @@ static enum failover_peer_status status_of(enum swim_status s)
 
 static bool legacy_peer_is_alive(const struct swim_member *m)
 {
-        return !m->self && status_of(m->status) == FAILOVER_PEER_ALIVE &&
+        return !m->self && (m->status == SWIM_ALIVE || m->status == SWIM_SUSPECT) &&
                 !node_meta_is_native(m->meta, m->n_meta);
 }
 
@@ -169,59 +174,74 @@ static void on_gossip_warning(void *ctx, const char *message)
 
 /* ---- this node's metadata ---- */
 
-static struct damping_link *damping_of(struct membership *ms, const char *name)
+static struct damping_link *damping_of(struct damping *t, const char *name)
 {
-        struct damping_link *spare = &ms->damping[0];
+        struct damping_link *spare = &t->links[0];
 
         for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
-                if (strcmp(ms->damping[i].name, name) == 0)
-                        return &ms->damping[i];
-                if (ms->damping[i].name[0] == '\0')
-                        spare = &ms->damping[i];
+                if (strcmp(t->links[i].name, name) == 0)
+                        return &t->links[i];
+                if (t->links[i].name[0] == '\0')
+                        spare = &t->links[i];
         }
         *spare = (struct damping_link){ .up = true };
         (void)snprintf(spare->name, sizeof(spare->name), "%s", name);
         return spare;
 }
 
-static void on_link_lost(struct membership *ms, struct damping_link *d)
+static void on_link_lost(struct damping *t, struct damping_link *d, uint64_t now_ms)
 {
-        uint64_t now = uv_now(ms->loop);
-        bool again = d->lost_ms != 0 && now - d->lost_ms < DAMP_RESET_MS;
+        bool again = d->lost_ms != 0 && now_ms - d->lost_ms < DAMP_RESET_MS;
 
-        d->delay_ms = again ? MIN(d->delay_ms * 2, (uint32_t)DAMP_MAX_MS) : ms->conf.failback_ms;
-        d->lost_ms = now;
+        d->delay_ms = again ? MIN(d->delay_ms * 2, (uint32_t)DAMP_MAX_MS) : t->first_delay_ms;
+        d->lost_ms = now_ms;
         d->up = false;
 }
 
-static void damping_detect_removed(struct membership *ms, const struct link_state_iface *links, size_t n)
+static void damping_detect_removed(
+        struct damping *t, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
         for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
-                struct damping_link *d = &ms->damping[i];
+                struct damping_link *d = &t->links[i];
                 size_t k = 0;
 
                 while (k < n && strcmp(links[k].name, d->name) != 0)
                         k++;
                 if (d->name[0] != '\0' && d->up && k == n)
-                        on_link_lost(ms, d);
+                        on_link_lost(t, d, now_ms);
         }
 }
 
-/* Updates the link's flap damping state. Returns true if the link is to be advertised as up. */
-static bool damping_update(struct membership *ms, const struct link_state_iface *l)
+static uint64_t damping_update(struct damping *t, const struct link_state_iface *l, uint64_t now_ms)
 {
-        struct damping_link *d = damping_of(ms, l->name);
-        uint64_t now = uv_now(ms->loop);
+        struct damping_link *d = damping_of(t, l->name);
 
         if (d->up && !l->up)
-                on_link_lost(ms, d);
+                on_link_lost(t, d, now_ms);
         else if (!d->up && l->up)
-                d->trusted_ms = now + d->delay_ms;
+                d->trusted_ms = now_ms + d->delay_ms;
         d->up = l->up;
-        if (!l->up || now >= d->trusted_ms)
-                return l->up;
-        schedule(ms, d->trusted_ms - now);
-        return false;
+        return l->up && now_ms < d->trusted_ms ? d->trusted_ms - now_ms : 0;
+}
+
+static bool damping_expire(struct damping *t, uint64_t now_ms, uint64_t *ret_wait_ms)
+{
+        bool expired = false;
+
+        *ret_wait_ms = UINT64_MAX;
+        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
+                struct damping_link *d = &t->links[i];
+
+                if (d->name[0] == '\0' || !d->up || d->trusted_ms == 0)
+                        continue;
+                if (now_ms < d->trusted_ms) {
+                        *ret_wait_ms = MIN(*ret_wait_ms, d->trusted_ms - now_ms);
+                        continue;
+                }
+                d->trusted_ms = 0;
+                expired = true;
+        }
+        return expired;
 }
 
 static void publish_meta(struct membership *ms)
@@ -259,14 +279,17 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
                 ms->conf.on_warning(ms->conf.ctx, "no memory to tell the ring about this node's links");
                 return;
         }
-        damping_detect_removed(ms, links, n);
+        damping_detect_removed(&ms->damping, links, n, uv_now(ms->loop));
         for (size_t i = 0; i < n; i++) {
                 struct node_meta_link *to = &ms->links[i];
+                uint64_t wait_ms = damping_update(&ms->damping, &links[i], uv_now(ms->loop));
 
+                if (wait_ms > 0)
+                        schedule(ms, wait_ms);
                 memset(to, 0, sizeof(*to));
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
-                to->up = damping_update(ms, &links[i]);
+                to->up = links[i].up && wait_ms == 0;
                 to->dampened = links[i].up && !to->up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
@@ -285,22 +308,12 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
 /* Triggers a metadata update for links whose damping delay has expired. */
 static void expire_damping(struct membership *ms)
 {
-        bool changed = false;
+        uint64_t wait_ms;
+        bool expired = damping_expire(&ms->damping, uv_now(ms->loop), &wait_ms);
 
-        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
-                struct damping_link *d = &ms->damping[i];
-                uint64_t now = uv_now(ms->loop);
-
-                if (d->name[0] == '\0' || !d->up || d->trusted_ms == 0)
-                        continue;
-                if (now < d->trusted_ms) {
-                        schedule(ms, d->trusted_ms - now);
-                        continue;
-                }
-                d->trusted_ms = 0;
-                changed = true;
-        }
-        if (changed)
+        if (wait_ms != UINT64_MAX)
+                schedule(ms, wait_ms);
+        if (expired)
                 ms->conf.on_damping_expired(ms->conf.ctx);
 }
 
@@ -373,15 +386,29 @@ static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[stati
                         memcpy(all->v[i].macs[all->v[i].n++], mac, 6);
 }
 
-/* Looks up the MAC addresses of legacy speakers in the kernel's neighbor table. Failed lookups are retried
- * later. */
+static uint64_t legacy_peer_learn_macs(const struct swim *s, struct failover *failover)
+{
+        CLEANUP(freep) struct legacy_peer *v = calloc(swim_member_count(s) + 1, sizeof(*v));
+        struct legacy_peer_list all = { .v = v };
+        uint64_t again = NEIGH_MS;
+        struct swim_member m;
+
+        for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
+                if (legacy_peer_is_alive(&m))
+                        v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
+        if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
+                for (size_t i = 0; i < all.n; i++)
+                        if (failover_set_peer_macs(
+                                    failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
+                                v[i].n == 0)
+                                again = NEIGH_SOON_MS;
+        return v && all.n == 0 ? 0 : again;
+}
+
+/* Looks up the MAC addresses of legacy speakers if a lookup is due, and schedules the next lookup. */
 static void learn_legacy_macs(struct membership *ms)
 {
-        const struct swim *s = memberlist_swim(ms->gossip);
-        CLEANUP(freep) struct legacy_peer *v = NULL;
-        struct legacy_peer_list all = { .n = 0 };
-        uint64_t now = uv_now(ms->loop), again = NEIGH_MS;
-        struct swim_member m;
+        uint64_t now = uv_now(ms->loop), again;
 
         if (ms->neigh_ms == 0)
                 return;
@@ -389,17 +416,8 @@ static void learn_legacy_macs(struct membership *ms)
                 schedule(ms, ms->neigh_ms - now);
                 return;
         }
-        all.v = v = calloc(swim_member_count(s) + 1, sizeof(*v));
-        for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
-                if (legacy_peer_is_alive(&m))
-                        v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
-        if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
-                for (size_t i = 0; i < all.n; i++)
-                        if (failover_set_peer_macs(ms->conf.failover, v[i].name,
-                                    (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
-                                v[i].n == 0)
-                                again = NEIGH_SOON_MS;
-        ms->neigh_ms = v && all.n == 0 ? 0 : now + again;
+        again = legacy_peer_learn_macs(memberlist_swim(ms->gossip), ms->conf.failover);
+        ms->neigh_ms = again == 0 ? 0 : now + again;
         if (ms->neigh_ms != 0)
                 schedule(ms, again);
 }
@@ -567,6 +585,7 @@ int membership_new(
                 return err_set(e, -ENOMEM, "no memory");
         ms->loop = loop;
         ms->conf = *conf;
+        ms->damping.first_delay_ms = conf->failback_ms;
         gossip.event = on_swim;
         gossip.warning = on_gossip_warning;
         gossip.ctx = ms;
