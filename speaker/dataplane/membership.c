@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements membership.h: forwards memberlist events, publishes this node's metadata, damps flapping links,
- * and looks up the MAC addresses of legacy speakers (MetalLB's Go speakers). */
+/* Implements membership.h: forwards memberlist events, publishes this node's metadata, and reports the
+ * members. */
 #include "speaker/dataplane/membership.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/net/neigh.h"
+#include "speaker/dataplane/damping.h"
+#include "speaker/dataplane/legacy_peer.h"
 
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
@@ -16,35 +16,14 @@
 #define FAST_PING_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
 /* Maximum number of successors that are told of a change directly. Other members learn of the change through
  * gossip. */
-#define SUCCESSORS_MAX    256
-#define LEAVE_TIMEOUT_MS  1000
-#define HANDOVER_MS       150 /* Longest wait for the handover of VIPs before the leave message is sent. */
-#define JOIN_TIMEOUT_MS   5000 /* Longest time for which decisions wait for peers that do not answer a join. */
-#define DAMPING_LINKS_MAX 64
-#define DAMP_MAX_MS       300000
-#define DAMP_RESET_MS     600000
-#define SUSPECT_POLL_MS   500
+#define SUCCESSORS_MAX   256
+#define LEAVE_TIMEOUT_MS 1000
+#define HANDOVER_MS      150 /* Longest wait for the handover of VIPs before the leave message is sent. */
+#define JOIN_TIMEOUT_MS  5000 /* Longest time for which decisions wait for peers that do not answer a join. */
+#define SUSPECT_POLL_MS  500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
  * packets to that speaker. */
 #define NEIGH_FIRST_MS 200
-#define NEIGH_MS       5000
-#define NEIGH_SOON_MS  1000 /* Lookup interval while the MAC address of some legacy speaker is unknown. */
-#define NEIGH_MACS     4 /* Maximum number of MAC addresses stored per legacy speaker. */
-
-/* Flap damping state of one local link. A link that is deleted and re-created with the same name keeps its
- * state. */
-struct damping_link {
-        char name[16]; /* Interface name; "" if the entry is free. */
-        bool up;
-        uint64_t lost_ms; /* Time at which the link last went down; 0 if never. */
-        uint64_t trusted_ms; /* Time from which the link is advertised as up again. */
-        uint32_t delay_ms;
-};
-
-struct damping { /* Initialize with first_delay_ms set and all else zero. */
-        uint32_t first_delay_ms; /* The delay after a link's first failure. */
-        struct damping_link links[DAMPING_LINKS_MAX];
-};
 
 struct membership {
         uv_loop_t *loop;
@@ -93,12 +72,6 @@ static enum failover_peer_status status_of(enum swim_status s)
         case SWIM_LEFT: return FAILOVER_PEER_LEFT;
         }
         return FAILOVER_PEER_UNKNOWN;
-}
-
-static bool legacy_peer_is_alive(const struct swim_member *m)
-{
-        return !m->self && (m->status == SWIM_ALIVE || m->status == SWIM_SUSPECT) &&
-                !node_meta_is_native(m->meta, m->n_meta);
 }
 
 static void update_member(struct membership *ms, const struct swim_member *m)
@@ -173,76 +146,6 @@ static void on_gossip_warning(void *ctx, const char *message)
 }
 
 /* ---- this node's metadata ---- */
-
-static struct damping_link *damping_of(struct damping *t, const char *name)
-{
-        struct damping_link *spare = &t->links[0];
-
-        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
-                if (strcmp(t->links[i].name, name) == 0)
-                        return &t->links[i];
-                if (t->links[i].name[0] == '\0')
-                        spare = &t->links[i];
-        }
-        *spare = (struct damping_link){ .up = true };
-        (void)snprintf(spare->name, sizeof(spare->name), "%s", name);
-        return spare;
-}
-
-static void on_link_lost(struct damping *t, struct damping_link *d, uint64_t now_ms)
-{
-        bool again = d->lost_ms != 0 && now_ms - d->lost_ms < DAMP_RESET_MS;
-
-        d->delay_ms = again ? MIN(d->delay_ms * 2, (uint32_t)DAMP_MAX_MS) : t->first_delay_ms;
-        d->lost_ms = now_ms;
-        d->up = false;
-}
-
-static void damping_detect_removed(
-        struct damping *t, const struct link_state_iface *links, size_t n, uint64_t now_ms)
-{
-        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
-                struct damping_link *d = &t->links[i];
-                size_t k = 0;
-
-                while (k < n && strcmp(links[k].name, d->name) != 0)
-                        k++;
-                if (d->name[0] != '\0' && d->up && k == n)
-                        on_link_lost(t, d, now_ms);
-        }
-}
-
-static uint64_t damping_update(struct damping *t, const struct link_state_iface *l, uint64_t now_ms)
-{
-        struct damping_link *d = damping_of(t, l->name);
-
-        if (d->up && !l->up)
-                on_link_lost(t, d, now_ms);
-        else if (!d->up && l->up)
-                d->trusted_ms = now_ms + d->delay_ms;
-        d->up = l->up;
-        return l->up && now_ms < d->trusted_ms ? d->trusted_ms - now_ms : 0;
-}
-
-static bool damping_expire(struct damping *t, uint64_t now_ms, uint64_t *ret_wait_ms)
-{
-        bool expired = false;
-
-        *ret_wait_ms = UINT64_MAX;
-        for (size_t i = 0; i < DAMPING_LINKS_MAX; i++) {
-                struct damping_link *d = &t->links[i];
-
-                if (d->name[0] == '\0' || !d->up || d->trusted_ms == 0)
-                        continue;
-                if (now_ms < d->trusted_ms) {
-                        *ret_wait_ms = MIN(*ret_wait_ms, d->trusted_ms - now_ms);
-                        continue;
-                }
-                d->trusted_ms = 0;
-                expired = true;
-        }
-        return expired;
-}
 
 static void publish_meta(struct membership *ms)
 {
@@ -364,46 +267,6 @@ void membership_after_tick(struct membership *ms)
 }
 
 /* ---- MAC addresses of legacy speakers ---- */
-
-struct legacy_peer {
-        struct ip ip;
-        const char *name;
-        uint8_t macs[NEIGH_MACS][6];
-        size_t n;
-};
-
-struct legacy_peer_list {
-        struct legacy_peer *v;
-        size_t n;
-};
-
-static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[static 6])
-{
-        struct legacy_peer_list *all = ctx;
-
-        for (size_t i = 0; i < all->n; i++)
-                if (ip_equal(&all->v[i].ip, ip) && all->v[i].n < NEIGH_MACS)
-                        memcpy(all->v[i].macs[all->v[i].n++], mac, 6);
-}
-
-static uint64_t legacy_peer_learn_macs(const struct swim *s, struct failover *failover)
-{
-        CLEANUP(freep) struct legacy_peer *v = calloc(swim_member_count(s) + 1, sizeof(*v));
-        struct legacy_peer_list all = { .v = v };
-        uint64_t again = NEIGH_MS;
-        struct swim_member m;
-
-        for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
-                if (legacy_peer_is_alive(&m))
-                        v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
-        if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
-                for (size_t i = 0; i < all.n; i++)
-                        if (failover_set_peer_macs(
-                                    failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
-                                v[i].n == 0)
-                                again = NEIGH_SOON_MS;
-        return v && all.n == 0 ? 0 : again;
-}
 
 /* Looks up the MAC addresses of legacy speakers if a lookup is due, and schedules the next lookup. */
 static void learn_legacy_macs(struct membership *ms)

@@ -5,11 +5,7 @@
  * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop.
  * on_failover_input and on_warning may be invoked from within a call; the other callbacks never are.
  *
- * Links are subject to flap damping, so that a flapping link does not move VIPs twice a minute. A link that
- * lost its carrier or was removed is advertised as up only after it has been up again for the failback delay.
- * The delay doubles with each failure, up to 5 minutes, and is reset after 10 minutes without a failure. In
- * the meantime the link is advertised as dampened (failover/node_meta.h): the link works, and is preferred to
- * having no link. */
+ * The links in the metadata are subject to flap damping (damping.h), starting with the failback delay. */
 #include <uv.h>
 
 #include "speaker/dataplane/thread.h"
