@@ -72,6 +72,11 @@ static void on_links_changed(void *ctx)
                 engine_sync_ifaces(e);
 }
 
+void engine_adopt(struct engine *e)
+{
+        e->thread = uv_thread_self();
+}
+
 void engine_set_exclude(struct engine *e, struct exclude *x)
 {
         (void)exclude_free(e->exclude);
@@ -137,6 +142,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
                 return err_set(err, -ENOMEM, "no memory");
         e->loop = loop;
         e->conf = *conf;
+        e->thread = uv_thread_self();
         e->stall_ms = conf->gossip ? STALL_MS : STALL_NO_MEMBERLIST_MS;
         dataplane_metrics_init(&e->metrics, conf->reg);
         r = create_components(e);

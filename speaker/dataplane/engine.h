@@ -61,6 +61,9 @@ struct engine_link_list {
  * failure the caller must run the loop until it has no handles left. */
 int engine_new(
         struct engine **ret, uv_loop_t *loop, const struct engine_conf *conf, struct err *e) MUST_CHECK;
+/* Makes the calling thread the only one that may use the engine. Until then, that is the thread that called
+ * engine_new(). */
+void engine_adopt(struct engine *e);
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 
 /* Takes ownership of @d. The first set must be a full set. */

@@ -118,6 +118,7 @@ struct engine {
         const struct engine_iface *rx_iface;
         struct dataplane_metrics metrics;
         struct engine_conf conf;
+        uv_thread_t thread; /* The only thread that may use the engine. */
         /* Queue of sets that could not be applied yet for lack of memory; NULL if empty. */
         struct desired *pending;
         struct exclude *exclude;
@@ -162,6 +163,13 @@ struct engine {
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
+
+static inline bool engine_on_own_thread(const struct engine *e)
+{
+        uv_thread_t self = uv_thread_self();
+
+        return uv_thread_equal(&self, &e->thread);
+}
 
 static inline bool engine_can_send(const struct engine_iface_family *fam)
 {

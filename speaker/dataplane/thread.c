@@ -250,6 +250,7 @@ int dataplane_new(
                 return err_set(e, -ENOMEM, "no memory");
         }
         dp->conf = *conf;
+        dp->control_thread = uv_thread_self();
         if (conf->exclude_file) {
                 dp->exclude_file = strdup(conf->exclude_file);
                 r = dp->exclude_file ? exclude_file_load(&x, dp->exclude_file, &read_error) : -ENOMEM;

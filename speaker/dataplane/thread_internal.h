@@ -43,6 +43,7 @@ struct queued_failover_event { /* A failover event, with a copy of the node name
 struct dataplane {
         /* Fields used only by the control loop. */
         struct dataplane_conf conf;
+        uv_thread_t control_thread; /* The thread that called dataplane_new(). */
         char *exclude_file; /* A copy of the path, or NULL. */
         uv_async_t events;
         uv_fs_poll_t exclude_poll;
@@ -78,6 +79,13 @@ struct dataplane {
         bool has_members, has_left;
         bool done;
 };
+
+static inline bool dataplane_on_control_thread(const struct dataplane *dp)
+{
+        uv_thread_t self = uv_thread_self();
+
+        return uv_thread_equal(&self, &dp->control_thread);
+}
 
 /* ---- thread_main.c: the functions that thread.c also uses ---- */
 /* Creates the dataplane loop and its engine, before the thread exists. Takes ownership of *@x on success. */

@@ -234,6 +234,7 @@ static void thread_main(void *arg)
         uv_mutex_unlock(&dp->lock);
         (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
         request_short_timeslice();
+        engine_adopt(dp->engine);
         (void)uv_run(&dp->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
         r = uv_loop_close(&dp->loop);
         assert(r == 0);
