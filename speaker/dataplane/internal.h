@@ -15,7 +15,7 @@
  * - engine.c
  *
  * The exception is scheduling. Any file may call the four functions under "scheduling" below, which only
- * start a timer. The work then runs from the event loop, so no file is ever re-entered. */
+ * start a timer. The work then runs from the event loop. */
 #include "common/base/rng.h"
 #include "common/runtime/timer.h"
 #include "speaker/dataplane/engine.h"

@@ -3,7 +3,8 @@
 /* membership - connects memberlist (speaker/memberlist) to the failover state machine. Member liveness is
  * passed to the state machine. In the other direction, the list of peers to ping at a high rate and this
  * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop.
- * on_failover_input and on_warning may be invoked from within a call; the other callbacks never are.
+ * on_failover_input and on_warning may be invoked from within a call; on_members and on_damping_expired
+ * never are.
  *
  * The links in the metadata are subject to flap damping (damping.h), starting with the failback delay. */
 #include <uv.h>

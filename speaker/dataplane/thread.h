@@ -6,7 +6,10 @@
  *
  * The control loop publishes desired sets to the thread and receives events back. No other state is shared,
  * and no handler takes a lock that the other thread can hold for long. A relist of 10,000 objects in the
- * control loop therefore delays no ARP or NDP reply. */
+ * control loop therefore delays no ARP or NDP reply.
+ *
+ * All functions below must be called on the thread that runs the control loop. dataplane_join(),
+ * dataplane_set_peers() and dataplane_set_keys() must not be called after dataplane_close(). */
 #include <uv.h>
 
 #include "common/base/err.h"
