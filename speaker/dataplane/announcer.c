@@ -101,6 +101,7 @@ static bool engine_send_announcement(struct engine *e, const struct announce_ite
         struct engine_vip *vip = NULL;
         int r = 0;
 
+        assert(iface && iface->family[v6].socket); /* engine_should_announce() has just accepted this item. */
         /* Wait for the new filter. The old filter would drop the requests that the announcement may
          * trigger. */
         if (iface->family[v6].filter_gen != e->filter_gen[v6])

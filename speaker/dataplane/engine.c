@@ -79,6 +79,7 @@ void engine_adopt(struct engine *e)
 
 void engine_set_exclude(struct engine *e, struct exclude *x)
 {
+        assert(engine_on_own_thread(e));
         (void)exclude_free(e->exclude);
         e->exclude = x;
         memset(e->exclude_cache, 0, sizeof(e->exclude_cache));
@@ -192,6 +193,7 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
                 (uv_handle_t *)&e->check,
         };
 
+        assert(engine_on_own_thread(e));
         if (e->closing)
                 return;
         e->closing = true;

@@ -27,8 +27,10 @@ static void on_set_answering(void *ctx, size_t vip, bool answers)
         struct engine *e = ctx;
         struct engine_vip *v = &e->vips[vip];
 
+        assert(vip < e->desired->n);
         if (v->answering == answers)
                 return;
+        assert(answers ? e->n_owned < e->desired->n : e->n_owned > 0);
         v->answering = answers;
         e->n_owned += answers ? 1 : (size_t)-1;
         e->owned_changed = true;

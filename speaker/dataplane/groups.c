@@ -56,6 +56,7 @@ void engine_sync_groups(struct engine *e)
                                         ndp_solicited_node_group(&vip->ip) };
                 }
         }
+        assert(n <= room);
         e->groups_dirty = false;
         mcast_sync(e->groups, v, n);
 }

@@ -129,6 +129,7 @@ static int iface_new(struct engine *e, const struct linktab_link *l, struct engi
                 iface->family[f].iface = iface;
         while (at > 0 && e->ifaces[at - 1]->index > l->index)
                 at--;
+        assert(at == 0 || e->ifaces[at - 1]->index < l->index); /* Sorted, without duplicates. */
         memmove(e->ifaces + at + 1, e->ifaces + at, (e->n_ifaces - at) * sizeof(struct engine_iface *));
         e->ifaces[at] = iface;
         e->n_ifaces++;
@@ -141,6 +142,7 @@ static void iface_update(struct engine *e, struct engine_iface *iface, const str
         bool renamed = strcmp(iface->name, l->name) != 0, mac_changed = !eth_mac_equal(iface->mac, l->mac);
         bool running = linktab_link_is_running(l);
 
+        assert(l->index == iface->index);
         iface->link = l;
         iface->in_vrf = l->in_vrf;
         if (renamed) {
@@ -223,6 +225,7 @@ void engine_sync_ifaces(struct engine *e)
 {
         const struct linktab *tab = netlink_monitor_table(e->links);
 
+        assert(!e->closing); /* A socket opened now would never be closed. */
         if (!tab) /* The first netlink dump is incomplete. Its completion calls this function again. */
                 return;
         e->sync_again = false;

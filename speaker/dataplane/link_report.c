@@ -69,6 +69,7 @@ struct engine_link_list *engine_get_links(const struct engine *e)
         struct engine_link_list *list;
         struct ip_prefix *next;
 
+        assert(engine_on_own_thread(e));
         for (size_t i = 0; i < e->n_ifaces; i++)
                 subnets += e->ifaces[i]->link->n_addrs;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)

@@ -174,6 +174,7 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         size_t n_subnets = 0, used = 0;
         struct ip_prefix *subnets;
 
+        assert(!ms->closing); /* membership_close() has released ms->gossip. */
         n = MIN(n, (size_t)DAMPING_LINKS_MAX);
         for (size_t i = 0; i < n; i++)
                 n_subnets += links[i].n_subnets;
@@ -393,6 +394,7 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
 {
         struct swim_addr *list = calloc(n + 1, sizeof(*list));
 
+        assert(!ms->closing);
         for (size_t i = 0; list && i < n; i++)
                 list[i].ip = peers[i];
         if (!list || memberlist_set_peers(ms->gossip, list, n) < 0)
@@ -403,11 +405,13 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
 
 void membership_set_keys(struct membership *ms, const struct keyring *keys)
 {
+        assert(!ms->closing);
         memberlist_set_keys(ms->gossip, keys);
 }
 
 void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx)
 {
+        assert(!ms->left); /* A node leaves only once. */
         ms->left = done;
         ms->left_ctx = ctx;
         ms->leave_ms = uv_now(ms->loop) + HANDOVER_MS;
@@ -419,6 +423,7 @@ static void release_ref(struct membership *ms)
         void (*closed)(void *ctx) = ms->closed;
         void *ctx = ms->closed_ctx;
 
+        assert(ms->closing && ms->n_open > 0);
         if (--ms->n_open > 0)
                 return;
         free(ms->subnets);

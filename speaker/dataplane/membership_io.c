@@ -59,24 +59,28 @@ int engine_membership_new(struct engine *e, const struct memberlist_conf *gossip
 
 void engine_join(struct engine *e)
 {
+        assert(engine_on_own_thread(e));
         if (e->membership && !e->closing)
                 membership_join(e->membership);
 }
 
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n)
 {
+        assert(engine_on_own_thread(e));
         if (e->membership && !e->closing)
                 membership_set_peers(e->membership, peers, n);
 }
 
 void engine_set_keys(struct engine *e, const struct keyring *keys)
 {
+        assert(engine_on_own_thread(e));
         if (e->membership && !e->closing)
                 membership_set_keys(e->membership, keys);
 }
 
 struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n)
 {
+        assert(engine_on_own_thread(e));
         *ret_n = 0;
         return e->membership && !e->closing ? membership_get_members(e->membership, ret_n) : NULL;
 }
@@ -91,6 +95,7 @@ static void on_membership_left(void *ctx)
 
 void engine_leave(struct engine *e)
 {
+        assert(engine_on_own_thread(e));
         if (e->closing || e->leaving)
                 return;
         e->leaving = true;

@@ -34,6 +34,7 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
         struct dataplane_node_status *s;
         char *names;
 
+        assert(engine_on_own_thread(e));
         n = MIN(n, (size_t)BLOCKED_MAX);
         for (size_t i = 0; i < n; i++)
                 names_size += blocked[i].node ? strlen(blocked[i].node) + 1 : 0;

@@ -53,8 +53,10 @@ void engine_on_child_closed(void *ctx)
         void (*closed)(void *ctx) = e->closed;
         void *closed_ctx = e->closed_ctx;
 
+        assert(e->n_open > 0);
         if (--e->n_open > 0)
                 return;
+        assert(e->closing); /* The engine's own handles keep n_open above zero until engine_close(). */
         (void)engine_free(e);
         closed(closed_ctx);
 }

@@ -55,6 +55,7 @@ static void on_handle_closed(uv_handle_t *h)
         void (*closed)(void *ctx) = dp->closed;
         void *ctx = dp->closed_ctx;
 
+        assert(dp->closing && dp->n_open > 0);
         if (--dp->n_open > 0)
                 return;
         dataplane_free(dp);
@@ -63,6 +64,7 @@ static void on_handle_closed(uv_handle_t *h)
 
 static void finish(struct dataplane *dp)
 {
+        assert(dp->closing);
         /* Returns at once, because notifying this loop was the thread's last action. */
         (void)uv_thread_join(&dp->thread);
         dp->events.data = dp->exclude_poll.data = dp->heartbeat.data = dp;
@@ -150,6 +152,7 @@ static void on_events(uv_async_t *a)
         bool more = true, done;
         struct queued_warning q;
 
+        assert(dataplane_on_control_thread(dp));
         while (more) {
                 CLEANUP(batch_fini) struct dataplane_event_batch b;
 
@@ -208,6 +211,7 @@ static void on_heartbeat(uv_timer_t *t)
 
 bool dataplane_is_alive(const struct dataplane *dp)
 {
+        assert(dataplane_on_control_thread(dp));
         return dp->missed < MISSED_HEARTBEATS_MAX;
 }
 
@@ -292,6 +296,7 @@ int dataplane_new(
 
 void dataplane_publish(struct dataplane *dp, struct desired *d)
 {
+        assert(dataplane_on_control_thread(dp));
         if (dp->closing) {
                 (void)desired_free(d);
                 return;
@@ -302,6 +307,8 @@ void dataplane_publish(struct dataplane *dp, struct desired *d)
 
 void dataplane_join(struct dataplane *dp)
 {
+        assert(dataplane_on_control_thread(dp));
+        assert(!dp->closing); /* The wake handle may already be closed. */
         atomic_store(&dp->join, true);
         (void)uv_async_send(&dp->wake);
 }
@@ -310,6 +317,8 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n)
 {
         struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
 
+        assert(dataplane_on_control_thread(dp));
+        assert(!dp->closing); /* The wake handle may already be closed. */
         if (!p)
                 return -ENOMEM;
         p->n = n;
@@ -324,6 +333,8 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 {
         struct keyring *copy = malloc(sizeof(*copy)), *old;
 
+        assert(dataplane_on_control_thread(dp));
+        assert(!dp->closing); /* The wake handle may already be closed. */
         if (!copy)
                 return -ENOMEM;
         *copy = *keys;
@@ -337,6 +348,7 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 
 void dataplane_leave(struct dataplane *dp)
 {
+        assert(dataplane_on_control_thread(dp));
         if (dp->closing)
                 return;
         atomic_store(&dp->leave, true);
@@ -345,6 +357,7 @@ void dataplane_leave(struct dataplane *dp)
 
 void dataplane_close(struct dataplane *dp, void (*closed)(void *ctx), void *ctx)
 {
+        assert(dataplane_on_control_thread(dp));
         if (dp->closing)
                 return;
         dp->closing = true;

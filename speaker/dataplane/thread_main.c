@@ -170,6 +170,7 @@ static void on_wake(uv_async_t *a)
         struct keyring *keys;
         struct dataplane_peer_list *peers;
 
+        assert(!dataplane_on_control_thread(dp));
         atomic_store(&dp->alive, true);
         if (dp->stopping)
                 return;
@@ -236,6 +237,7 @@ static void thread_main(void *arg)
         request_short_timeslice();
         engine_adopt(dp->engine);
         (void)uv_run(&dp->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
+        assert(!dp->engine); /* The loop ends only after the engine has closed. */
         r = uv_loop_close(&dp->loop);
         assert(r == 0);
         (void)r;

@@ -60,6 +60,8 @@ static void forget_vip(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
 
+        assert(!e->vips[vip].answering); /* The failover state machine has already withdrawn the VIP. */
+        assert(e->n_vips[engine_family_index(ip)] > 0);
         e->n_vips[engine_family_index(ip)]--;
         if (e->vips[vip].metrics.requests)
                 dataplane_metrics_remove_vip(&e->metrics, ip);
@@ -156,6 +158,7 @@ void engine_apply_pending(struct engine *e)
 
         while (e->pending && r == 0)
                 r = e->pending->is_partial ? apply_partial_set(e, e->pending) : apply_full_set(e, e->pending);
+        assert(e->n_vips[ENGINE_V4] + e->n_vips[ENGINE_V6] == e->desired->n);
         engine_failover_on_applied(e);
         engine_sync_ifaces(e);
         if (r < 0) {
@@ -166,6 +169,7 @@ void engine_apply_pending(struct engine *e)
 
 void engine_set_desired(struct engine *e, struct desired *d)
 {
+        assert(engine_on_own_thread(e));
         e->pending = desired_queue(e->pending, d);
         if (!e->closing)
                 engine_apply_pending(e);
