@@ -169,6 +169,7 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 slot = slot_of(s, ip);
         }
         s->unsorted |= d->n > 0 && ip_cmp(&d->vips[d->n - 1].ip, ip) > 0;
+        assert(d->n < s->cap && *slot == 0);
         d->vips[d->n++] = fresh;
         *slot = (uint32_t)d->n;
         return 0;
@@ -211,6 +212,7 @@ void desired_drop(struct desired *d, size_t at)
         struct desired_impl *s = impl_of(d);
         size_t i = (size_t)(slot_of(s, &d->vips[at].ip) - s->slots);
 
+        assert(s->slots[i] == at + 1); /* The index agrees with the array. */
         s->slots[i] = 0;
         /* A lookup stops at a free slot, so the entries that follow the freed slot must be reinserted. */
         for (uint32_t moved; (moved = s->slots[i = (i + 1) & (s->n_slots - 1)]) != 0;) {

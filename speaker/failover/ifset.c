@@ -87,6 +87,7 @@ struct ifset *ifset_ref(struct ifset *s)
 
 void ifset_unref(struct ifset_table *t, struct ifset *s)
 {
+        assert(!s || s->refs > 0);
         if (!s || --s->refs > 0)
                 return;
         HASH_DEL(t->sets, s);

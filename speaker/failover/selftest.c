@@ -75,6 +75,7 @@ static void failure_drop(struct selftest *t, struct selftest_failure_slot *f)
 {
         if (!f)
                 return;
+        assert(f->used && t->n_failures > 0);
         t->changed |= f->confirmed;
         f->used = false;
         t->n_failures--;
@@ -132,6 +133,7 @@ static void conclude(struct selftest *t, struct selftest_probe *q, uint64_t now_
 
 static void test_end(struct selftest *t, struct selftest_probe *q)
 {
+        assert(q->n_sent > 0 && t->n_tests > 0);
         q->n_sent = 0;
         t->n_tests--;
 }

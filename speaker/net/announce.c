@@ -170,6 +170,10 @@ static void unschedule(struct announce *a, struct announce_job *j)
 {
         enum announce_priority t = priority_of(j);
 
+        assert(j->state != JOB_WAITING || (j->heap_index < a->n_heap && a->heap[j->heap_index] == j));
+        /* The priority of a job must not change while the job is queued. */
+        assert(j->state != JOB_READY ||
+                ((j->prev || a->ready[t].head == j) && (j->next || a->ready[t].tail == j)));
         if (j->state == JOB_READY) {
                 *(j->prev ? &j->prev->next : &a->ready[t].head) = j->next;
                 *(j->next ? &j->next->prev : &a->ready[t].tail) = j->prev;
@@ -186,6 +190,7 @@ static void enqueue(struct announce *a, struct announce_job *j)
 {
         enum announce_priority t = priority_of(j);
 
+        assert(j->state == JOB_IDLE);
         j->next = NULL;
         j->prev = a->ready[t].tail;
         *(j->prev ? &j->prev->next : &a->ready[t].head) = j;
@@ -195,6 +200,8 @@ static void enqueue(struct announce *a, struct announce_job *j)
 
 static void schedule(struct announce *a, struct announce_job *j, uint64_t due_ms)
 {
+        assert(j->state == JOB_IDLE);
+        assert(a->n_heap < a->heap_cap); /* Room was reserved when the job was created. */
         j->due_ms = due_ms;
         j->state = JOB_WAITING;
         a->n_heap++;
@@ -250,6 +257,7 @@ static int heap_reserve(struct announce *a, size_t jobs)
 
 static void jobs_insert(struct announce_job_list *l, size_t at, struct announce_job *j)
 {
+        assert(at <= l->n && l->n < l->cap);
         memmove(l->v + at + 1, l->v + at, (l->n - at) * sizeof(struct announce_job *));
         l->v[at] = j;
         l->n++;
@@ -562,6 +570,7 @@ void announce_retry(struct announce *a, const struct announce_item *item, uint64
 {
         struct announce_job *j = a->last_job;
 
+        assert(j && j->state == JOB_READY); /* announce_pop() has just returned an item of this job. */
         spend(a, j, -n_frames(item));
         if (!j->is_iface && j->retries == RETRIES_MAX)
                 return;

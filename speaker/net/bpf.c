@@ -37,6 +37,7 @@ static void add_value(struct bpf_ranges *c, uint32_t v)
 {
         size_t at = c->n, best = 0;
 
+        assert(c->n <= BPF_RANGES_MAX); /* The array has one spare element for the new range. */
         while (at > 0 && c->v[at - 1].first > v)
                 at--;
         if (at > 0 && v <= c->v[at - 1].last)

@@ -137,6 +137,7 @@ static int insert(struct linktab *t, struct linktab_link *l)
 {
         size_t at = position(t, l->index);
 
+        assert(at == t->n || t->v[at]->index > l->index); /* The caller has found no link with this index. */
         if (t->n == t->cap) {
                 size_t cap = t->cap ? t->cap * 2 : 16;
                 struct linktab_link **v = realloc(t->v, cap * sizeof(struct linktab_link *));

@@ -128,6 +128,7 @@ static void leave(struct mcast *g, const struct mcast_entry *j)
 {
         if (j->socket == NO_SOCKET)
                 return;
+        assert(j->socket < g->n_sockets && g->sockets[j->socket].n > 0);
         /* This fails only if the interface was deleted, and then the kernel has already dropped the
          * membership. */
         (void)set_group_option(g->sockets[j->socket].fd, IPV6_LEAVE_GROUP, &j->m);
@@ -201,6 +202,7 @@ struct mcast *mcast_free(struct mcast *g)
 {
         if (!g)
                 return NULL;
+        assert(!g->busy);
         free(g->next);
         free(g->desired);
         free(g->v);
@@ -235,6 +237,7 @@ static void after_sync(uv_work_t *w, int status)
         struct mcast *g = container_of(w, struct mcast, work);
 
         (void)status;
+        assert(g->busy);
         g->busy = false;
         if (g->closing)
                 /* fails only if the work callback is NULL */
@@ -247,6 +250,7 @@ static void after_sync(uv_work_t *w, int status)
 
 static void start_sync(struct mcast *g)
 {
+        assert(!g->busy && g->has_next && !g->closing);
         free(g->desired);
         g->desired = TAKE(g->next);
         g->n_desired = g->n_next;

@@ -74,6 +74,8 @@ static int request_dump(struct netlink_monitor *l, uint16_t type)
 
 static void start_dump(struct netlink_monitor *l, enum netlink_dump_phase phase)
 {
+        /* One dump runs at a time, and links come before addresses. */
+        assert(l->dump == (phase == DUMP_LINKS ? DUMP_NONE : DUMP_LINKS));
         if (phase == DUMP_LINKS) {
                 l->needs_dump = l->messages_lost = false;
                 linktab_mark(l->tab);
@@ -218,6 +220,7 @@ static void on_handle_closed(uv_handle_t *h)
         void (*closed)(void *ctx) = l->closed;
         void *ctx = l->closed_ctx;
 
+        assert(l->closing && l->n_open > 0);
         if (--l->n_open > 0)
                 return;
         (void)monitor_free(l);

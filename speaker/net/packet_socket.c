@@ -82,6 +82,7 @@ static void on_timer_closed(uv_handle_t *h)
 
 static void finish_close(struct packet_socket *ps)
 {
+        assert(ps->closing && !ps->pcap && !ps->next);
         uv_close((uv_handle_t *)&ps->timer, on_timer_closed);
 }
 
@@ -95,6 +96,7 @@ static void on_timer(uv_timer_t *t)
 
 static void schedule_reopen(struct packet_socket *ps)
 {
+        assert((ps->state == STATE_OPENING || ps->state == STATE_CLOSING) && !ps->pcap);
         ps->state = STATE_BACKOFF;
         (void)uv_timer_start(&ps->timer, on_timer, ps->backoff_ms, 0); /* fails only for a closing handle */
         ps->backoff_ms = MIN(ps->backoff_ms * 2, (uint64_t)BACKOFF_MAX_MS);
@@ -248,6 +250,7 @@ static void on_poll_closed(uv_handle_t *h)
 
 static void stop_polling(struct packet_socket *ps)
 {
+        assert(ps->state == STATE_OPEN);
         ps->state = STATE_STOPPING;
         ps->fd = -1;
         uv_close((uv_handle_t *)&ps->poll, on_poll_closed);
@@ -293,6 +296,7 @@ static void finish_open(struct packet_socket *ps)
         int e = -ENODEV;
         bool expected_failure;
 
+        assert(ps->state == STATE_OPENING);
         if (ps->closing && ps->pcap) {
                 start_close(ps);
                 return;
@@ -346,6 +350,7 @@ static struct packet_socket *queue_pop(struct packet_socket **list)
 
 static void queue_push(struct packet_socket **list, struct packet_socket *ps)
 {
+        assert(!ps->next); /* A socket is in at most one queue or batch. */
         while (*list)
                 list = &(*list)->next;
         *list = ps;
@@ -385,6 +390,7 @@ static void fill_batch(
 {
         unsigned n = 0;
 
+        assert(!b->list); /* The batch is idle. */
         b->batcher = batcher;
         while (*waiting && n < BATCH_MAX) {
                 struct packet_socket *ps = queue_pop(waiting);
@@ -420,6 +426,7 @@ static void start_batches(struct packet_socket_batcher *batcher)
 
 static void start_open(struct packet_socket *ps)
 {
+        assert(!ps->pcap && !ps->closing);
         ps->state = STATE_OPENING;
         queue_push(&ps->batcher->opens, ps);
         start_batches(ps->batcher);
@@ -427,6 +434,7 @@ static void start_open(struct packet_socket *ps)
 
 static void start_close(struct packet_socket *ps)
 {
+        assert((ps->state == STATE_OPENING || ps->state == STATE_STOPPING) && ps->pcap);
         ps->state = STATE_CLOSING;
         queue_push(&ps->batcher->closes, ps);
         start_batches(ps->batcher);
