@@ -258,8 +258,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain check");
-        TCase *tc = tcase_create("check");
+        Suite *s = suite_create("cli_check");
+        TCase *tc = tcase_create("cli_check");
 
         tcase_add_loop_test(tc, check_reports_probe_results, 0, (int)ARRAY_LEN(probe_cases));
         tcase_add_test(tc, check_runs_before_installation);

@@ -371,8 +371,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain gather");
-        TCase *tc = tcase_create("gather");
+        Suite *s = suite_create("cli_fetch");
+        TCase *tc = tcase_create("cli_fetch");
 
         tcase_add_test(tc, login_page_is_not_an_api_server);
         tcase_add_test(tc, pools_in_other_namespaces_are_ignored);

@@ -220,8 +220,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain files");
-        TCase *tc = tcase_create("files");
+        Suite *s = suite_create("cli_files");
+        TCase *tc = tcase_create("cli_files");
 
         tcase_add_loop_test(tc, parse_errors_are_explained, 0, (int)ARRAY_LEN(malformed_cases));
         tcase_add_test(tc, concatenated_json_is_accepted);

@@ -172,8 +172,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain main");
-        TCase *tc = tcase_create("main");
+        Suite *s = suite_create("cli_main");
+        TCase *tc = tcase_create("cli_main");
 
         tcase_add_loop_test(tc, commands_give_expected_output_and_exit_code, 0, (int)ARRAY_LEN(cases));
         tcase_add_test(tc, write_error_is_reported);

@@ -202,8 +202,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain home");
-        TCase *tc = tcase_create("home");
+        Suite *s = suite_create("cli_namespace");
+        TCase *tc = tcase_create("cli_namespace");
 
         tcase_add_loop_test(tc, install_namespace_is_detected, 0, (int)ARRAY_LEN(namespace_cases));
         tcase_add_loop_test(tc, misplaced_object_is_reported_as_cause, 0, (int)ARRAY_LEN(misplaced_cases));

@@ -280,7 +280,7 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain words");
+        Suite *s = suite_create("cli_output");
         TCase *tc = tcase_create("options");
 
         tcase_add_loop_test(tc, command_lines_are_validated, 0, (int)ARRAY_LEN(command_lines));
@@ -290,7 +290,7 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, arguments_are_completed, 0, (int)ARRAY_LEN(completions));
         tcase_add_loop_test(tc, completion_scripts_are_generated, 0, 3);
         suite_add_tcase(s, tc);
-        tc = tcase_create("looks");
+        tc = tcase_create("format");
         tcase_add_test(tc, lists_and_documents_are_loaded_by_kind);
         tcase_add_loop_test(tc, table_aligns_columns_and_sanitizes_text, 0, 2);
         tcase_add_loop_test(tc, ages_are_formatted_like_kubectl, 0, (int)ARRAY_LEN(ages));

@@ -305,8 +305,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain plan");
-        TCase *tc = tcase_create("plan");
+        Suite *s = suite_create("cli_plan");
+        TCase *tc = tcase_create("cli_plan");
 
         tcase_add_loop_test(tc, plan_reports_changes, 0, (int)ARRAY_LEN(plans));
         tcase_add_loop_test(tc, plan_handles_allocation_failure, 0, (int)ARRAY_LEN(plans));

@@ -107,8 +107,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain rights");
-        TCase *tc = tcase_create("rights");
+        Suite *s = suite_create("cli_rbac");
+        TCase *tc = tcase_create("cli_rbac");
 
         tcase_add_test(tc, rules_match_manifest_permissions);
         suite_add_tcase(s, tc);

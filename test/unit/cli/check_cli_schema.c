@@ -196,8 +196,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain schema");
-        TCase *tc = tcase_create("schema");
+        Suite *s = suite_create("cli_schema");
+        TCase *tc = tcase_create("cli_schema");
 
         tcase_add_loop_test(tc, schema_violations_are_reported, 0, (int)ARRAY_LEN(cases));
         tcase_add_test(tc, kind_and_string_name_are_required);

@@ -44,8 +44,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain speakers");
-        TCase *tc = tcase_create("speakers");
+        Suite *s = suite_create("cli_speakers");
+        TCase *tc = tcase_create("cli_speakers");
 
         tcase_add_loop_test(tc, speakers_table_shows_membership, 0, (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);

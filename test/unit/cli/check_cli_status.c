@@ -99,8 +99,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain status");
-        TCase *tc = tcase_create("status");
+        Suite *s = suite_create("cli_status");
+        TCase *tc = tcase_create("cli_status");
 
         tcase_add_loop_test(tc, status_prints_expected_text, 0, (int)ARRAY_LEN(cases));
         tcase_add_loop_test(tc, status_handles_allocation_failure, 0, 2);

@@ -84,8 +84,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain who");
-        TCase *tc = tcase_create("who");
+        Suite *s = suite_create("cli_who");
+        TCase *tc = tcase_create("cli_who");
 
         tcase_add_loop_test(tc, who_describes_the_given_ip, 0, (int)ARRAY_LEN(cases));
         suite_add_tcase(s, tc);

@@ -433,8 +433,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("explain");
-        TCase *tc = tcase_create("why");
+        Suite *s = suite_create("cli_why");
+        TCase *tc = tcase_create("cli_why");
 
         tcase_add_loop_test(tc, why_names_the_cause, 0, (int)ARRAY_LEN(causes));
         tcase_add_loop_test(tc, why_works_without_l2status, 0, (int)ARRAY_LEN(no_l2status_cases));

@@ -239,8 +239,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("options_controller");
-        TCase *tc = tcase_create("options");
+        Suite *s = suite_create("controller_options");
+        TCase *tc = tcase_create("controller_options");
 
         tcase_add_test(tc, defaults_match_metallb);
         tcase_add_test(tc, validates_certificate_lifetime);

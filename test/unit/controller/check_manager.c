@@ -849,8 +849,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("reconcile");
-        TCase *tc = tcase_create("reconcile");
+        Suite *s = suite_create("manager");
+        TCase *tc = tcase_create("manager");
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, writes_each_service_once);

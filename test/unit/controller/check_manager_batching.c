@@ -115,8 +115,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("reconcile_flood");
-        TCase *tc = tcase_create("flood");
+        Suite *s = suite_create("manager_batching");
+        TCase *tc = tcase_create("manager_batching");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, pools_and_nodes_are_applied_before_services, 0, 2);

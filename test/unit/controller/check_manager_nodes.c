@@ -166,8 +166,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("reconcile_nodes");
-        TCase *tc = tcase_create("nodes");
+        Suite *s = suite_create("manager_nodes");
+        TCase *tc = tcase_create("manager_nodes");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, denied_node_list_delays_startup, 0, 3);

@@ -131,8 +131,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("reconcile ring");
-        TCase *tc = tcase_create("exchange");
+        Suite *s = suite_create("manager_swap");
+        TCase *tc = tcase_create("manager_swap");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, swap_never_duplicates_an_ip, 0, 2 * (int)ARRAY_LEN(cases));

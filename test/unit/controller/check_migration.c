@@ -144,8 +144,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("takeover");
-        TCase *tc = tcase_create("takeover");
+        Suite *s = suite_create("migration");
+        TCase *tc = tcase_create("migration");
 
         tcase_add_loop_test(tc, services_keep_ips_after_migration, 0, (int)ARRAY_LEN(metallb_versions));
         suite_add_tcase(s, tc);

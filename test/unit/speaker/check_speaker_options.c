@@ -233,8 +233,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("options of the speaker");
-        TCase *tc = tcase_create("options");
+        Suite *s = suite_create("speaker_options");
+        TCase *tc = tcase_create("speaker_options");
 
         tcase_add_test(tc, defaults_match_metallb);
         tcase_add_test(tc, environment_supplies_flag_values);

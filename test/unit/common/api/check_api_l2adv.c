@@ -99,7 +99,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("api_l2adv");
-        TCase *tc = tcase_create("all");
+        TCase *tc = tcase_create("api_l2adv");
 
         tcase_add_loop_test(tc, reports_config_errors, 0, (int)ARRAY_LEN(advertisements));
         tcase_add_test(tc, valid_selectors_survive_invalid_ones);

@@ -61,8 +61,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("board");
-        TCase *tc = tcase_create("board");
+        Suite *s = suite_create("platform");
+        TCase *tc = tcase_create("platform");
 
         suite_add_tcase(s, tc);
         tcase_set_timeout(tc, 60);

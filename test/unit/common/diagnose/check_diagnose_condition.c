@@ -565,8 +565,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("announced");
-        TCase *tc = tcase_create("announced");
+        Suite *s = suite_create("diagnose_condition");
+        TCase *tc = tcase_create("diagnose_condition");
 
         tcase_add_loop_test(tc, explains_why_service_is_not_announced, 0, (int)ARRAY_LEN(cases));
         tcase_add_test(tc, unreadable_lists_are_not_reported_as_cause);

@@ -290,8 +290,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("advert");
-        TCase *tc = tcase_create("advert");
+        Suite *s = suite_create("diagnose_l2adv");
+        TCase *tc = tcase_create("diagnose_l2adv");
 
         tcase_add_loop_test(tc, evaluates_l2advertisements, 0, (int)ARRAY_LEN(l2adv_cases));
         tcase_add_loop_test(tc, detects_missing_interfaces, 0, (int)ARRAY_LEN(link_cases));

@@ -292,8 +292,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("http");
-        TCase *tc = tcase_create("http");
+        Suite *s = suite_create("http_parser");
+        TCase *tc = tcase_create("http_parser");
 
         tcase_add_loop_test(tc, parses_valid_heads, 0, (int)ARRAY_LEN(good_cases));
         tcase_add_loop_test(tc, rejects_invalid_heads, 0, (int)ARRAY_LEN(bad_cases));

@@ -505,8 +505,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("serve");
-        TCase *tc = tcase_create("http");
+        Suite *s = suite_create("http_server");
+        TCase *tc = tcase_create("http_server");
 
         tcase_set_timeout(tc, 120);
         tcase_add_loop_test(tc, responds_to_requests, 0, (int)ARRAY_LEN(exchanges));

@@ -529,8 +529,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("serve_tls");
-        TCase *tls = tcase_create("tls"), *life = tcase_create("life");
+        Suite *s = suite_create("http_server_tls");
+        TCase *tls = tcase_create("tls"), *life = tcase_create("lifecycle");
 
         tcase_set_timeout(tls, 120);
         tcase_set_timeout(life, 120);

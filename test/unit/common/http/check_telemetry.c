@@ -610,7 +610,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("telemetry");
-        TCase *tc = tcase_create("pages"), *life = tcase_create("life");
+        TCase *tc = tcase_create("pages"), *life = tcase_create("lifecycle");
 
         tcase_set_timeout(tc, 60);
         tcase_set_timeout(life, 120);

@@ -207,8 +207,8 @@ SCRIPTS(reserved)
 
 int main(void)
 {
-        Suite *s = suite_create("ipam edits");
-        TCase *tc = tcase_create("ipam edits");
+        Suite *s = suite_create("ipam_edits");
+        TCase *tc = tcase_create("ipam_edits");
 
         suite_add_tcase(s, tc);
         ADD_SCRIPTS(tc, editing);

@@ -504,8 +504,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("ipam limits");
-        TCase *tc = tcase_create("limits");
+        Suite *s = suite_create("ipam_limits");
+        TCase *tc = tcase_create("ipam_limits");
 
         suite_add_tcase(s, tc);
         tcase_set_timeout(tc, 60);

@@ -902,8 +902,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("ipam model");
-        TCase *tc = tcase_create("model");
+        Suite *s = suite_create("ipam_model");
+        TCase *tc = tcase_create("ipam_model");
 
         printf("MODEL_SEED=%llu MODEL_OPS=%llu\n", env_number("MODEL_SEED", 20261122),
                 env_number("MODEL_OPS", 10000));

@@ -77,8 +77,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("ipam why");
-        TCase *tc = tcase_create("words");
+        Suite *s = suite_create("ipam_reason");
+        TCase *tc = tcase_create("ipam_reason");
 
         tcase_add_loop_test(tc, formats_each_reason, 0, (int)ARRAY_LEN(cases));
         tcase_add_loop_test(tc, joins_multiple_rejections, 0, (int)ARRAY_LEN(list_cases));

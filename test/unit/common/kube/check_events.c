@@ -790,7 +790,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("events");
-        TCase *book = tcase_create("book"), *tc = tcase_create("shell");
+        TCase *book = tcase_create("correlator"), *tc = tcase_create("recorder");
 
         tcase_add_test(book, new_event_is_written_immediately);
         tcase_add_test(book, cluster_scoped_objects_go_to_default);

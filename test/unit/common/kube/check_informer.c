@@ -785,7 +785,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("informer");
-        TCase *tc = tcase_create("copy"), *end = tcase_create("ends"), *random = tcase_create("random");
+        TCase *tc = tcase_create("cache"), *end = tcase_create("close"), *random = tcase_create("random");
 
         tcase_set_timeout(tc, 60);
         tcase_set_timeout(end, 60);

@@ -105,8 +105,8 @@ START_TEST(any_allocation_may_fail)
 END_TEST
 int main(void)
 {
-        Suite *s = suite_create("informer_ends");
-        TCase *tc = tcase_create("copy"), *end = tcase_create("ends"), *random = tcase_create("random");
+        Suite *s = suite_create("informer_close");
+        TCase *tc = tcase_create("cache"), *end = tcase_create("close"), *random = tcase_create("random");
 
         tcase_set_timeout(tc, 60);
         tcase_set_timeout(end, 60);

@@ -599,9 +599,9 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("kube");
-        TCase *tc = tcase_create("answers"), *queue = tcase_create("queue"), *fail = tcase_create("failures"),
-              *stream = tcase_create("streams"), *token = tcase_create("tokens"), *end = tcase_create("ends"),
-              *memory = tcase_create("memory");
+        TCase *tc = tcase_create("responses"), *queue = tcase_create("queue"),
+              *fail = tcase_create("failures"), *stream = tcase_create("streams"),
+              *token = tcase_create("tokens"), *end = tcase_create("close"), *memory = tcase_create("memory");
 
         for (size_t i = 0; i < 7; i++)
                 tcase_set_timeout((TCase *[]){ tc, queue, fail, stream, token, end, memory }[i], 60);

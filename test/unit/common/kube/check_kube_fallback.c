@@ -193,8 +193,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("kube_behind");
-        TCase *t = tcase_create("behind");
+        Suite *s = suite_create("kube_fallback");
+        TCase *t = tcase_create("kube_fallback");
 
         tcase_set_timeout(t, 60);
         tcase_add_loop_test(t, refused_connection_tries_fallbacks_round_robin, 0, ARRAY_LEN(fallback_cases));

@@ -428,9 +428,9 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("kube_life");
-        TCase *stream = tcase_create("streams"), *token = tcase_create("tokens"), *end = tcase_create("ends"),
-              *memory = tcase_create("memory");
+        Suite *s = suite_create("kube_lifecycle");
+        TCase *stream = tcase_create("streams"), *token = tcase_create("tokens"),
+              *end = tcase_create("close"), *memory = tcase_create("memory");
 
         for (size_t i = 0; i < 4; i++)
                 tcase_set_timeout((TCase *[]){ stream, token, end, memory }[i], 60);

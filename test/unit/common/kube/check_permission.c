@@ -100,8 +100,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("right");
-        TCase *tc = tcase_create("right");
+        Suite *s = suite_create("permission");
+        TCase *tc = tcase_create("permission");
 
         tcase_add_loop_test(tc, missing_permission_follows_from_history, 0, (int)ARRAY_LEN(cases));
         tcase_add_test(tc, revoked_permission_takes_ten_minutes);

@@ -89,8 +89,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("trim");
-        TCase *t = tcase_create("trim");
+        Suite *s = suite_create("memtrim");
+        TCase *t = tcase_create("memtrim");
 
         tcase_add_test(t, trim_is_due_after_growth_stops);
         tcase_add_test(t, trim_releases_readonly_pages);

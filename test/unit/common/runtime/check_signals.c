@@ -33,8 +33,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("stop");
-        TCase *tc = tcase_create("stop");
+        Suite *s = suite_create("signals");
+        TCase *tc = tcase_create("signals");
 
         tcase_add_test(tc, each_shutdown_signal_calls_the_callback);
         suite_add_tcase(s, tc);

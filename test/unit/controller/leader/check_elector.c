@@ -661,8 +661,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("leader");
-        TCase *tc = tcase_create("leader");
+        Suite *s = suite_create("elector");
+        TCase *tc = tcase_create("elector");
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, leads_then_hands_over);

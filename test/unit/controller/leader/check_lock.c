@@ -521,8 +521,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("locks");
-        TCase *tc = tcase_create("locks");
+        Suite *s = suite_create("lock");
+        TCase *tc = tcase_create("lock");
 
         tcase_set_timeout(tc, 120);
         tcase_add_loop_test(tc, single_process_picks_expected_lock, 0, (int)ARRAY_LEN(start_cases));

@@ -95,8 +95,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("content");
-        TCase *tc = tcase_create("content");
+        Suite *s = suite_create("drift");
+        TCase *tc = tcase_create("drift");
 
         suite_add_tcase(s, tc);
         tcase_add_test(tc, inputs_hash_ignores_controller_writes);

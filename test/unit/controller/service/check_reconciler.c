@@ -797,8 +797,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("services");
-        TCase *tc = tcase_create("services");
+        Suite *s = suite_create("reconciler");
+        TCase *tc = tcase_create("reconciler");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, service_waits_for_its_namespace, 0, 3);

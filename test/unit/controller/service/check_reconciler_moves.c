@@ -325,8 +325,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("services, moves");
-        TCase *tc = tcase_create("moves");
+        Suite *s = suite_create("reconciler_moves");
+        TCase *tc = tcase_create("reconciler_moves");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, unsatisfiable_request_ends_swap, 0, (int)ARRAY_LEN(edits));

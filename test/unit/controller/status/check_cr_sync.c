@@ -389,8 +389,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("keeper");
-        TCase *tc = tcase_create("keeper");
+        Suite *s = suite_create("cr_sync");
+        TCase *tc = tcase_create("cr_sync");
 
         tcase_set_timeout(tc, 30);
         tcase_add_test(tc, drift_is_reverted_immediately);

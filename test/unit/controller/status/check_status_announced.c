@@ -735,8 +735,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("announcer");
-        TCase *tc = tcase_create("announcer");
+        Suite *s = suite_create("status_announced");
+        TCase *tc = tcase_create("status_announced");
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, condition_follows_l2statuses);

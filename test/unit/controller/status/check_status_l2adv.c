@@ -437,8 +437,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("adstatus");
-        TCase *tc = tcase_create("adstatus");
+        Suite *s = suite_create("status_l2adv");
+        TCase *tc = tcase_create("status_l2adv");
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, ineffective_l2advs_are_reported);

@@ -117,8 +117,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("beside");
-        TCase *tc = tcase_create("beside");
+        Suite *s = suite_create("other_controllers");
+        TCase *tc = tcase_create("other_controllers");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, other_controller_is_detected, 0, (int)ARRAY_LEN(transient_denials));

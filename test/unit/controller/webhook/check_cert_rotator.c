@@ -211,8 +211,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("certstore");
-        TCase *tc = tcase_create("certstore");
+        Suite *s = suite_create("cert_rotator");
+        TCase *tc = tcase_create("cert_rotator");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 2);

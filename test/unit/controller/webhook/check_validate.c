@@ -826,8 +826,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("admit");
-        TCase *tc = tcase_create("admit");
+        Suite *s = suite_create("validate");
+        TCase *tc = tcase_create("validate");
 
         tcase_add_loop_test(tc, validates_pools, 0, (int)ARRAY_LEN(pool_rows));
         tcase_add_loop_test(tc, validates_l2advs, 0, (int)ARRAY_LEN(l2adv_rows));

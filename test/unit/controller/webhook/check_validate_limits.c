@@ -107,8 +107,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("admit limits");
-        TCase *tc = tcase_create("limits");
+        Suite *s = suite_create("validate_limits");
+        TCase *tc = tcase_create("validate_limits");
 
         tcase_set_timeout(tc, 120);
         tcase_add_test(tc, large_pool_review_is_not_quadratic);

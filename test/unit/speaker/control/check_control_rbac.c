@@ -114,8 +114,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("control_rights");
-        TCase *tc = tcase_create("control_rights");
+        Suite *s = suite_create("control_rbac");
+        TCase *tc = tcase_create("control_rbac");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, lost_permission_is_logged_once, 0, 2);

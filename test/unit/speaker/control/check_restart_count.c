@@ -81,8 +81,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("ringlives");
-        TCase *t = tcase_create("ringlives");
+        Suite *s = suite_create("restart_count");
+        TCase *t = tcase_create("restart_count");
 
         tcase_add_loop_test(t, counts_consecutive_starts, 0, (int)ARRAY_LEN(files));
         tcase_add_loop_test(t, delay_grows_with_restarts, 0, (int)ARRAY_LEN(delays));

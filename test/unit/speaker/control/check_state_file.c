@@ -332,8 +332,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("saved");
-        TCase *tc = tcase_create("saved");
+        Suite *s = suite_create("state_file");
+        TCase *tc = tcase_create("state_file");
 
         tcase_add_test(tc, writes_documented_format);
         tcase_add_test(tc, parses_written_file);

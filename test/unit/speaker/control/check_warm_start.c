@@ -516,8 +516,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("boot");
-        TCase *tc = tcase_create("boot");
+        Suite *s = suite_create("warm_start");
+        TCase *tc = tcase_create("warm_start");
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, announces_saved_vips_until_converged);

@@ -60,7 +60,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("damping");
-        TCase *tc = tcase_create("links");
+        TCase *tc = tcase_create("damping");
 
         tcase_add_test(tc, delay_doubles_up_to_a_limit_and_resets);
         tcase_add_test(tc, removal_counts_as_failure);

@@ -729,8 +729,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("wire");
-        TCase *tc = tcase_create("answers");
+        Suite *s = suite_create("dataplane");
+        TCase *tc = tcase_create("responses");
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, replies_only_for_owned_vips);
@@ -743,7 +743,7 @@ int main(void)
         tcase_add_test(tc, socket_is_open_only_while_vips_exist);
         tcase_add_test(tc, replies_are_rate_limited_per_sender);
         suite_add_tcase(s, tc);
-        tc = tcase_create("life");
+        tc = tcase_create("lifecycle");
         tcase_set_timeout(tc, 90);
         tcase_add_test(tc, missing_net_raw_is_reported_once);
         tcase_add_test(tc, hung_thread_fails_liveness_check);

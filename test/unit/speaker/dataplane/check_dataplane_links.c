@@ -845,8 +845,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("wire_links");
-        TCase *tc = tcase_create("links");
+        Suite *s = suite_create("dataplane_links");
+        TCase *tc = tcase_create("dataplane_links");
 
         tcase_set_timeout(tc, 90);
         tcase_add_test(tc, announces_when_carrier_returns);

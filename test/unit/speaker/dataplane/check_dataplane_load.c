@@ -260,8 +260,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("wire_many");
-        TCase *tc = tcase_create("wire_many");
+        Suite *s = suite_create("dataplane_load");
+        TCase *tc = tcase_create("dataplane_load");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, announces_a_thousand_vips_in_priority_order, 0, 2);

@@ -494,8 +494,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("wire_ndp");
-        TCase *tc = tcase_create("ndp");
+        Suite *s = suite_create("dataplane_ndp");
+        TCase *tc = tcase_create("dataplane_ndp");
 
         tcase_set_timeout(tc, 90);
         tcase_add_test(tc, replies_only_for_owned_vips);

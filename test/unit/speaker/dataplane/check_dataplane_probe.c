@@ -411,8 +411,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("wire_ask");
-        TCase *tc = tcase_create("wire_ask");
+        Suite *s = suite_create("dataplane_probe");
+        TCase *tc = tcase_create("dataplane_probe");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, announces_when_probes_go_unanswered, 0, (int)ARRAY_LEN(family_cases));

@@ -170,8 +170,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("line");
-        TCase *tc = tcase_create("line");
+        Suite *s = suite_create("candidate_list");
+        TCase *tc = tcase_create("candidate_list");
 
         tcase_add_loop_test(tc, equal_lists_are_interned, 0, (int)ARRAY_LEN(differences));
         tcase_add_test(tc, empty_list_is_null);

@@ -201,7 +201,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("desired");
-        TCase *tc = tcase_create("set");
+        TCase *tc = tcase_create("desired");
 
         tcase_add_loop_test(tc, adding_twice_merges_interfaces, 0, (int)ARRAY_LEN(merge_cases));
         tcase_add_test(tc, finds_exactly_the_added_vips);

@@ -853,8 +853,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("duty");
-        TCase *t = tcase_create("duty");
+        Suite *s = suite_create("failover");
+        TCase *t = tcase_create("failover");
 
         tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_test(t, first_use_is_probed);

@@ -292,8 +292,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("duty_strangers");
-        TCase *t = tcase_create("duty_strangers");
+        Suite *s = suite_create("failover_conflicts");
+        TCase *t = tcase_create("failover_conflicts");
 
         tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_loop_test(t, foreign_host_is_handled_by_policy, 0, ARRAY_LEN(conflict_cases));

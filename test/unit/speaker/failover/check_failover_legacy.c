@@ -367,8 +367,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("duty_mixed");
-        TCase *t = tcase_create("duty_mixed");
+        Suite *s = suite_create("failover_legacy");
+        TCase *t = tcase_create("failover_legacy");
 
         tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_loop_test(t, rolling_upgrade_and_rollback, 0, 40);

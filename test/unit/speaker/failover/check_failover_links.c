@@ -281,8 +281,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("duty_links");
-        TCase *t = tcase_create("duty_links");
+        Suite *s = suite_create("failover_links");
+        TCase *t = tcase_create("failover_links");
 
         tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_test(t, dampened_link_beats_no_link);

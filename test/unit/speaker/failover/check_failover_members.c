@@ -645,8 +645,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("duty_members");
-        TCase *t = tcase_create("duty_members");
+        Suite *s = suite_create("failover_members");
+        TCase *t = tcase_create("failover_members");
 
         tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_test(t, dead_peer_is_not_a_foreign_host);

@@ -278,8 +278,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("meta");
-        TCase *t = tcase_create("meta");
+        Suite *s = suite_create("node_meta");
+        TCase *t = tcase_create("node_meta");
 
         tcase_add_test(t, encode_decode_round_trip);
         tcase_add_test(t, encoding_is_stable);

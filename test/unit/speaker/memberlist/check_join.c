@@ -246,8 +246,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("joins");
-        TCase *tc = tcase_create("all");
+        Suite *s = suite_create("join");
+        TCase *tc = tcase_create("join");
 
         tcase_add_test(tc, dials_peers_that_are_not_members);
         tcase_add_loop_test(tc, retries_forever_at_expected_rate, 0, ARRAY_LEN(retry_cases));

@@ -301,7 +301,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("keyring");
-        TCase *tc = tcase_create("all");
+        TCase *tc = tcase_create("keyring");
 
         tcase_set_timeout(tc, 20);
         tcase_add_test(tc, derives_both_key_variants);

@@ -228,7 +228,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("lzw");
-        TCase *tc = tcase_create("all");
+        TCase *tc = tcase_create("lzw");
 
         tcase_add_loop_test(tc, short_inputs_match_go, 0, (int)ARRAY_LEN(short_rows));
         tcase_add_loop_test(tc, long_inputs_match_go, 0, (int)ARRAY_LEN(long_rows));

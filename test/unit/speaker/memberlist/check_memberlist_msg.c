@@ -599,8 +599,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("gossip_msg");
-        TCase *tc = tcase_create("all");
+        Suite *s = suite_create("memberlist_msg");
+        TCase *tc = tcase_create("memberlist_msg");
 
         tcase_add_loop_test(tc, encodes_like_go, 0, (int)ARRAY_LEN(vectors));
         tcase_add_loop_test(tc, decodes_go_vectors, 0, (int)ARRAY_LEN(vectors));

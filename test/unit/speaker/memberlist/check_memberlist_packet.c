@@ -704,8 +704,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("gossip_packet");
-        TCase *tc = tcase_create("all");
+        Suite *s = suite_create("memberlist_packet");
+        TCase *tc = tcase_create("memberlist_packet");
 
         tcase_set_timeout(tc, 20);
         tcase_add_loop_test(tc, encryption_matches_go, 0, (int)ARRAY_LEN(encrypted_rows));

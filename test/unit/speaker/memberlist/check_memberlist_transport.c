@@ -769,8 +769,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("gossip");
-        TCase *tc = tcase_create("all");
+        Suite *s = suite_create("memberlist_transport");
+        TCase *tc = tcase_create("memberlist_transport");
 
         silence_log();
         tcase_set_timeout(tc, 60);

@@ -504,8 +504,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("swim_watch");
-        TCase *w = tcase_create("watch"), *h = tcase_create("heal"), *l = tcase_create("list");
+        Suite *s = suite_create("swim_fast_ping");
+        TCase *w = tcase_create("fast_ping"), *h = tcase_create("recovery"), *l = tcase_create("list");
 
         tcase_add_test(w, pings_at_configured_interval);
         tcase_add_test(w, first_miss_triggers_indirect_pings_and_probe);

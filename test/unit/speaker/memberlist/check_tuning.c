@@ -170,7 +170,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("tuning");
-        TCase *tc = tcase_create("all");
+        TCase *tc = tcase_create("tuning");
 
         tcase_add_test(tc, parses_all_keys);
         tcase_add_test(tc, missing_keys_keep_the_profile);

@@ -687,7 +687,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("announce");
-        TCase *tc = tcase_create("schedule");
+        TCase *tc = tcase_create("announce");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, new_validates_config, 0, (int)ARRAY_LEN(new_cases));

@@ -265,7 +265,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("arp");
-        TCase *tc = tcase_create("codec");
+        TCase *tc = tcase_create("arp");
 
         tcase_add_loop_test(tc, classifies_frames, 0, (int)ARRAY_LEN(classify_cases));
         tcase_add_test(tc, reply_from_zero_address_is_irrelevant);

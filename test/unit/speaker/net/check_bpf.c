@@ -359,8 +359,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("filter");
-        TCase *tc = tcase_create("program");
+        Suite *s = suite_create("bpf");
+        TCase *tc = tcase_create("bpf");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, arp_filter_accepts_every_vip, 0, (int)ARRAY_LEN(sets));

@@ -319,7 +319,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("exclude");
-        TCase *tc = tcase_create("patterns");
+        TCase *tc = tcase_create("exclude");
 
         tcase_add_test(tc, accepts_same_yaml_as_metallb);
         tcase_add_loop_test(tc, patterns_match_like_go, 0, (int)ARRAY_LEN(match_cases));

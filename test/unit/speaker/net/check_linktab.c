@@ -713,7 +713,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("linktab");
-        TCase *tc = tcase_create("table");
+        TCase *tc = tcase_create("linktab");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, classifies_link_kinds, 0, (int)ARRAY_LEN(kind_cases));

@@ -387,7 +387,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("ndp");
-        TCase *tc = tcase_create("codec");
+        TCase *tc = tcase_create("ndp");
 
         tcase_add_loop_test(tc, classifies_solicitations, 0, (int)ARRAY_LEN(classify_cases));
         tcase_add_loop_test(tc, classifies_advertisements, 0, (int)ARRAY_LEN(advert_cases));

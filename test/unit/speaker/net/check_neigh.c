@@ -147,8 +147,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("ringneigh");
-        TCase *t = tcase_create("ringneigh");
+        Suite *s = suite_create("neigh");
+        TCase *t = tcase_create("neigh");
 
         tcase_add_loop_test(t, reports_only_resolved_entries, 0, (int)ARRAY_LEN(entries));
         tcase_add_test(t, dump_ends_at_done_or_error);

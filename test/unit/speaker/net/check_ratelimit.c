@@ -116,8 +116,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("limit");
-        TCase *tc = tcase_create("buckets");
+        Suite *s = suite_create("ratelimit");
+        TCase *tc = tcase_create("ratelimit");
 
         tcase_add_test(tc, enforces_rate);
         tcase_add_test(tc, flood_does_not_limit_other_senders);

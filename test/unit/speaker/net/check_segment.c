@@ -152,7 +152,7 @@ END_TEST
 int main(void)
 {
         Suite *s = suite_create("segment");
-        TCase *tc = tcase_create("pairs");
+        TCase *tc = tcase_create("segment");
 
         tcase_add_test(tc, learns_and_resets_pairs);
         tcase_add_test(tc, sharing_is_transitive);

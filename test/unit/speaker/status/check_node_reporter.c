@@ -347,8 +347,8 @@ END_TEST
 
 static Suite *suite(void)
 {
-        Suite *s = suite_create("selfreport");
-        TCase *tc = tcase_create("selfreport");
+        Suite *s = suite_create("node_reporter");
+        TCase *tc = tcase_create("node_reporter");
 
         tcase_add_test(tc, writes_one_report_per_change);
         tcase_add_test(tc, large_cluster_spreads_reports_over_time);

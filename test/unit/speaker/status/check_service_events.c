@@ -112,8 +112,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("report");
-        TCase *tc = tcase_create("report");
+        Suite *s = suite_create("service_events");
+        TCase *tc = tcase_create("service_events");
 
         tcase_add_loop_test(tc, logs_expected_messages, 0, (int)ARRAY_LEN(scripts));
         suite_add_tcase(s, tc);

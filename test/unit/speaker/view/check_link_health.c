@@ -208,8 +208,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("voice");
-        TCase *tc = tcase_create("voice");
+        Suite *s = suite_create("link_health");
+        TCase *tc = tcase_create("link_health");
 
         tcase_add_loop_test(tc, state_follows_interface_changes, 0, (int)ARRAY_LEN(cases));
         tcase_add_test(tc, removed_interfaces_are_bounded);

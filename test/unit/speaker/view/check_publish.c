@@ -180,8 +180,8 @@ END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("partial");
-        TCase *tc = tcase_create("partial");
+        Suite *s = suite_create("publish");
+        TCase *tc = tcase_create("publish");
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, full_set_replaces_queued_sets, 0, (int)ARRAY_LEN(queues));
