@@ -28,12 +28,12 @@ UNIT_TIMEOUT_S = 300
 QEMU_TIMEOUT_S = 1800
 LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out wait in test/lab/process.py
 # These unit tests depend on the real clock or on threads, so they do not run beside CPU-heavy tests.
-TIMED = re.compile(r"check_(dataplane.*|relist|memtrim|base)$")
+TIMED = re.compile(r"check_(dataplane.*|key_rotation|relist|memtrim|base)$")
 # These unit tests start first, so that no long test runs alone at the end.
 LONGEST = ("check_webhook", "check_control", "check_memberlist_transport", "check_failover")
 # These unit tests use a second thread or libuv's thread pool. The gate runs them under TSan.
-THREADS = ("base", "candidate_list", "dataplane", "dataplane_links", "dataplane_ndp", "dataplane_probe", "http_server_tls", "kube",
-           "metrics", "relist", "telemetry", "warm_start", "webhook")
+THREADS = ("base", "candidate_list", "dataplane", "dataplane_links", "dataplane_ndp", "dataplane_probe", "http_server_tls",
+           "key_rotation", "kube", "metrics", "relist", "telemetry", "warm_start", "webhook")
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@
 #include "speaker/net/announce.h"
 #include "test/sim/internal.h"
 
-/* These timings mirror speaker/dataplane/membership.c, failover_io.c and engine.c. */
+/* These timings mirror speaker/dataplane/membership.c, stall.c and engine.c. */
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
@@ -184,7 +184,7 @@ static void on_event(void *layer, const struct swim_event *ev)
         m->tick_pending = true;
 }
 
-/* Detects a stall before each frame and each tick, as speaker/dataplane/failover_io.c does. */
+/* Detects a stall before each frame and each tick, as speaker/dataplane/stall.c does. */
 static void check_stall(struct sim_failover_member *m, uint64_t now_ms)
 {
         if (now_ms - m->last_tick_ms < STALL_MS)

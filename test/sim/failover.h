@@ -3,7 +3,7 @@
 /* failover - runs the failover state machine (speaker/failover/failover.h) on every member of a simulated
  * cluster.
  *
- * It is connected to SWIM in the same way as in speaker/dataplane/membership.c and failover_io.c, and to a
+ * It is connected to SWIM in the same way as in speaker/dataplane/membership.c and membership_io.c, and to a
  * simulated LAN for probes, replies and announcements. All members have the same VIPs and candidate lists,
  * with one exception: a node can be excluded from announcing for a while, and each member learns this from
  * the API at a different time. */
