@@ -48,7 +48,7 @@ def total(n: int, pool: str = "web", target: str = CTL) -> Series:
     return {f'{TOTAL}{{{target},pool="{pool}"}}': f"{n}x2000"}
 
 
-def withheld(n: int, pool: str = "web") -> Series:
+def reserved_ips(n: int, pool: str = "web") -> Series:
     """Returns the series of reserved addresses. The pool total already excludes them, so a rule must not subtract them again."""
     return {f'metallb_allocator_addresses_withheld{{{CTL},pool="{pool}"}}': f"{n}x2000"}
 
@@ -71,11 +71,11 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "full": ({**used("16x5"), **total(16)}, 2, FULL),
     "full, as two controllers say": (
         {**used("16x5"), **total(16), **used("16x5", target=OTHER_CTL), **total(16, target=OTHER_CTL)}, 2, FULL),
-    "full but for a reserved one": ({**used("3x5"), **total(3), **withheld(1)}, 2, FULL),
-    "one left beside a reserved one": ({**used("2x5"), **total(3), **withheld(1)}, 2, set()),
-    "80 percent of what may be given out": ({**used("60x5"), **total(75), **withheld(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
+    "full but for a reserved one": ({**used("3x5"), **total(3), **reserved_ips(1)}, 2, FULL),
+    "one left beside a reserved one": ({**used("2x5"), **total(3), **reserved_ips(1)}, 2, set()),
+    "80 percent of what may be given out": ({**used("60x5"), **total(75), **reserved_ips(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
     "filling up, half of it reserved": (
-        {**used("0+1x600"), **total(1500), **withheld(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
+        {**used("0+1x600"), **total(1500), **reserved_ips(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
     "80 percent": ({**used("80x5"), **total(100)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
     "75 percent": ({**used("75x5"), **total(100)}, 2, set()),
     "filling up": ({**used("0+1x600"), **total(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
@@ -202,7 +202,7 @@ def panels() -> dict[str, str]:
     return {p["title"]: p["targets"][0]["expr"] for p in found if p.get("targets")}
 
 
-@pytest.mark.parametrize("reserved", [withheld(1), {}], ids=["withheld", "none"])
+@pytest.mark.parametrize("reserved", [reserved_ips(1), {}], ids=["withheld", "none"])
 def test_dashboard_shows_assignable_addresses(reserved: Series, tmp_path: Path) -> None:
     usable = 3 if reserved else 4
     series = {**used("3x5"), **total(usable), **reserved}
@@ -214,14 +214,14 @@ def test_dashboard_shows_assignable_addresses(reserved: Series, tmp_path: Path) 
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-@pytest.mark.parametrize("series,nobody", [
+@pytest.mark.parametrize("series,unannounced", [
     (known(A, "noIPAllocated", 2), 0), ({**known(A, "noIPAllocated", 2), **known(A, "noCandidate", 1)}, 1),
     ({**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 1)])
-def test_dashboard_counts_unannounced_ips(series: Series, nobody: int, tmp_path: Path) -> None:
+def test_dashboard_counts_unannounced_ips(series: Series, unannounced: int, tmp_path: Path) -> None:
     r = promtool(tmp_path, [], [{
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
         "promql_expr_test": [{"expr": panels()["Announced by nobody"], "eval_time": "2m",
-                              "exp_samples": [{"labels": "{}", "value": nobody}]}]}])
+                              "exp_samples": [{"labels": "{}", "value": unannounced}]}]}])
     assert r.returncode == 0, r.stdout + r.stderr
 
 
