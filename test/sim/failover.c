@@ -10,7 +10,7 @@
 #include "speaker/net/announce.h"
 #include "test/sim/internal.h"
 
-/* These timings mirror speaker/dataplane/membership.c, stall.c and engine.c. */
+/* These timings mirror speaker/dataplane/membership.c, membership_io.c and engine.c. */
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
