@@ -2,8 +2,8 @@
 /* Implements the request queue, timeouts and liveness detection of kube.h.
  *
  * A request moves through the states waiting -> running -> ended, and is always in the list for its state. A
- * request can return to waiting once after a 401 (by way of the awaiting_token list), and once after the
- * Service refused the connection (see kube_set_fallback_servers()).
+ * request can return to waiting at most once after a 401 (by way of the awaiting_token list), and at most
+ * once after the Service default/kubernetes refused the connection (see kube_set_fallback_servers()).
  *
  * kube_send() and kube_cancel() only move a request between lists and start the dispatch timer. All other
  * work happens later, in on_dispatch(), which is also the only caller of on_done. Callers may therefore send,
@@ -74,8 +74,10 @@ struct kube {
         bool fallback_logged;
 
         bool closing; /* kube_close() was called. */
-        bool handles_closing; /* All requests have completed, and the timers and child modules are closing. */
-        unsigned n_open; /* Number of handles and child modules that have not finished closing. */
+        /* All requests have completed, and the timers, curl_uv and creds are closing. */
+        bool handles_closing;
+        /* Number of timers and child modules (curl_uv, creds) that have not finished closing. */
+        unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -112,8 +114,8 @@ static void notify_waiters(struct kube *k)
 
         while (k->reachable && !k->closing && (w = TAILQ_FIRST(&k->waiters))) {
                 kube_cancel_wait(k, w);
-                /* The callback cannot make this loop endless: registering has no effect while the server is
-                 * reachable. */
+                /* The callback cannot make this loop endless: kube_wait_reachable() has no effect while the
+                 * server is reachable. */
                 w->on_reachable(w->ctx);
         }
 }
@@ -535,8 +537,8 @@ static void on_dispatch(uv_timer_t *t)
 {
         struct kube *k = t->data;
         struct kube_request *r, *next;
-        /* Read the flag once. An on_done callback below may close the client; in that case the next dispatch
-         * cancels the remaining requests. */
+        /* Use a copy of k->closing for this whole dispatch. An on_done callback below may close the client;
+         * in that case the next dispatch cancels the remaining requests. */
         bool closing = k->closing;
 
         if (closing) {

@@ -35,9 +35,9 @@ int kube_conf_in_cluster(
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
         CLEANUP(freep) char *ns_file = join_path(dir, "namespace"), *token = NULL;
         struct buf server = BUF_INIT;
-        /* The kubelet also sets this variable to the Service's cluster IP. Users who point
-         * KUBERNETES_SERVICE_HOST at their own proxy leave this variable unchanged, so comparing the two
-         * shows whether @host is the Service. */
+        /* The kubelet also sets KUBERNETES_PORT_443_TCP_ADDR to the cluster IP of the Service
+         * default/kubernetes. Users who point KUBERNETES_SERVICE_HOST at their own proxy leave that first
+         * variable unchanged, so comparing the two shows whether @host is the Service. */
         const char *service = getenv("KUBERNETES_PORT_443_TCP_ADDR");
         struct file_stamp stamp;
         int r;
@@ -55,8 +55,8 @@ int kube_conf_in_cluster(
                 return err_wrap(e, r, "service account token");
         OPENSSL_cleanse(token, strlen(token));
         r = file_read(&c.ns, ns_file, &stamp, NULL);
-        /* Only running out of memory is an error here, because a Pod can be given its namespace in other
-         * ways. */
+        /* A failure to read the namespace file is ignored unless memory ran out, because a Pod can be given
+         * its namespace in other ways. */
         if (r == -ENOMEM)
                 return r;
         *ret = c;

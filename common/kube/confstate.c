@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements confstate.h as a level-triggered reconciler. Every trigger (a change of the object, a new
- * report, a response, a timer) leads to reconcile(), which compares the cached object with the desired state
+/* Implements confstate.h as a level-triggered reconciler. Every trigger (a change of the ConfigurationState,
+ * a call such as confstate_report(), a response, a timer) leads to reconcile(), which compares the cached
+ * object with the desired state (here: the labels, annotation, owner and status that the object should have)
  * and sends at most one request. After a successful write, the reconciler waits until the watch delivers the
  * resourceVersion from the response, so that a stale cached copy does not cause a second write. The watch
  * event may arrive before the response.
@@ -188,8 +189,8 @@ static bool status_matches(const struct confstate *c, const struct confstate_cac
 }
 
 /* Appends the desired labels, annotation and owners. @cached is the existing object, or NULL if there is none
- * yet. Other owners are kept, because their Pods may still be running and would add themselves again. The
- * garbage collector removes owners that no longer exist. */
+ * yet. The ownerReferences of other Pods are kept, because those Pods may still be running and would add
+ * themselves again. The garbage collector removes owners that no longer exist. */
 static void add_metadata(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
 {
         char node[LABEL_VALUE_MAX];
@@ -604,7 +605,7 @@ void confstate_report(struct confstate *c, enum confstate_result result, const c
         char *message = format_message(result, errors ? errors : "");
 
         if (!message)
-                return; /* Out of memory: a later report updates the status. */
+                return; /* Out of memory: a later confstate_report() updates the status. */
         if (c->has_result && c->result == result && strcmp(c->message, message) == 0) {
                 free(message);
                 return;

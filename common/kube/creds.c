@@ -11,7 +11,8 @@
 #include "common/kube/file.h"
 #include "common/runtime/timer.h"
 
-/* Minimum time between routine checks. No checks run while the client sends no requests. */
+/* Minimum time between non-urgent checks of the files for changes. No checks run while the client sends no
+ * requests. */
 #define CHECK_INTERVAL_MS 1000
 
 struct creds_source {
@@ -135,7 +136,7 @@ static void on_defer_closed(uv_handle_t *h)
         closed(ctx);
 }
 
-/* Runs on the worker thread. Reads every file whose stamp has changed. */
+/* Runs on the worker thread. Reads every file whose stamp (the metadata in struct file_stamp) has changed. */
 static void check_files(uv_work_t *work)
 {
         struct creds_check *check = container_of(work, struct creds_check, work);

@@ -47,7 +47,7 @@ struct curl_uv_socket {
 
 struct curl_uv {
         uv_loop_t *loop;
-        CURLM *multi; /* NULL after a reset, until the next transfer creates a new multi handle. */
+        CURLM *multi; /* NULL after curl_uv_reset(), until the next transfer creates a new multi handle. */
         uv_timer_t timer, batch_timer;
         uint32_t max_batch_ms; /* Upper limit for batch_ms; 0 disables read batching. */
         uint32_t batch_ms; /* Current delay between reads. */
@@ -135,7 +135,8 @@ static bool defer_read(struct curl_uv_socket *s)
 {
         struct curl_uv *cu = s->cu;
         uint64_t now = uv_now(cu->loop);
-        /* If another connection was read just now, this connection joins the same batch. */
+        /* If another connection was read in this millisecond of loop time and this one was not, this
+         * connection joins the same batch. */
         bool joins_batch = now == cu->last_read_ms && s->last_read_ms != now;
 
         if (cu->max_batch_ms == 0)
@@ -244,8 +245,8 @@ static int on_curl_socket(CURL *easy UNUSED, curl_socket_t fd, int what, void *c
         if (s)
                 s->events = events;
         if (!s || uv_poll_start(&s->poll, events, on_poll) < 0)
-                /* The owner checks this flag and resets. Returning -1 instead would make curl abort all
-                 * transfers at once. */
+                /* client.c sees cu->broken through curl_uv_is_broken() and calls curl_uv_reset(). Returning
+                 * -1 instead would make curl abort all transfers at once. */
                 cu->broken = true;
         return 0;
 }
@@ -259,8 +260,8 @@ static int on_close_socket(void *ctx, curl_socket_t fd)
         return close(fd);
 }
 
-/* Enables TCP keepalive and the user timeout. Errors are ignored, because the owner's liveness probe also
- * detects a dead peer. */
+/* Enables TCP keepalive and the user timeout. Errors are ignored, because the liveness probe of client.c
+ * (GET /livez) also detects a dead peer. */
 static int on_sockopt(void *ctx, curl_socket_t fd, curlsocktype purpose)
 {
         const int on = 1, idle = KEEPALIVE_IDLE_S, interval = KEEPALIVE_INTERVAL_S, count = KEEPALIVE_COUNT;

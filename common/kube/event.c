@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements event.h as the I/O layer around event_correlator.h: one timer set to the correlator's deadline,
- * and a few concurrent writes. */
+/* Implements event.h as the I/O layer around event_correlator.h: one timer, set to the time at which the
+ * correlator has the next write due, and a few concurrent writes. */
 #include "common/kube/event.h"
 
 #include <errno.h>
@@ -23,13 +23,13 @@
  * time. */
 #define BATCH_MS     35
 #define DEFER_MAX_MS 30000
-/* Maximum number of concurrent writes. The client's other request slots are left for more important
- * requests. */
+/* Maximum number of concurrent writes. The rest of the client's max_in_flight limit is left for more
+ * important requests. */
 #define MAX_IN_FLIGHT 4
 
 struct events_write {
         struct events *ev;
-        struct event_entry *entry; /* The event being written; NULL if this slot is free. */
+        struct event_entry *entry; /* The event being written; NULL if this struct is unused. */
         struct kube_request *request;
 };
 
@@ -47,7 +47,8 @@ struct events {
         struct log_limit log_limit;
         struct permission_state permission; /* Denial history for writing Events. */
         uint64_t paused_until_ms, next_batch_ms;
-        uint64_t defer_start_ms; /* Time of the first events_defer() call in the current series of calls. */
+        /* Time of the first events_defer() call since writes were last allowed for more than one second. */
+        uint64_t defer_start_ms;
         struct kube_waiter waiter;
         bool closing;
         unsigned n_open; /* References held by the timer and by each write in flight. */
@@ -154,7 +155,8 @@ static void finish_write(struct events *ev, struct event_entry *e, int code, uns
         if (outcome == EVENT_WRITTEN)
                 series_add(ev->counters.written, 1);
         if (code < 0 && outcome == EVENT_RETRY && !kube_reachable(ev->k)) {
-                /* events_close() cancels every write. Otherwise the client would keep a freed waiter. */
+                /* events_close() cancels every write, so none is retried while closing. Registering
+                 * ev->waiter then would leave the API client with a pointer to freed memory. */
                 assert(!ev->closing);
                 ev->paused_until_ms = now_ms(ev) + OUTAGE_RETRY_MS;
                 kube_wait_reachable(ev->k, &ev->waiter);
@@ -326,7 +328,7 @@ void events_defer(struct events *ev, unsigned ms)
         uint64_t now;
 
         if (ev->closing)
-                return; /* The client may have been freed already. */
+                return; /* The API client (ev->k) may have been freed already. */
         now = now_ms(ev);
         if (now > ev->paused_until_ms + 1000)
                 ev->defer_start_ms = now;

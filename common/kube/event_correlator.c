@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements event_correlator.h. Every entry is in the tree `all` and in at most one list:
+/* Implements event_correlator.h. Every entry (one distinct object, type, reason and message) is in the tree
+ * `all` and in at most one list:
  * - new_entries: waiting for the first write, in the order recorded
  * - delayed: repeats and retries, sorted by due time
  * - cached: nothing to write, oldest first for eviction
@@ -214,8 +215,8 @@ static int window_take(struct event_correlator *c, uint64_t now_ms, const char *
         return 0;
 }
 
-/* Evicts cached entries that have expired or whose space is needed. Returns ERR_FULL if too many entries are
- * pending. */
+/* Evicts cached entries that have expired or whose space is needed. Returns ERR_FULL if EVENT_MAX_ENTRIES
+ * entries remain, all of them pending or in flight. */
 static int make_room(struct event_correlator *c, uint64_t now_ms)
 {
         struct event_entry *e;
@@ -382,7 +383,7 @@ struct event_entry *event_correlator_next(struct event_correlator *c, uint64_t n
         if (!e || event_correlator_deadline(c, now_ms) > now_ms)
                 return NULL;
         leave_list(c, e);
-        assert(c->tokens_ms >= TOKEN_MS); /* The deadline includes the wait for a token. */
+        assert(c->tokens_ms >= TOKEN_MS); /* event_correlator_deadline() includes the wait for a token. */
         c->tokens_ms -= TOKEN_MS;
         e->count_written = e->count;
         return e;

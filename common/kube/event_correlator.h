@@ -25,7 +25,7 @@
 #define EVENT_REPEAT_BURST 4
 /* Longer messages are truncated to this many bytes, which is the limit for notes in events.k8s.io. */
 #define EVENT_MESSAGE_MAX 1024
-#define EVENT_TRIES_MAX   8 /* Write attempts for one update, spread over about two minutes. */
+#define EVENT_TRIES_MAX   8 /* Maximum attempts for one write of an Event, spread over about two minutes. */
 
 enum event_type { EVENT_NORMAL, EVENT_WARNING };
 

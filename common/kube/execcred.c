@@ -111,7 +111,7 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
                         conf->exec_kubeconfig, command, version, versions[0]);
         x.command = resolve_command(a, command, conf->exec_kubeconfig);
         x.install_hint = arena_dup(a, json_str_at(tree, "installHint", ""));
-        /* Stays false if the field is absent. */
+        /* provide_cluster_info stays false if the field is absent. */
         (void)json_bool(tree, "provideClusterInfo", &x.provide_cluster_info);
         r = read_args(&x, a, tree, conf, e);
         if (r == 0)
@@ -170,7 +170,8 @@ static char *wipe_and_free(char *text)
         return NULL;
 }
 
-/* Copies the string field @key of the status. Sets *ret to NULL if the field is absent or empty. */
+/* Copies the string field @key of the status in the plugin's response. Sets *ret to NULL if the field is
+ * absent or empty. */
 static int dup_status_field(char **ret, const cJSON *status, const char *key)
 {
         const char *text = json_str_at(status, key, "");

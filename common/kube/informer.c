@@ -22,10 +22,10 @@
  * All clients relist at the same time after an API server restart, so relists use
  * resourceVersionMatch=NotOlderThan with the last known resourceVersion. The server can serve that from its
  * watch cache, but only without pagination, and responds with 429 or 503 until the watch cache is filled. If
- * such a list fails for a reason of its own, the next attempt is again a paginated read from etcd. There are
- * three such reasons: the resourceVersion is too new for this server (504, "Too large resource version") or
- * is rejected; the unpaginated response is too big for the server's time limit or for a slow link; or a
- * partial response has already delivered objects newer than the requested resourceVersion.
+ * such a list fails for a reason specific to that kind of list, the next attempt is again a paginated read
+ * from etcd. There are three such reasons: the resourceVersion is too new for this server (504, "Too large
+ * resource version") or is rejected; the unpaginated response is too big for the server's time limit or for a
+ * slow link; or a partial response has already delivered objects newer than the requested resourceVersion.
  *
  * A 410 between pages restarts the list without pagination, so that no continue token can expire again. */
 #include "common/kube/informer.h"
@@ -76,7 +76,8 @@ struct informer {
         enum informer_phase phase;
         struct kube_request *request; /* The request in flight, or NULL. */
         struct stream *stream; /* Parser for the response to that request. */
-        /* The watchdog while a request is in flight; otherwise the delay before the next request. */
+        /* While a request is in flight, the watchdog, which cancels a request that has stalled or a watch
+         * that is due to end. Otherwise, times the delay before the next request. */
         uv_timer_t timer;
         uint64_t watch_deadline_ms; /* Time at which the informer ends the current watch. */
         /* How long the watch may be silent. Doubles after each watch that stayed silent. */
@@ -117,7 +118,7 @@ struct informer {
         /* Denial history for list and watch; see conf.debounce_denials. */
         struct permission_state permission;
         bool synced, notified_failing;
-        /* Severity of the last failure passed to on_state(): 2 for denied or missing, 1 for -EAGAIN,
+        /* Severity of the last failure passed to on_state(): 2 for ERR_DENIED or ERR_MISSING, 1 for -EAGAIN,
          * otherwise 0. */
         int notified_severity;
         bool closing;
@@ -131,7 +132,7 @@ static void on_timer(uv_timer_t *t);
 static int on_data(void *ctx, const char *bytes, size_t len);
 static void on_done(void *ctx, const struct kube_response *res);
 
-/* ---- notifying the owner (any callback may close the informer) ---- */
+/* ---- notifying the informer's owner (any callback may close the informer) ---- */
 
 static void notify_state(struct informer *inf, bool ok, int code, const char *message)
 {
@@ -139,8 +140,9 @@ static void notify_state(struct informer *inf, bool ok, int code, const char *me
 
         inf->stats.ok = ok;
         /* While already failing, notify again only if the severity rises. An owner that waits for the first
-         * list must learn that none will come. After the first sync, only a confirmed denial is reported,
-         * because a server that has just started denies requests temporarily. */
+         * list must learn that none will come. After the first list, a rise is reported only to severity 2
+         * and only with conf.debounce_denials, because a server that has just started denies requests
+         * temporarily. */
         if (inf->notified_failing == !ok &&
                 (severity <= inf->notified_severity ||
                         (inf->synced && (severity < 2 || !inf->conf.debounce_denials))))
@@ -489,7 +491,8 @@ static void retry_after_failure(struct informer *inf, int code, const char *mess
         inf->stats.errors++;
         series_add(inf->metrics.errors, 1);
         retry_in(inf, backoff_next_after(&inf->backoff, &inf->rng, retry_after_s));
-        /* Has no effect while the server responds to other requests. */
+        /* Ends the backoff early when an outage is over. Has no effect while the server responds to other
+         * requests. */
         kube_wait_reachable(inf->k, &inf->waiter);
         if (message[0] == '\0')
                 message = err_name(code);
@@ -631,8 +634,8 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
                 return;
         }
         /* Relist if the server may not know the resourceVersion or the resource, or if watches have failed
-         * for RELIST_MS. If the watch still fails after that list, the watch itself is the problem, and only
-         * the periodic relist remains. */
+         * for RELIST_MS. If the watch still fails after that list, the watch itself is the problem, and the
+         * informer then relists only every RELIST_MS. */
         if (((code == ERR_REJECTED || code == ERR_MISSING) && !inf->is_polling) ||
                 (kube_reachable(inf->k) && uv_now(kube_loop(inf->k)) - inf->last_in_sync_ms >= RELIST_MS)) {
                 require_relist(inf);

@@ -32,7 +32,8 @@ struct kube_transport {
         struct curl_slist *connect_to;
         char *host_header; /* Host header for the real host; set only together with connect_to. */
         char *host; /* The server's "host:port". */
-        /* "address:port" that new requests connect to instead of the Service; "" if no fallback is in use. */
+        /* "address:port" that new requests connect to instead of the Service default/kubernetes (see
+         * kube_set_fallback_servers()); "" if no fallback is in use. */
         char fallback_addr[IP_TEXT_MAX + 8];
         char *user_agent;
         /* Proxy URL; "" disables proxying, and NULL uses the proxy environment variables. */
@@ -84,7 +85,7 @@ struct kube_request {
         bool used_fallback; /* The last attempt was sent to kube_transport.fallback_addr. */
         bool headers_received; /* All headers of the final (not 1xx) response have arrived. */
         bool too_big; /* The body of a 2xx response exceeded max_response. */
-        uint64_t token_gen; /* Generation of the token with which the request was sent. */
+        uint64_t token_gen; /* The client's count of credential changes when the request was sent. */
         uint64_t deadline_ms; /* Time at which the request times out; UINT64_MAX if never. */
         int abort_code; /* Non-zero value returned by on_data, or 0. */
         CURL *easy; /* The curl handle; set only while the request is running. */

@@ -100,8 +100,8 @@ static const char *text_at(const cJSON *obj, const char *key)
         return json_str(obj, key, &text) == 0 && text[0] != '\0' ? text : NULL;
 }
 
-/* Finds the first entry called @name in the top-level array @list of any file, and returns the entry's object
- * @member. */
+/* Finds the first entry called @name in the top-level array @list of any file, and returns the JSON object in
+ * that entry's field @member. */
 static struct kubeconfig_entry find_entry(
         const struct kubeconfig_file *files, size_t n, const char *list, const char *name, const char *member)
 {
@@ -169,7 +169,7 @@ static int load_cluster(struct kube_conf *c, const struct kubeconfig_entry *at, 
                 return r;
         for (size_t len = strlen(c->server); len > 0 && c->server[len - 1] == '/'; len--)
                 c->server[len - 1] = '\0';
-        /* Stays false if the field is absent. */
+        /* c->insecure stays false if the field is absent. */
         (void)json_bool(at->node, "insecure-skip-tls-verify", &c->insecure);
         r = copy_text(&c->tls_server_name, text_at(at->node, "tls-server-name"));
         if (r == 0)

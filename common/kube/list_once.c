@@ -18,7 +18,8 @@ struct list_once {
         struct kube *k;
         struct list_once_collection collections[LIST_ONCE_MAX];
         size_t n;
-        uv_timer_t timer; /* Fires at the timeout, or immediately once every collection has a result. */
+        /* Fires at the timeout, or as soon as every collection is listed or known to be unavailable. */
+        uv_timer_t timer;
         void (*done)(void *ctx, bool ok);
         void *ctx;
         bool notified, closing;
@@ -40,8 +41,9 @@ static void on_timer(uv_timer_t *t)
         l->done(l->ctx, ok);
 }
 
-/* Schedules the done callback if every collection has a result. The callback runs from the timer because it
- * may close the informers, which should not happen in the middle of an informer's own callback. */
+/* Schedules the done callback if every collection is listed or known to be unavailable. The callback runs
+ * from the timer because it may close the informers, which should not happen in the middle of an informer's
+ * own callback. */
 static void notify_if_finished(struct list_once *l)
 {
         bool all = true;

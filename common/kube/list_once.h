@@ -16,8 +16,8 @@ struct list_once_spec { /* Describes one collection to list. */
 
 /* Lists the @n collections in @specs and calls @done once from the event loop. @ok is true if all lists are
  * complete. @ok is false after @timeout_ms, or as soon as every incomplete collection is known to be
- * unavailable; the complete lists can still be read with list_once_informer(). @done is not called after
- * list_once_close(). */
+ * unavailable (see list_once_is_unavailable()); the complete lists can still be read with
+ * list_once_informer(). @done is not called after list_once_close(). */
 int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n,
         unsigned timeout_ms, void (*done)(void *ctx, bool ok), void *ctx) MUST_CHECK;
 /* Frees @l asynchronously, then calls @closed, which may be NULL. May be called from the done callback. */

@@ -24,8 +24,8 @@ static bool span_equals(struct peek_span span, const char *word)
         return span.len == strlen(word) && memcmp(span.p, word, span.len) == 0;
 }
 
-/* Copies @span only if @out is still empty, @span fits, and @span contains no escapes. Valid Kubernetes names
- * never need escapes. */
+/* Copies @span only if @out is still empty, @span and a NUL fit into @size bytes, and @span contains no
+ * escapes. Valid Kubernetes names never need escapes. */
 static void span_copy(char *out, size_t size, struct peek_span span)
 {
         if (span.len >= size || memchr(span.p, '\\', span.len) || out[0] != '\0')

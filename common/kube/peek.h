@@ -3,8 +3,8 @@
 /* peek - extracts an object's namespace, name and resourceVersion from the first bytes of its JSON, for
  * objects that are too big to parse or do not need parsing.
  *
- * The input is untrusted and extraction is best effort: a field that is not found or does not fit is "".
- * Pure: no I/O, clock or logging. */
+ * The input is untrusted and extraction is best effort: a field that is not found or is too long for its
+ * array in struct peek is "". Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 struct peek {

@@ -20,7 +20,8 @@
 struct permission_state { /* Denial history of one verb on one resource. Initialize to zero. */
         /* Accumulated time for which the permission was denied while other requests were granted. */
         uint64_t denied_for_ms;
-        /* Time of the last such denial; 0 if there was none or a later result was inconclusive. */
+        /* Time of the last denial counted in denied_for_ms; 0 if there was none or
+         * permission_note_inconclusive() was called since. */
         uint64_t last_denied_ms;
         /* Time since which all requests have been denied; 0 if that is not the case. */
         uint64_t all_denied_since_ms;

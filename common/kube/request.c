@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One request: turns a kube_call into curl options, collects the response, and maps curl's result to an error
- * code. client.c decides when a request starts and ends, and calls on_done. The only caller callback that
- * this file invokes is on_data. */
+ * code. client.c decides when a request starts and ends, and calls on_done. Of the callbacks in a kube_call,
+ * this file invokes only on_data. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -179,7 +179,8 @@ static bool build_connect_to(struct kube_request *r, const struct kube_transport
         r->used_fallback = t->fallback_addr[0] != '\0';
         if (!r->used_fallback)
                 return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, t->connect_to) == CURLE_OK;
-        /* The empty first two fields match any host and port. */
+        /* CURLOPT_CONNECT_TO takes "host:port:address:port". The empty first two fields match any host and
+         * port. */
         (void)snprintf(to, sizeof(to), "::%s", t->fallback_addr);
         r->connect_to = curl_slist_append(NULL, to);
         return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;

@@ -134,8 +134,8 @@ static struct object *remove_slot(struct store *s, struct store_slot *e)
 
         assert(o && s->n > 0);
         for (size_t at = (hole + 1) & mask; s->slots[at].o; at = (at + 1) & mask) {
-                /* An entry may move into the hole only if the hole lies between the entry's home slot and its
-                 * current slot. */
+                /* An entry may move into the emptied slot (the hole) only if the hole lies between the slot
+                 * that the entry's hash selects and its current slot. */
                 if (((at - s->slots[at].hash) & mask) < ((at - hole) & mask))
                         continue;
                 s->slots[hole] = s->slots[at];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* store - an informer's cache of decoded objects, keyed by namespace and name. Generation marks identify the
- * objects that a relist did not contain.
+/* store - an informer's cache of decoded objects, keyed by namespace and name. Each object is marked as seen
+ * or not seen by the current list, which identifies the objects that a relist did not contain.
  *
  * The overhead is about 32 bytes per object. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"

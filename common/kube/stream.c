@@ -2,7 +2,8 @@
 /* Implements stream.h with two nested state machines. The outer machine follows the document structure: the
  * members of the top-level object and the elements of "items". The inner machine (struct stream_value) runs
  * from the first to the last byte of one JSON value. It tracks only strings, escapes and depth, and copies
- * whole spans into a buffer if the value is to be captured. Pure: no I/O, clock or logging. */
+ * whole spans into a buffer if the value is to be captured (kept because it is a list item, a watch event or
+ * the list's metadata). Pure: no I/O, clock or logging. */
 #include "common/kube/stream.h"
 
 #include <errno.h>

@@ -17,8 +17,8 @@
 #include "controller/leader/lock.h"
 
 #define READ_TIMEOUT_MS 3000
-/* Two write timeouts fit into one lease duration. A write that takes up to a second longer is still detected
- * by the next read. */
+/* Two write timeouts fit into one lease duration. If the server applies a write up to a second after this
+ * timeout, the read that follows the timeout still sees that write. */
 #define WRITE_TIMEOUT_MS   4500
 #define RELEASE_TIMEOUT_MS 1500
 #define RETRY_MS           1000 /* Delay before retrying a request that could not be sent at all. */
@@ -36,8 +36,8 @@ struct elector {
         bool notified_leading; /* The value last passed to on_change. */
         bool annotation_logged, lockless_logged;
         bool healthy;
-        /* HTTP status of the last response about the Lease if that response was a denial or rejection;
-         * otherwise 0. */
+        /* HTTP status of the last response about the Lease if that response maps to ERR_DENIED,
+         * ERR_UNAUTHENTICATED or ERR_REJECTED; otherwise 0. */
         int denied_status;
         struct err denial; /* The API server's message from the most recent denial of the Lease. */
         bool closing, timer_closed;

@@ -26,7 +26,8 @@ bool elector_is_leading(const struct elector *el);
 /* True if this process is the leader and would still be the leader at the end of a request that takes up to
  * @for_ms. */
 bool elector_may_write(const struct elector *el, unsigned for_ms);
-/* True if this process leads by holding the Lease, as opposed to the fallback annotation or no lock. */
+/* True if this process leads by holding the Lease, as opposed to holding the annotation lock (see lock.h) or
+ * leading without a lock. */
 bool elector_has_lease(const struct elector *el);
 /* True if the API server responded to the elector's last request, other than with 429 or 5xx. A standby that
  * cannot see the Lease is not ready. */

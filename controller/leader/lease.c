@@ -10,7 +10,9 @@
 /* Upper limit on another holder's leaseDurationSeconds. A longer duration than this process's own is honored,
  * but a duration of hours (from an edited object) must not block a takeover. */
 #define DURATION_MAX_S 60
-#define UNKNOWN_HOLDER "another" /* Placeholder identity for a process that may still hold a deleted lease. */
+/* holderIdentity that lease_observe_deleted() records for the unknown process that may still hold the
+ * lease. */
+#define UNKNOWN_HOLDER "another"
 
 static void copy_text(char *out, size_t cap, const char *text)
 {
@@ -41,7 +43,8 @@ int lease_init(struct lease *l, const struct lease_conf *conf, uint64_t now_ms)
         return 0;
 }
 
-/* True if the observed Lease has this process's identity and the acquireTime of its current term. */
+/* True if the observed Lease has this process's identity and the acquireTime of its current term. A term is
+ * one period of leadership: an acquisition and all its renewals, which keep the same acquireTime. */
 static bool is_own_term(const struct lease *l)
 {
         return l->own_acquire_time[0] != '\0' && strcmp(l->observed.holder, l->identity) == 0 &&
@@ -113,14 +116,17 @@ static void evaluate_observed(struct lease *l, uint64_t now_ms)
 
         l->must_read = false;
         if (!l->exists || !is_own_term(l)) {
-                l->held = false; /* Another process wrote the Lease, or the Lease was deleted. */
+                /* The Lease was deleted, or its holder or acquireTime is not this process's. */
+                l->held = false;
         } else if (strcmp(l->observed.renew_time, l->sent_renew_time) == 0) {
-                /* The last write was applied, although its response never arrived. */
+                /* The Lease has the renewTime of this process's last write, so that write was applied,
+                 * whether or not its response arrived. */
                 l->held = true;
                 l->expiry_ms = l->sent_ms + l->duration_ms;
         }
-        /* Once another process has held the Lease, no delayed write from this process can succeed, so the
-         * next acquisition starts a new term. */
+        /* If the Lease shows another process as its holder, no delayed write from this process can succeed
+         * any more. The next acquisition therefore starts a new term, with a new acquireTime. A Lease left by
+         * this container's previous run (is_inherited) does not count as another process's. */
         if (l->exists && l->observed.holder[0] != '\0' && !is_own_term(l) && !l->is_inherited)
                 l->own_acquire_time[0] = '\0';
         if (!l->exists || can_acquire(l, now_ms, &expiry_ms))
@@ -136,20 +142,22 @@ void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms)
         uint64_t expiry_ms;
 
         if (!exists && l->observed.renew_time[0] != '\0') {
-                /* The Lease is gone, but may have been renewed since the last read, so restart its expiry
-                 * timer once. */
+                /* The Lease is gone, but may have been renewed since the last read, so count its duration
+                 * from now. Clearing renew_time keeps later reads that find no Lease from restarting that
+                 * count. */
                 l->observed.renew_time[0] = '\0';
                 l->observed_ms = now_ms;
         }
         if (!exists && !can_acquire(l, now_ms, &expiry_ms)) {
-                /* The holder may not know about the deletion yet, so keep the old record until it expires. */
+                /* The holder may not know about the deletion yet, so keep the last observed contents of the
+                 * Lease until the holder's lease expires. */
                 evaluate_observed(l, now_ms);
                 return;
         }
         if (exists)
                 parse_record(&record, json);
-        /* Also compare renewTime and the holder, because a record stored in another object has no
-         * resourceVersion of its own. */
+        /* Also compare renewTime and the holder, because a Lease spec that is stored in an annotation of the
+         * ConfigurationState (see lock.h) has no resourceVersion of its own. */
         changed = !l->has_observed || exists != l->exists || strcmp(record.rv, l->observed.rv) != 0 ||
                 strcmp(record.renew_time, l->observed.renew_time) != 0 ||
                 strcmp(record.holder, l->observed.holder) != 0;
@@ -250,7 +258,8 @@ static void on_write_succeeded(struct lease *l, const cJSON *json, uint64_t now_
         l->must_read = !json;
         if (json) {
                 parse_record(&l->observed, json);
-                /* Use the server's formatting of the time, so that later comparisons match. */
+                /* Use the server's formatting of acquireTime, so that the string comparison in is_own_term()
+                 * matches. */
                 copy_text(l->own_acquire_time, sizeof(l->own_acquire_time), l->observed.acquire_time);
         }
         l->held = !l->releasing;

@@ -11,8 +11,9 @@
  * sent. A holder therefore always considers its lease expired before any other process does.
  *
  * A process that finds its own identity in the Lease on its first read (a restarted container) acquires the
- * Lease immediately. A leadership term is identified by its acquireTime. If two running processes have the
- * same identity, the older process therefore loses the Lease, instead of both renewing it alternately. */
+ * Lease immediately. A term (one period of leadership: an acquisition and all its renewals) is identified by
+ * its acquireTime. If two running processes have the same identity, the older process therefore loses the
+ * Lease, instead of both renewing it alternately. */
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
@@ -63,7 +64,8 @@ struct lease { /* Callers may read the fields but must not change them. */
         bool must_read; /* `observed` may be stale, so the next request is a read. */
         /* The first read found this process's identity, left there by the previous run of the container. */
         bool is_inherited;
-        /* acquireTime of this process's term, which no other process writes; "" if there is none yet. */
+        /* acquireTime of this process's current term; no other process writes the same value. It is "" if
+         * there is none yet. */
         char own_acquire_time[LEASE_TIME_MAX];
         uint64_t sent_ms; /* Time at which the last write was sent. */
         char sent_renew_time[LEASE_TIME_MAX]; /* renewTime of the last write. */
@@ -74,7 +76,7 @@ struct lease { /* Callers may read the fields but must not change them. */
 };
 
 /* Initializes @l. A field of @conf that is 0 takes the default shown in brackets. Returns 0, or -EINVAL if
- * the identity is empty or the renewal interval is too long for the duration. */
+ * the identity is empty or the renewal interval is not less than half of the duration. */
 int lease_init(struct lease *l, const struct lease_conf *conf, uint64_t now_ms) MUST_CHECK;
 
 /* Returns the request to send now. For LEASE_WAIT, *ret_at_ms is the time at which to call again. */
@@ -83,8 +85,8 @@ enum lease_action lease_next(const struct lease *l, uint64_t now_ms, uint64_t *r
 /* Processes the result of a read. @json is the Lease from the API server, or NULL if the Lease does not
  * exist. Fields of the wrong type are treated as absent. */
 void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms);
-/* Records that the object was deleted, which its last holder may not know yet. If this process is the holder,
- * it may write the object again. Otherwise the lease is treated as held by an unknown process for one lease
+/* Records that the Lease was deleted, which its last holder may not know yet. If this process is the holder,
+ * it may write the Lease again. Otherwise the lease is treated as held by an unknown process for one lease
  * duration. */
 void lease_observe_deleted(struct lease *l, uint64_t now_ms);
 /* Records a failed read and schedules a retry. */
@@ -97,7 +99,8 @@ void lease_schedule_read(struct lease *l, uint64_t at_ms);
  * @release is true, the write releases the Lease instead of acquiring or renewing it. */
 void lease_format_object(struct lease *l, struct buf *out, const char *ns, const char *name, uint64_t now_ms,
         int64_t wall_us, bool release);
-/* Like lease_format_object(), but appends only the spec, for storing in another object. */
+/* Like lease_format_object(), but appends only the spec, which lock.h stores in an annotation of the
+ * ConfigurationState. */
 void lease_format_spec(struct lease *l, struct buf *out, uint64_t now_ms, int64_t wall_us, bool release);
 /* Processes the response to a write. For LEASE_DONE, @json is the returned object, whose resourceVersion is
  * the precondition for the next write. @json may be NULL. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements lock.h with two lease.h state machines, one for the Lease and one for the annotation lock. Pure:
- * no I/O, clock or logging. */
+/* Implements lock.h with two lease.h state machines, one for the Lease and one for the annotation lock.
+ * lock.h defines the terms annotation lock, (leader) record and Lease marker. Pure: no I/O, clock or
+ * logging. */
 #include "controller/leader/lock.h"
 
 #include <errno.h>
@@ -9,11 +10,12 @@
 
 /* Interval between reads of the Lease while the annotation lock or no lock is in use. */
 #define LEASE_RECHECK_MS 60000
-/* Until a fallback is chosen, a denied request is retried after as long as the denial has lasted, within
- * these two bounds. */
+/* Until this process falls back to the annotation lock or to no lock, a denied request is retried after as
+ * long as the denial has lasted, within these two bounds. */
 #define DENIED_RETRY_MIN_MS 1000
 #define DENIED_RETRY_MAX_MS 4000
-/* Denial time after which a process falls back if there is no Lease marker; see note_denial(). */
+/* How long a permission that was never granted must be denied before it is treated as missing, if there is no
+ * Lease marker; see note_denial(). */
 #define FAST_FALLBACK_MS 5000
 
 int leader_lock_init(struct leader_lock *l, const char *identity, uint64_t now_ms)
@@ -50,8 +52,8 @@ static void lead_by_lease(struct leader_lock *l, uint64_t now_ms)
         l->lockless = false;
 }
 
-/* Restarts the denial timers of the Lease. Called on evidence that another process with the same role can use
- * the Lease, which means that any denial is transient. */
+/* Resets the time for which reading and writing the Lease have been denied. Called on evidence that another
+ * process with the same role can use the Lease, which means that any denial is transient. */
 static void reset_lease_denials(struct leader_lock *l)
 {
         l->lease_read_perm.denied_for_ms = l->lease_read_perm.last_denied_ms = 0;
@@ -76,8 +78,8 @@ static uint64_t denied_retry_at(const struct permission_state *perm, uint64_t no
 
 /* Records that @perm was denied while other requests of the same role were granted, and returns true if the
  * permission should be treated as missing. Without the Lease marker, no process is known to lead by the
- * Lease, so a few seconds of denials are enough. That lets a controller that starts under upstream MetalLB's
- * roles assign IPs soon. */
+ * Lease, so FAST_FALLBACK_MS of denials are enough, unless @perm was granted earlier. That lets a controller
+ * that starts under upstream MetalLB's roles assign IPs soon. */
 static bool note_denial(const struct leader_lock *l, struct permission_state *perm, uint64_t now_ms)
 {
         return permission_note_denied(perm, now_ms) ||
@@ -166,14 +168,15 @@ static void save_rv(struct leader_lock *l, const cJSON *confstate)
         (void)snprintf(l->rv, sizeof(l->rv), "%s", json_str_at(confstate, "metadata.resourceVersion", ""));
 }
 
-/* Falls back to the annotation lock, which must still be acquired, or else to leading without a lock. */
+/* If @use_annotation is true, falls back to the annotation lock, which must still be acquired. Otherwise
+ * falls back to leading without a lock. */
 static void lead_without_lease(struct leader_lock *l, bool use_annotation, uint64_t now_ms)
 {
         /* The Lease was requested a moment ago, so postpone the next attempt. */
         if (!l->uses_annotation && !l->lockless)
                 lease_schedule_read(&l->lease, now_ms + LEASE_RECHECK_MS);
         l->uses_annotation = use_annotation;
-        /* Stays set until this or another process holds the annotation lock or the Lease. */
+        /* `lockless` stays set until this or another process holds the annotation lock or the Lease. */
         l->lockless |= !use_annotation;
 }
 
@@ -189,8 +192,8 @@ static void observe_annotation(struct leader_lock *l, const cJSON *record, uint6
                 l->lockless = false;
 }
 
-/* Handles the read after a conflicting release. If this process still holds the annotation lock, the release
- * is sent again. */
+/* Handles the read of the ConfigurationState after a write to release the annotation lock got a 409. If this
+ * process still holds the annotation lock, the release is sent again. */
 static void on_read_while_releasing(struct leader_lock *l, const cJSON *confstate)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
@@ -264,8 +267,8 @@ static void on_confstate_written(
         }
 }
 
-/* Handles the result of listing pools after the ConfigurationState was denied. The result shows whether the
- * API server denies everything or only this permission is missing. */
+/* Handles the result of listing pools after a request for the ConfigurationState was denied. The result shows
+ * whether the API server denies everything or only access to the ConfigurationState. */
 static void on_pools_result(struct leader_lock *l, enum lease_result result, uint64_t now_ms)
 {
         bool is_missing;
@@ -324,8 +327,8 @@ struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, u
                 return next;
         l->leads_by_lease &= held;
         next.action = LEASE_WAIT;
-        /* Deal with the annotation before the next renewal, because on a slow server the renewals take up all
-         * the time. */
+        /* The holder of the Lease does not lead until the annotation holds no competing record. Requests for
+         * the annotation go first, because on a slow server a renewal of the Lease is always due. */
         if (held && !l->leads_by_lease)
                 next = next_annotation_op(l, now_ms, &annotation_ms);
         if (next.action == LEASE_WAIT)

@@ -2,11 +2,13 @@
 #pragma once
 /* lock - chooses the leader election lock and decides whether this process leads.
  *
- * The preferred lock is the Lease. If the role does not allow Leases (upstream MetalLB's role does not), the
- * same leader record is stored in an annotation of the ConfigurationState: the annotation lock. If the role
- * does not allow that either, the process leads without a lock.
+ * The preferred lock is the Lease. If the controller's RBAC role does not allow Leases (upstream MetalLB's
+ * role does not), the Lease's spec (the leader record, or "record") is stored in an annotation of the
+ * ConfigurationState: the annotation lock. If the role does not allow that either, the process leads without
+ * a lock.
  *
- * Pure: responses and both clocks are passed as arguments, and the output is the next request to send.
+ * Pure: responses and the monotonic and wall clocks are passed as arguments, and the output is the next
+ * request to send.
  *
  * Two processes can end up using different locks, while roles are being replaced or because one process is
  * denied temporarily. They coordinate through the annotation, which this module only updates with a
@@ -35,8 +37,8 @@
 
 enum leader_lock_target {
         LEADER_LOCK_ON_LEASE, /* The Lease: GET, POST or PUT. */
-        /* The ConfigurationState: list by name, POST or PATCH. This project's own role allows these verbs
-         * too. */
+        /* The ConfigurationState: list by name, POST or PATCH. This project's own RBAC role allows these
+         * verbs too. */
         LEADER_LOCK_ON_CONFSTATE,
         LEADER_LOCK_ON_POOLS, /* List one IPAddressPool, to test whether the API server grants any request. */
 };
@@ -50,8 +52,8 @@ struct leader_lock { /* Callers may read the fields but must not change them. */
         struct lease lease, annotation;
         /* Denial history for reading and for writing the Lease. */
         struct permission_state lease_read_perm, lease_write_perm;
-        /* Whichever of those two was denied most recently. Points into this struct, so do not copy the
-         * struct. */
+        /* Whichever of lease_read_perm and lease_write_perm was denied most recently. Points into this
+         * struct, so do not copy the struct. */
         struct permission_state *last_denied;
         struct permission_state confstate_perm;
         char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
