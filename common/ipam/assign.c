@@ -12,7 +12,7 @@
 #include "common/base/fnv.h"
 #include "common/ipam/internal.h"
 
-/* Removes @alloc from the tree and returns its address to the pool's free ranges. */
+/* Removes @alloc from ipam.allocs and returns its address to the pool's free ranges. */
 void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc)
 {
         struct ipam_pool *p = alloc->pool;
@@ -23,7 +23,8 @@ void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc)
         ipam_wait_notify_ip(m, p, &ip);
 }
 
-/* Releases @alloc after its last owner @s has been removed. Starts the reuse delay if one applies. */
+/* Releases @alloc after its last owner @s has been removed. If a reuse delay is configured and the pool is
+ * valid, the address becomes free only after that delay. */
 static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_alloc *alloc, uint64_t now_ms)
 {
         assert(!alloc->owners && alloc->reuse_at_ms == 0);
@@ -40,9 +41,9 @@ static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_
         ipam_reuse_queue_add(m, alloc);
 }
 
-/* Adds @delta to the Service count of the slot's pool. A Service counts once per pool, even if both its
- * addresses are from that pool. During a pool update the count may wrap around, until ipam_recount_services()
- * corrects it. */
+/* Adds @delta to ipam_pool.n_services of the pool of the address in @slot. A Service counts once per pool,
+ * even if both its addresses are from that pool. During a pool update the count may wrap around, until
+ * ipam_recount_services() corrects it. */
 static void count_service(struct ipam *m, const struct ipam_slot *slot, size_t delta)
 {
         const struct ipam_svc *s = slot->svc;
@@ -209,8 +210,8 @@ static struct ipam_alloc *alloc_new(
         return alloc;
 }
 
-/* Moves @alloc to the share group @g, which all its owners have in common, after one of the owners
- * changed. */
+/* Moves @alloc to the share group @g, which all its owners have in common, after an owner was added or
+ * changed its sharing key or backend key. */
 static void alloc_set_group(struct ipam *m, struct ipam_alloc *alloc, struct ipam_share_group *g)
 {
         if (alloc->group == g)
@@ -230,8 +231,9 @@ static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *o
         }
 }
 
-/* Moves @alloc from an orphan placeholder to the real pool @p. The first Service to claim the address did not
- * know its pool (see claim_orphan()), but a later Service does, and the pool then applies to both. */
+/* If @alloc is in an orphan pool (see orphan.c) and @p is a real pool, moves @alloc to @p. The first Service
+ * to claim the address did not know its pool (see claim_orphan()), but a later Service does, and the pool
+ * then applies to both. */
 static void alloc_adopt_pool(struct ipam *m, struct ipam_alloc *alloc, struct ipam_pool *p)
 {
         size_t f = ipam_family_index(alloc->ip.family);
@@ -290,7 +292,7 @@ static bool has_family(const struct ipam_svc *s, uint8_t family)
 }
 
 /* Takes the new addresses before releasing the old ones. Releasing first could merge free ranges, and taking
- * an address might then need a spare cell that was not prepared. */
+ * an address might then split a range, for which prepare_cells() has allocated no memory. */
 static void commit_slots(
         struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
@@ -322,7 +324,8 @@ static void commit_sharing(struct ipam *m, struct svc_update *update, const stru
 {
         struct ipam_svc *s = update->svc;
 
-        ipam_wait_remove(m, s); /* All Services in a wait queue must have the same keys. */
+        /* All Services in a wait queue must have the same sharing key and backend key. */
+        ipam_wait_remove(m, s);
         free(s->ports);
         s->group = update->group;
         s->ports = TAKE(update->ports);

@@ -13,7 +13,8 @@ bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct 
 }
 
 /* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
- * be too optimistic, and the next plan decides. */
+ * be true although one of their ports conflicts with another Service's spec.externalIPs; ipam_allocate()
+ * detects that when the Service is planned. */
 bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip)
 {
         const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);

@@ -5,8 +5,8 @@
 
 #include "common/ipam/internal.h"
 
-/* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's annotation names only
- * the pool of its first address. */
+/* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's
+ * ip-allocated-from-pool annotation names only the pool of its first address. */
 static struct ipam_pool *invalid_pool_for(
         const struct ipam *m, const struct ipam_svc *s, const struct request *q, const struct ip *ip)
 {
@@ -64,8 +64,9 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
         return reason;
 }
 
-/* After a restart it is unknown whether the pool of @ip was deleted permanently or is being replaced. Returns
- * 1 if the Service may keep @ip for the grace period, 0 if not, or -ENOMEM. */
+/* Claims @ip, which is in no pool, for a Service that is not registered yet. After a restart it is unknown
+ * whether the pool of @ip was deleted permanently or is being replaced. Returns 1 if the Service may keep @ip
+ * for the orphan grace period, 0 if not, or -ENOMEM. */
 static int claim_orphan(
         struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_target *to, uint64_t now_ms)
 {

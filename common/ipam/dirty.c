@@ -4,8 +4,8 @@
 #include "common/ipam/internal.h"
 
 /* Orders the dirty Services. Services that own an address come first, because their addresses may need to be
- * confirmed before other Services choose. Services whose previous address is available again have the same
- * priority. */
+ * confirmed before other Services choose. Services that lost an address which is available again also belong
+ * to this first group. Within each group, the oldest Service comes first. */
 static int dirty_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_svc *x = container_of(a, struct ipam_svc, by_dirty);
@@ -31,6 +31,6 @@ void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s)
         ipam_svc_clear_dirty(m, s);
         s->is_dirty = true;
         s->has_priority = s->slot[0].alloc || previous_ip_available(m, s);
-        /* Cannot collide, because keys are unique. */
+        /* The tree cannot contain an equal node, because Service keys are unique. */
         ipam_tree_add(&m->dirty, &s->by_dirty, dirty_cmp);
 }

@@ -31,7 +31,8 @@ static void expire_orphans(struct ipam *m, uint64_t now_ms)
                         revoke_allocs(m, &orphan->pool);
         }
         ipam_orphan_free_unused(m);
-        /* Free addresses no longer need to be kept for the owners of these orphans, so retry the waiting
+        /* While addresses are orphaned, the last free addresses of a pool are held back for their owners (see
+         * must_defer() in select.c). An orphan pool has now expired or become empty, so retry the waiting
          * Services. */
         if (any)
                 ipam_wait_mark_all_dirty(m);

@@ -47,7 +47,8 @@ static bool trim_buggy_ends(
                         return false;
                 *first = ipam_u128_add(*first, ipam_u128_of(1));
         }
-        while (is_buggy(spec, family, *last)) /* Ends at @first at the latest, which is usable. */
+        /* The loop stops at @first at the latest, because @first is not a buggy address. */
+        while (is_buggy(spec, family, *last))
                 *last = ipam_u128_sub(*last, ipam_u128_of(1));
         return true;
 }
@@ -267,7 +268,7 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
         (void)trim_buggy_ends(p->spec, ip->family, &range->first, &range->last);
         if (ipam_u128_cmp(at, last) == 0)
                 return;
-        assert(*spare); /* The caller checked ipam_free_ranges_would_split(), or always has a spare. */
+        assert(*spare); /* The caller checked ipam_free_ranges_would_split(), or always provides *@spare. */
         high = &(*spare)->free_range;
         *spare = NULL;
         *high = (struct ipam_free_range){

@@ -170,8 +170,8 @@ struct ipam_pool {
         bool marked;
         /* Scratch flag for one pool update: the spec or the validity of the pool has changed. */
         bool changed;
-        /* Scratch pointer for one pool update: the placeholder that receives this pool's orphaned addresses.
-         * If NULL, they are released. */
+        /* Scratch pointer for one pool update: the orphan pool (struct ipam_orphan_pool) that receives this
+         * pool's orphaned addresses. If NULL, they are released. */
         struct ipam_pool *orphan_pool;
         struct tree free[2]; /* Free ranges by family, sorted by (order, address). */
         struct u128 n_free[2];
@@ -180,9 +180,9 @@ struct ipam_pool {
         uint64_t version;
 };
 
-/* A placeholder for a pool that was deleted or shrunk. It exists while Services keep orphaned addresses of
- * that pool. The placeholder counts as an invalid pool, so it allocates nothing. It is in no list of pools,
- * and Services cannot request it. */
+/* An orphan pool stands in for a pool that was deleted or shrunk. It exists while Services keep orphaned
+ * addresses of that pool. The orphan pool counts as an invalid pool, so it allocates nothing. It is in no
+ * list of pools, and Services cannot request it. */
 struct ipam_orphan_pool {
         struct ipam_pool pool; /* Must be the first member. */
         struct ipam_pool_spec spec; /* Only the name is set. */
@@ -228,7 +228,8 @@ struct ipam_reserved_ip { /* One address of a reservation. */
         struct tree_node by_ip; /* Node in ipam.reserved_ips. */
         struct ipam_reservation *reservation;
         struct ipam_reserved_ip *next; /* Next address of the same reservation. */
-        union ipam_cell *spare; /* Memory for splitting a free range; NULL once the reservation is linked. */
+        /* Memory for splitting a free range; NULL after the reservation has been added to the allocator. */
+        union ipam_cell *spare;
         struct ip ip;
 };
 
@@ -247,13 +248,15 @@ struct ipam_reservation {
         enum ipam_reservation_kind kind;
         bool is_stuck; /* Set by ipam_set_release_stuck(). */
         bool change_reported; /* Set by ipam_take_external_ips_changed(). */
-        uint64_t serial; /* Unique and not 0; ipam_reserved_hash() adds these up. */
+        /* Unique and not 0; ipam_reserved_hash() sums the serials of the reservations of an address. */
+        uint64_t serial;
         const char *key; /* Service key; stored after @ports in the same block. */
         size_t n_ports;
         uint32_t ports[]; /* The Service's ports; only for IPAM_KIND_EXTERNAL_IP. */
 };
 
-/* A block that can hold any of these, so that one can become another without allocating memory. */
+/* A block of memory that can hold any of the structs below, so that one can become another without allocating
+ * memory. */
 union ipam_cell {
         struct ipam_free_range free_range;
         struct ipam_alloc alloc;
@@ -290,7 +293,9 @@ struct ipam_ip_watch {
         const struct ip *ip; /* Points into the queue's @need. */
 };
 
-enum ipam_wake_state { /* The effect that recent events may have on a wait queue. */
+/* What the changes since a wait queue was last checked, such as a released address, may mean for the
+ * queue. */
+enum ipam_wake_state {
         IPAM_QUEUE_IDLE, /* Nothing relevant has changed. */
         /* A different Service may block the queue now, so the rejection message may be out of date. */
         IPAM_QUEUE_BLOCKER_CHANGED,
@@ -380,14 +385,17 @@ struct ipam {
          * first, then by oldest waiter. */
         struct tree watches, awake_queues;
         size_t n_waiters;
-        uint64_t event_seq; /* Counts the events that could help a waiting Service. */
+        /* Counts the events that could help a waiting Service, such as the release of an address or a port.
+         * These are not Kubernetes events. */
+        uint64_t event_seq;
         uint64_t epoch; /* Counts the changes to the set of pools. */
         /* Bitmap of the pools in which an address was released since the queues that accept the pool were
          * last checked. */
         uint64_t *freed_pools;
         size_t bitmap_len; /* Length of @freed_pools, in 64-bit words. */
         bool any_pool_freed; /* At least one bit of @freed_pools is set. */
-        /* Services returned since the last event only to update their message; see BLOCKER_UPDATES_MAX. */
+        /* Number of Services that ipam_next_runnable() has returned only to update their rejection message;
+         * see BLOCKER_UPDATES_MAX. begin_event() in waitqueue.c resets it. */
         unsigned n_blocker_updates;
         /* Members of the last swap that ipam_next_swapped() has not returned yet. */
         struct ipam_svc *swapped[IPAM_SWAP_MAX];
@@ -466,9 +474,9 @@ void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *orphan);
 /* True if @p belongs to a struct ipam_orphan_pool and is not a real pool. */
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p);
 struct ipam_orphan_pool *ipam_orphan_find(const struct ipam *m, const char *name);
-/* Zeroes the counters of all placeholders, before the allocations are recounted. */
+/* Zeroes the counters of all orphan pools, before the allocations are recounted. */
 void ipam_orphan_reset_counts(struct ipam *m);
-void ipam_orphan_free_unused(struct ipam *m); /* Frees the placeholders that have no allocations. */
+void ipam_orphan_free_unused(struct ipam *m); /* Frees the orphan pools that have no allocations. */
 /* Returns the number of orphaned addresses of the family with index @f. */
 uint64_t ipam_orphan_count(const struct ipam *m, size_t f);
 
@@ -512,9 +520,9 @@ enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipa
         uint32_t *port);
 
 /* ---- reason.c ---- */
-/* Inserts @r in order. The rejections closest to success come first and are kept if the list is full. Pools
- * that are restricted to other namespaces or Services are merged into one entry per reason. @list may be
- * NULL. */
+/* Inserts @r in the order of struct ipam_rejection_list. If the list is full, the rejection that sorts last
+ * is dropped. Pools that are restricted to other namespaces or Services are merged into one entry per reason.
+ * @list may be NULL. */
 void ipam_rejections_add(struct ipam_rejection_list *list, const struct ipam_rejection *r);
 /* Inserts @r directly after the first entry. */
 void ipam_rejections_add_hint(struct ipam_rejection_list *list, const struct ipam_rejection *r);
@@ -550,8 +558,8 @@ const struct ipam_reservation *ipam_reserved_by_other(
 const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports);
 enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation);
-/* Finds an address of the @missing families, in a marked pool, that a Service other than @self has
- * reserved. */
+/* Finds an address of the @missing families, in a pool with ipam_pool.marked set, that a Service other than
+ * @self has reserved. */
 bool ipam_hint_reserved_ip(
         const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret);
 struct ipam_reservation *ipam_reservation_find(
@@ -566,7 +574,8 @@ int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *sp
         size_t n_nodes, struct tree free[2], struct u128 n_free[2]);
 /* Finds the first free address of the family with index @f. Returns false if there is none. */
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
-/* True if taking @ip would split a free range in two, which needs a spare cell. */
+/* True if taking @ip would split a free range in two, which needs a spare cell: a union ipam_cell that the
+ * caller allocates in advance. */
 bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
 void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f);
 /* Removes @ip from the free ranges if it is free. If that splits a range, *@spare is consumed and set to
@@ -589,13 +598,13 @@ bool ipam_own_external_ip(
         const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret);
 
 /* ---- reason_hint.c ---- */
-/* Finds the shared address that best matches @q, among the @missing families in the marked pools, and
- * describes in @ret why @q cannot share it. Returns false if @q has no sharing key or these pools have no
- * shared address. */
+/* Finds the shared address that best matches @q, among the @missing families in the pools with
+ * ipam_pool.marked set, and describes in @ret why @q cannot share it. Returns false if @q has no sharing key
+ * or these pools have no shared address. */
 bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
         const bool missing[2], struct ipam_rejection *ret);
-/* Finds the first node address in the marked pools. On single-node clusters, a pool often consists of just
- * the node's own address. */
+/* Finds the first node address in the pools with ipam_pool.marked set. On single-node clusters, a pool often
+ * consists of just the node's own address. */
 bool ipam_hint_node_ip(
         const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret);
 
@@ -604,7 +613,8 @@ bool ipam_hint_node_ip(
 void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s);
 
 /* ---- waitqueue.c ---- */
-/* Allocates a waiter and a queue for @need that accepts the currently marked pools. Returns 0 or -ENOMEM. */
+/* Allocates a waiter and a queue for @need that accepts the pools with ipam_pool.marked set. Returns 0 or
+ * -ENOMEM. */
 int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need);
 /* Only for a waiter that was not passed to ipam_wait_add(). */
 struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w);
@@ -618,7 +628,7 @@ void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct
 void ipam_wait_notify_pool(struct ipam *m, const struct ipam_pool *p);
 /* Marks all waiting Services dirty, because their rejection messages may have changed. */
 void ipam_wait_mark_all_dirty(struct ipam *m);
-/* Marks the oldest Service dirty in each queue that waits for @p. */
+/* In each wait queue that accepts addresses from @p, marks the oldest Service dirty. */
 void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p);
 /* Call after the set of pools has changed, which invalidates all pool bitmaps. Takes ownership of the new
  * bitmap @freed_pools and marks all waiting Services dirty. */

@@ -142,7 +142,8 @@ enum ipam_reason {
         IPAM_IN_OTHER_STATUS,
         /* All unallocated addresses of the pool are reserved, possibly for different reasons. */
         IPAM_REMAINDER_RESERVED,
-        IPAM_IN_USE, /* The Service @other owns the address, and one of the two Services has no sharing key. */
+        /* The Service @other owns the address, and one of the two Services has no sharing key. */
+        IPAM_IN_USE,
         IPAM_KEY_DIFFERS, /* The Service @other owns the address under a different sharing key. */
         /* The Service @other owns the address and has a different traffic policy or selector. */
         IPAM_BACKEND_DIFFERS,
@@ -166,7 +167,8 @@ struct ipam_rejection {
 };
 
 #define IPAM_REJECTIONS_MAX 24
-/* The rejections of one request, ordered so that the candidate closest to success comes first. */
+/* The rejections of one request, closest to success first: rejected addresses and pools without a free
+ * address come first, and pools that are restricted to other namespaces or Services come last. */
 struct ipam_rejection_list {
         struct ipam_rejection v[IPAM_REJECTIONS_MAX];
         size_t n;
@@ -211,14 +213,14 @@ bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip
 int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
         struct ipam_rejection_list *rejections) MUST_CHECK;
 
-/* Allocates the requested addresses to a claimed Service, starting from its current addresses. Addresses that
- * satisfy the request stay, missing families are added, and a requested address or pool replaces the current
- * one only if it is available. @q->error must be REQUEST_OK.
- * Returns 0 if the request is satisfied; @rejections may still explain why a PreferDualStack Service lacks
- * one family. Otherwise the addresses are unchanged and the result is ERR_FULL (no free address),
- * ERR_CONFLICT (another Service owns the address), ERR_MISSING (no such pool, or the address is in no pool),
- * ERR_REJECTED (not allowed) or -ENOMEM. A Service that did not get everything it requested is put into a
- * wait queue for the missing part. */
+/* Allocates the requested addresses to a Service that was passed to ipam_claim(), starting from its current
+ * addresses. Addresses that satisfy the request stay, missing families are added, and a requested address or
+ * pool replaces the current one only if it is available. @q->error must be REQUEST_OK. Returns 0 if the
+ * request is satisfied; @rejections may still explain why a PreferDualStack Service lacks one family.
+ * Otherwise the addresses are unchanged and the result is ERR_FULL (no free address), ERR_CONFLICT (another
+ * Service owns the address), ERR_MISSING (no such pool, or the address is in no pool), ERR_REJECTED (not
+ * allowed) or -ENOMEM. A Service that did not get everything it requested is put into a wait queue for the
+ * missing part. */
 int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms,
         struct ipam_rejection_list *rejections) MUST_CHECK;
 
@@ -268,7 +270,7 @@ const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip
  * Service's ports on these addresses. Another Service may still request such an address explicitly if it uses
  * different ports. */
 int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n) MUST_CHECK;
-/* True once after each change of the external IPs of @key. */
+/* Returns true on the first call after each change of the external IPs of @key, and false on later calls. */
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key);
 /* Reserves the addresses in the status of a Service that another load balancer handles. */
 int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Manages the placeholder pools that keep orphaned addresses, which are no longer in any pool, allocated for
- * a grace period. expiry.c ends that period. Pure: no I/O, clock or logging.
+/* Manages the orphan pools. An orphan pool stands in for a pool that was deleted or shrunk, and keeps the
+ * addresses that are no longer in any real pool allocated for a grace period. expiry.c ends that period.
+ * Pure: no I/O, clock or logging.
  *
  * Splitting or replacing a pool takes several API changes, and between them an address may be in no pool.
  * Moving its Service to another address immediately would disrupt clients for no reason. */
@@ -20,7 +21,8 @@ struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms)
         orphan->spec.name = orphan->name;
         orphan->pool.spec = &orphan->spec;
         orphan->pool.error = "no longer has this address";
-        orphan->pool.index = SIZE_MAX; /* Placeholders have no index, because no queue waits for them. */
+        /* An orphan pool has no position in ipam.by_order, because no Service waits for its addresses. */
+        orphan->pool.index = SIZE_MAX;
         orphan->until_ms = until_ms;
         return orphan;
 }

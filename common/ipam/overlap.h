@@ -14,9 +14,9 @@ struct overlap {
         /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
         const char *overlaps_with;
         /* The overlap is probably intended and temporary. The checked pool is new (or was already invalid),
-         * and either it takes only single addresses from other pools and leaves them some, or it has exactly
-         * the ranges of another pool. A user who moves an address to its own pool, or renames a pool, may
-         * create the new pool first. */
+         * and either it overlaps other pools only with entries that are single addresses, and those pools
+         * have further addresses, or it has exactly the ranges of another pool. A user who moves an address
+         * to its own pool, or renames a pool, may create the new pool first. */
         bool is_tolerable;
         struct ipam *before, *after; /* Allocators before and after the change. They own the strings above. */
 };

@@ -155,7 +155,8 @@ static bool condition_contains(const struct service *s, const char *needle)
         return c && strstr(c->message, needle);
 }
 
-/* True if the Service's condition mentions @ip, which shows that this controller assigned it. */
+/* True if the message of the Service's PLAN_CONDITION mentions @ip, which shows that this controller assigned
+ * it. */
 static bool condition_names_ip(const struct service *s, const struct ip *ip)
 {
         char quote[IP_TEXT_MAX + 2], text[IP_TEXT_MAX];
@@ -372,7 +373,7 @@ static void report_swap(struct plan_builder *b)
                 format_ip_list(&old, &was), format_ip_list(&b->assigned, &next));
         b->assigned.n = 0;
         b->p->state = PLAN_PENDING;
-        b->p->pending_reason = "conflict"; /* Keep the label that the Service had before the swap. */
+        b->p->pending_reason = "conflict"; /* Keep the metric label that the Service had before the swap. */
         set_condition(b, false, "ExchangingAddresses", detail);
         add_event(b, false, "ExchangingAddresses", detail);
         add_log(b, PLAN_INFO, "clearAssignment", "exchangingIPs", "",
@@ -390,8 +391,9 @@ static bool same_ips(const struct request *q, const struct ipam_assignment *assi
         return same;
 }
 
-/* Returns the value for plan.blocked_by. If the status must be written anyway, returns NULL, so that the
- * condition states the rejection. */
+/* Returns the value for plan.blocked_by: the key of a Service whose status is about to lose an address that
+ * this Service needs, or NULL. Also returns NULL if the addresses in this Service's status must be rewritten
+ * anyway, so that the condition states the rejection. */
 static const char *pending_release_blocker(const struct plan_builder *b)
 {
         for (size_t i = 0; same_ips(&b->q, &b->assigned) && i < b->rejections.n; i++)
@@ -400,7 +402,8 @@ static const char *pending_release_blocker(const struct plan_builder *b)
         return NULL;
 }
 
-/* Keeps the existing condition, because it is too early to report a failure. */
+/* Keeps the existing condition, because the request may still succeed after the status of the Service in
+ * plan.blocked_by has been updated. */
 static void keep_condition(struct plan_builder *b)
 {
         const struct condition *existing = condition_get(&b->s->conditions, PLAN_CONDITION);
@@ -428,7 +431,7 @@ static struct service_ingress entry_for(struct plan_builder *b, const struct ip 
 }
 
 /* When the addresses change, hostname entries that other controllers added are removed, too. Hostnames that
- * are added later are left alone, to avoid a write conflict. */
+ * are added later are left alone, so that the two controllers do not keep reverting each other's writes. */
 static void plan_ingress(struct plan_builder *b)
 {
         struct plan *p = b->p;
@@ -480,7 +483,8 @@ static void report_annotation_problems(struct plan_builder *b)
         const struct kv_list *l = &b->s->meta.annotations;
         const char *typo = plan_annotation_typo(b->a, b->s);
 
-        /* The condition also contains the message, which prevents repeating the event. */
+        /* The condition also contains the message about the typo, so the event is recorded only when the
+         * condition changes. */
         if (b->p->condition_differs && typo)
                 add_event(b, true, "unknownAnnotation", typo);
         if (!b->p->ingress_differs && !b->p->pool_differs)
@@ -551,9 +555,10 @@ static bool has_metallb_annotation(const struct object *o)
         return false;
 }
 
-/* True if the Service has a status, but nothing on it comes from this controller or is addressed to it. A
- * False condition is ignored, because it may have been set before the other load balancer wrote its
- * address. */
+/* True if the Service has ingress entries, but no sign that it belongs to this controller: no
+ * loadBalancerClass, no MetalLB annotation, no True PLAN_CONDITION and no address from a pool. A node address
+ * counts as a sign only if the condition mentions it. A False condition is not a sign by itself, because it
+ * may have been set before the other load balancer wrote its address. */
 static bool has_foreign_status(const struct ipam *m, const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
@@ -798,8 +803,8 @@ int plan_allocate_only(
 
         if (r < 0 || !is_managed(conf, in->service) || q.error != REQUEST_OK)
                 return r;
-        /* Leave a Service with another load balancer's address to plan_service(), which reports the
-         * takeover. */
+        /* Leave a Service with another load balancer's address to plan_service(), which reports that the
+         * address is replaced. */
         if (has_foreign_status(m, in->service) && has_no_ips(m, q.key))
                 return 0;
         r = ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);

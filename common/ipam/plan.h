@@ -81,7 +81,7 @@ struct plan {
          * "invalid". Otherwise "". */
         const char *pending_reason;
 
-        bool needs_write; /* At least one of the three flags below is set. */
+        bool needs_write; /* At least one of @ingress_differs, @pool_differs and @condition_differs is set. */
         bool ingress_differs, pool_differs, condition_differs;
         /* The complete desired ingress list; see service.h for the fields. */
         const struct service_ingress *ingress;
@@ -93,7 +93,7 @@ struct plan {
          * long, call ipam_set_release_stuck() and plan again. */
         const char *blocked_by;
 
-        /* Record these after the status update, if any, has been sent. */
+        /* Record the events after the status update, if any, has been sent. */
         struct plan_event events[PLAN_EVENTS_MAX];
         size_t n_events;
         struct plan_log logs[PLAN_LOGS_MAX];

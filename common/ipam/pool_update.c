@@ -15,8 +15,8 @@ struct staged_pool { /* One pool of the new state. */
         const struct pool *in;
         struct ipam_pool *pool; /* The existing pool with this name, or a new pool. */
         struct ipam_pool_spec *spec; /* The existing spec if the configuration is unchanged, or a new spec. */
-        /* The previous spec. It is freed at the end of the update, because names that are in use still point
-         * into it. */
+        /* The previous spec. It is freed only at the end of the update, because ipam_pool.error of this pool
+         * and ipam_pool.overlaps_with of other pools may point into it until commit() has replaced them. */
         struct ipam_pool_spec *replaced_spec;
         bool is_new, spec_is_new, is_valid, is_rebuilt;
         char *error_text;
@@ -34,14 +34,16 @@ struct accepted_range { /* A range of a pool that has passed the overlap check. 
 
 struct pool_update {
         struct ipam *m;
-        struct staged_pool *v; /* The new pools, oldest first. */
+        struct staged_pool *v; /* All pools of the new state, oldest first. */
         size_t n, n_old;
         bool is_changed;
         struct accepted_range *accepted;
         size_t n_accepted;
         struct tree tree[2];
         struct ipam_pool **by_name, **by_order;
-        struct ipam_orphan_pool **orphan_pools; /* One placeholder per old pool; NULL where none is needed. */
+        /* For each pool of the old state, in name order: the orphan pool (see orphan.c) that receives its
+         * orphaned addresses. NULL if no Service uses the pool or there is no orphan grace period. */
+        struct ipam_orphan_pool **orphan_pools;
         uint64_t *freed_pools;
 };
 
@@ -275,8 +277,8 @@ static int sort_pools(
         return 0;
 }
 
-/* Allocates an orphan placeholder for every pool that has allocations, because the update may orphan any of
- * them. */
+/* If an orphan grace period is configured, allocates an orphan pool (see orphan.c) for every pool from which
+ * a Service has an address, because the update may leave any of these addresses outside all pools. */
 static int prepare_orphan_pools(struct pool_update *update, uint64_t now_ms)
 {
         const struct ipam *m = update->m;
@@ -359,8 +361,10 @@ static void install_spec(struct staged_pool *x)
         }
 }
 
-/* Moves each allocation to the pool that now contains its address. An allocation outside all valid pools is
- * released, unless its pool is merely invalid or the orphan grace period applies. */
+/* Moves each allocation to the valid pool that now contains its address, or releases it if that pool excludes
+ * the address with avoidBuggyIPs. An allocation that is outside all valid pools and has an owner stays in its
+ * pool if that pool still exists but is invalid (as every orphan pool is). Otherwise it moves to an orphan
+ * pool for the grace period. It is released if it has no owner or there is no grace period. */
 static void reassign_allocs(struct ipam *m)
 {
         struct tree_node *next;
@@ -399,7 +403,8 @@ static void pool_free(struct ipam_pool *p)
         free(p);
 }
 
-/* Hands the placeholders that received allocations over to the allocator, and frees the others. */
+/* Adds the orphan pools from prepare_orphan_pools() to the allocator, and then frees every orphan pool that
+ * has no allocations. */
 static void install_orphan_pools(struct pool_update *update, struct ipam_pool **old)
 {
         for (size_t i = 0; i < update->n_old; i++) {

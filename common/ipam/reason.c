@@ -7,7 +7,9 @@
 
 #include "common/ipam/internal.h"
 
-#define ITEM_MAX 900 /* Fits the longest item, because Kubernetes object names have at most 253 bytes. */
+/* Size of the buffer for one item of a message, which is the text of one rejection. The longest item fits,
+ * because Kubernetes object names have at most 253 bytes. */
+#define ITEM_MAX 900
 
 struct message_item { /* A fixed-size buffer for one item, so that formatting cannot run out of memory. */
         char text[ITEM_MAX];
@@ -35,8 +37,8 @@ static bool is_restricted_pool(const struct ipam_rejection *r)
                 (r->reason == IPAM_NAMESPACE_NOT_ALLOWED || r->reason == IPAM_SERVICE_NOT_SELECTED);
 }
 
-/* Sort key of a rejection: 0 for an address or a pool without free addresses, 2 for a pool restricted to
- * other namespaces or Services, otherwise 1. */
+/* Sort key of a rejection: 0 if it concerns a specific address or a pool without free addresses, 2 for a pool
+ * restricted to other namespaces or Services, otherwise 1. */
 static int distance_from_success(const struct ipam_rejection *r)
 {
         if (r->ip.family != IP_NONE || r->reason == IPAM_FULL || r->reason == IPAM_REMAINDER_RESERVED)

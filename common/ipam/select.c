@@ -14,7 +14,8 @@ struct selection {
         struct ipam *m;
         const struct request *q;
         struct ipam_svc *svc; /* NULL if the Service is not registered yet. */
-        /* Share group of the request; NULL if it has no sharing key or no Service has the same keys. */
+        /* Share group of the request; NULL if it has no sharing key or no Service has the same sharing key
+         * and backend key. */
         struct ipam_share_group *group;
         struct ipam_rejection_list *rejections;
         bool missing[2]; /* Families that still need an address. */
@@ -165,8 +166,8 @@ static void choose_both(const struct selection *sel, struct candidate cand[2], b
 
         has[0] = has[1] = true;
         if (sel->group) {
-                /* Prefer addresses of Services with the same sharing key, provided that both families are
-                 * served. */
+                /* Prefer addresses of Services with the same sharing key, provided that the Service then gets
+                 * an address of both families. */
                 if (best_pair(sel, TIER_ANY, 2, cand))
                         return;
                 if (best_single(sel, 0, TIER_ANY, true, &cand[0]) &&
@@ -248,8 +249,8 @@ static void add_pool_rejections(const struct selection *sel, const struct ipam_p
         }
 }
 
-/* True if it is worth searching for a node address to mention. The search is slow in clusters with many
- * nodes. */
+/* True if the rejection message may need to mention a node address: the Service has a sharing key, or a pool
+ * was rejected with IPAM_REMAINDER_RESERVED. The search is slow in clusters with many nodes. */
 static bool node_hint_may_apply(const struct selection *sel)
 {
         bool may = *sel->q->share_key;
@@ -416,8 +417,9 @@ static int allocate_addresses(
 /* ---- requests for any address, optionally from a specific pool ---- */
 
 /* Stores in @to, in their current order, the Service's addresses that satisfy the request, and marks the
- * other families as missing. While the Service owns an orphaned address, its pool may be about to return, so
- * a requested pool does not make the Service give up any address. */
+ * other families as missing. While the Service owns an orphaned address, the pool of that address may be
+ * about to be recreated, so the Service keeps its addresses even if they are not from the pool that it
+ * requests. */
 static size_t find_missing(struct selection *sel, struct ipam_target *to)
 {
         bool any_pool = !*sel->q->pool || owns_orphan(sel->svc);
@@ -456,9 +458,10 @@ static void wait_for_pools(const struct selection *sel, struct ipam_need *need)
         need->all_families = sel->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 }
 
-/* While addresses are orphaned, a Service without an address may have to wait briefly. It waits if the owners
- * of the orphans may soon need the last free addresses of a pool, or if it would share an orphaned address.
- * It does not fall back to another pool, because that choice would be permanent. */
+/* While addresses are orphaned, a Service without an address may have to wait until the grace period ends. It
+ * waits if a marked pool has free addresses of the family, but no more than are orphaned (their owners may
+ * soon need the free ones), or if its share group has an orphaned address of the family. It does not fall
+ * back to another pool, because that choice would be permanent. */
 static bool must_defer(const struct selection *sel, size_t f)
 {
         struct u128 n = ipam_u128_of(sel->m->orphan_pools ? ipam_orphan_count(sel->m, f) : 0);

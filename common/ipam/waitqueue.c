@@ -17,8 +17,8 @@
 
 #include "common/ipam/internal.h"
 
-/* Maximum number of Services planned after one event only to update the blocker named in their message. The
- * others are updated after later events. */
+/* Maximum number of Services that are planned after one event (see ipam.event_seq) only because their
+ * rejection message must name a different blocking Service. The others are updated after later events. */
 #define BLOCKER_UPDATES_MAX 16
 
 static struct ipam_waiter *waiter_of(struct tree_node *n)
@@ -145,7 +145,8 @@ static uint64_t blockers_hash_at(const struct ipam *m, const struct ipam_svc *s,
         uint32_t port;
 
         if ((alloc && !alloc->owners) || (r && ipam_pool_check_reserved(m, r->pool, ip)))
-                return 1; /* No Service owns the address, but it is reserved. */
+                /* The address is in its reuse delay, belongs to a node or is reserved by its pool. */
+                return 1;
         if (!alloc || !ipam_share_check(alloc, s, s->group, s->ports, s->n_ports, &blocker, &port))
                 return sum;
         sum += ((uint64_t)blocker->hash << 32 | port) + 1;
@@ -458,8 +459,8 @@ static bool blockers_changed(struct ipam *m, const struct ipam_waitqueue *queue)
                 !is_pending_release(m, queue, &queue->need.hint_ip);
 }
 
-/* Returns the oldest waiter that has not been returned since the last event. Older waiters were returned
- * already, and were either not planned or rejected again. */
+/* Returns the oldest waiter that ipam_next_runnable() has not returned since ipam.event_seq last changed.
+ * Older waiters were returned already, and were either not planned or rejected again. */
 static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_waitqueue *queue)
 {
         TREE_FOREACH (n, &queue->waiters)
@@ -469,7 +470,7 @@ static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_w
 }
 
 /* Returns the next waiter of @queue if its request may succeed now. A queue that was found unsatisfiable
- * since the last event is not checked again. */
+ * since ipam.event_seq last changed is not checked again. */
 static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *queue)
 {
         struct ipam_waiter *w =
@@ -480,8 +481,9 @@ static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *qu
         return w;
 }
 
-/* Returns the next waiter from the queues that request an affected address or have its sharing key. After
- * those come the waiters whose rejection message must name a different blocker. */
+/* Returns the next waiter from the queues that were made runnable because they request a released address or
+ * have its sharing key. After those come the waiters whose rejection message must name a different
+ * blocker. */
 static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
 {
         struct tree_node *n;

@@ -8,7 +8,9 @@
 
 #define REVERTS_ALLOWED 3 /* Number of times that the same content is rewritten without delay. */
 #define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
-#define WINDOW_MS       60000 /* A status that stays unchanged for this long is no longer in conflict. */
+/* Period in which CHANGES_ALLOWED applies. The count of reverts also restarts after this long without a
+ * write. */
+#define WINDOW_MS 60000
 
 static uint64_t hash_text(uint64_t h, const char *text)
 {
@@ -76,8 +78,8 @@ bool drift_is_late_write(
         return false;
 }
 
-/* True if @service still has the content whose drift_hash_plan() is @written, with or without the condition
- * that is derived from the speakers' reports. */
+/* True if @service still has the content whose drift_hash_plan() is @written, with or without
+ * ANNOUNCED_CONDITION. */
 static bool still_matches(const struct service *service, uint64_t written)
 {
         const struct condition *c = condition_get(&service->conditions, PLAN_CONDITION),

@@ -15,25 +15,26 @@ uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n);
 /* True if an address from a pool appeared in the status of @service before the controller could write its own
  * choice. @replaced_hash is the drift_hash_ingress() of the status that the pending update was planned from,
  * or 0 if no update is pending. This happens if a controller sent an update just before it was killed, and
- * its successor planned the Service before the update was stored. */
+ * the next leader planned the Service before the update was stored. */
 bool drift_is_late_write(
         const struct service *service, uint64_t replaced_hash, const struct ipam *m, const char *key);
 
 struct drift_tracker { /* Write history of one Service. Initialize it to zero. */
         uint8_t n_reverts; /* Consecutive writes that repeated reverted content. */
-        uint8_t n_changes; /* Other writes since @window_start_ms. */
+        uint8_t n_changes; /* Writes since @window_start_ms that did not repeat reverted content. */
         uint64_t window_start_ms, last_write_ms;
         uint64_t inputs_hash; /* drift_hash_inputs() at the last attempt to write. */
         uint64_t written[2]; /* Hashes of the last two different contents written, newest first. */
 };
 
 /* Call before writing the content with @hash to @service. Returns 0 if the write may proceed, and otherwise
- * the number of consecutive writes by which the limit is exceeded. Writing different content while the last
- * write is still intact is the controller's own change, and does not count as a revert. */
+ * the number of consecutive writes by which the limit (REVERTS_ALLOWED or CHANGES_ALLOWED in drift.c) is
+ * exceeded. Writing different content while the last write is still intact is the controller's own change,
+ * and does not count as a revert. */
 unsigned drift_check_write(struct drift_tracker *tracker, const struct service *service,
         const struct patch_announced *announced, uint64_t hash, uint64_t now_ms);
 /* Records that the content with @hash was written. */
 void drift_record_write(struct drift_tracker *tracker, uint64_t hash, uint64_t now_ms);
-/* True if the limit is exceeded because another client reverts the writes, and not because the desired
- * content keeps changing. */
+/* True if drift_check_write() postpones writes because another client reverts the writes, and not because the
+ * desired content keeps changing. */
 bool drift_is_conflict(const struct drift_tracker *tracker);

@@ -69,7 +69,8 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         struct pending_events *pending_events; /* Events to record once the write has succeeded. */
         uint64_t planned_ingress_hash; /* drift_hash_ingress() of the last plan. */
         /* Hash of status.loadBalancer.ingress when the pending update was planned; 0 once the planned
-         * addresses have been in the status. Detects a late write by the previous leader. */
+         * addresses have been in the status. Detects a late write by the previous leader; see
+         * drift_is_late_write(). */
         uint64_t replaced_ingress_hash;
         uint16_t n_rejections; /* Consecutive writes that the API server rejected. */
         uint8_t n_conflicts; /* Consecutive resourceVersion conflicts. */

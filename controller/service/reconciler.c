@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the reconcile loop: takes the next Service, plans it and sends the status update. The response
- * to each update starts the next batch. */
+ * to each update starts the next batch of plans. */
 #include "controller/service/internal.h"
 
 #include <errno.h>
@@ -11,13 +11,16 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define BATCH_PLANS        64 /* Maximum number of plans per event loop iteration. */
-#define HIGH_RATE_PLANS    64 /* Plans per second from which watch reads are batched. */
+#define BATCH_PLANS 64 /* Maximum number of plans per event loop iteration. */
+/* Plans per second from which watch events are read in batches; see kube_set_read_batching(). */
+#define HIGH_RATE_PLANS    64
 #define NO_MEMORY_RETRY_MS 200
-#define EVENT_PAUSE_MS     300 /* Time for which Kubernetes events are postponed when the writer is full. */
+/* Time for which Kubernetes events are postponed when the status writer has no capacity for another write. */
+#define EVENT_PAUSE_MS 300
 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
 #define NAMESPACE_WAIT_MS 3000
-#define CHANGED_RETRY_MS  1000 /* Retry delay for a rejected write once the Service has changed. */
+/* Delay between a change of the Service and the retry of its rejected write. */
+#define CHANGED_RETRY_MS 1000
 
 static void run_batch(struct reconciler *s);
 
@@ -99,7 +102,7 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
 }
 
 /* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while the address is about to
- * change, and always for a Service of another class. */
+ * change, and always for a Service of another loadBalancerClass. */
 static struct patch_announced desired_announced_condition(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
@@ -217,8 +220,9 @@ static void plan_one(struct reconciler_item *item)
         }
 }
 
-/* Allocates for a Service that cannot be planned yet. This keeps a newer Service from taking the address that
- * was released for it, or from publishing an address that it has lost. */
+/* Allocates addresses for a Service that cannot be planned yet, because its write is in flight or its item is
+ * waiting. This keeps a newer Service from taking the address that was released for this Service, or from
+ * publishing an address that this Service has lost. */
 static void allocate_only(struct reconciler_item *item)
 {
         struct reconciler *s = item->reconciler;
@@ -256,8 +260,8 @@ static struct reconciler_item *next_item(struct reconciler *s)
 }
 
 /* Batches watch reads from HIGH_RATE_PLANS plans per second upwards; the higher the rate, the more this
- * saves. Does not batch at low rates, where it only adds latency, or while the writer is full, where it slows
- * the backlog. */
+ * saves. Does not batch at low rates, where it only adds latency, or while the status writer has no capacity,
+ * where it slows the backlog. */
 static void update_watch_batching(struct reconciler *s, unsigned n_planned)
 {
         uint64_t second = reconciler_now(s) / 1000;
@@ -292,7 +296,7 @@ static void run_batch(struct reconciler *s)
         }
         s->in_batch = false;
         assert((s->n_queued == 0) == TAILQ_EMPTY(&s->queue));
-        /* Each item is in at most one of these states. */
+        /* An item is at most one of queued, writing and waiting. */
         assert(s->n_queued + s->n_writing + s->waiting.n + s->waiting_for_release.n <= s->items.n);
         reconciler_metrics_set_load(&s->metrics, s->n_queued, s->n_writing);
         arm_timer(s);

@@ -51,8 +51,9 @@ int reconciler_release_track(
         return reconciler_release_set(item, ips, n);
 }
 
-/* Marks the old addresses of all members of a swap as pending release, so that no other Service publishes one
- * of them before it is gone from the old status. */
+/* Marks the old addresses of all members of a swap (Services that exchange addresses, see
+ * ipam_next_swapped()) as pending release, so that no other Service publishes one of them before it is gone
+ * from the old status. */
 int reconciler_release_track_swapped(struct reconciler *s)
 {
         const char *key;
@@ -83,7 +84,8 @@ void reconciler_release_on_written(struct reconciler_item *item, const struct wr
         (void)!reconciler_release_track(item, service_of(stored), NULL);
 }
 
-/* Records a warning event, because the wait has become long enough for the user to notice. */
+/* Records a warning event that @ip is still in the status of the Service @blocker_key. Called after a wait of
+ * RELEASE_WAIT_MS, and then every EVENT_REPEAT_MS. */
 static void record_blocked_event(struct reconciler_item *item, const struct service *service,
         const struct ip *ip, const char *blocker_key)
 {
@@ -129,7 +131,9 @@ bool reconciler_release_blocks_write(
         item->wait_reason = RECONCILER_WAIT_TIMEOUT;
         if (blocker && left_ms > 0)
                 wait_for_release(item, blocker, left_ms);
-        else if (blocker) /* The wait has expired. The item stays queued; its next plan reports that. */
+        /* The wait has expired. The item stays queued, and its next plan reports that the address is still in
+         * the status of @blocker. */
+        else if (blocker)
                 ipam_set_release_stuck(s->conf.ipam, blocker->key);
         if (blocker)
                 return true;

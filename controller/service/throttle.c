@@ -5,15 +5,16 @@
 #include "controller/service/internal.h"
 
 #define REVERT_BACKOFF_MAX_MS 60000 /* Maximum interval between writes that another client keeps reverting. */
-#define THROTTLE_MS           2000 /* Interval between other writes, once there are too many. */
+/* Interval between writes that are not reverted, after they have exceeded CHANGES_ALLOWED in drift.c. */
+#define THROTTLE_MS 2000
 
 uint64_t reconciler_hash_user_inputs(const struct service *service)
 {
         return drift_hash_inputs(service, &(struct patch_announced){ .action = PATCH_KEEP });
 }
 
-/* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
- * clients keep changing the request. */
+/* Postpones the write and returns true if another client keeps reverting the controller's writes, or if the
+ * desired content changes too often, as when two clients keep changing the request. */
 bool reconciler_throttle_write(struct reconciler_item *item, const struct service *service,
         const struct patch_announced *announced, uint64_t hash)
 {
@@ -35,7 +36,8 @@ bool reconciler_throttle_write(struct reconciler_item *item, const struct servic
         reconciler_metrics_count_result(&s->metrics, RECONCILER_REQUEUE_AFTER, 0);
         if (n == 1 && (drift_is_conflict(&item->drift) || item->inputs_hash != previous_inputs_hash)) {
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
-                /* Without a write conflict, the status may just be the controller's own earlier write. */
+                /* Unless another client reverts the writes, the status may be the controller's own earlier
+                 * write, so do not attribute it to another load balancer. */
                 bool is_foreign = a && drift_is_conflict(&item->drift);
                 const char *description =
                         is_foreign ? plan_describe_foreign_ips(a, s->conf.ipam, item->key, service) : "";
