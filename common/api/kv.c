@@ -74,8 +74,8 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
                          * again. */
                         const char *first = l.v[i].value;
 
-                        /* If the first member with this key is not a string, any of the string values is
-                         * acceptable. */
+                        /* If the first member with this key is not a string, keep the value of one of the
+                         * later members with this key. */
                         (void)json_str(json, l.v[i].key, &first);
                         l.v[kept - 1].value = arena_dup(a, first);
                         continue;

@@ -21,8 +21,8 @@ struct l2adv {
         size_t n_preferences;
         /* Why the L2Advertisement is invalid and must not be used; NULL if it is usable. */
         const char *error;
-        /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts are filled in and
-         * apply. */
+        /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts of the spec are decoded
+         * and take effect. */
         const char *warning;
         /* At least one selector could not be parsed. Such a selector matches nothing. */
         bool has_invalid_selector;

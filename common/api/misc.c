@@ -61,8 +61,8 @@ static int fill_l2status(struct object *o, const cJSON *json)
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
         if (s->service_name[0] == '\0') {
-                /* The CRD of MetalLB 0.14 has no status fields for the Service, so read the labels
-                 * instead. */
+                /* The CRD of MetalLB 0.14 has no status fields for the Service's name and namespace, so read
+                 * them from the labels of the ServiceL2Status. */
                 const cJSON *labels = json_at(json, "metadata.labels");
 
                 s->service_name = object_text(o->arena, labels, "metallb.io/service-name");

@@ -25,7 +25,8 @@ static inline const struct pod *pod_of(const struct object *o)
 /* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */
 struct l2status {
         struct object meta;
-        /* From the status; "" if absent. The Service's name and namespace fall back to the labels. */
+        /* From the status; "" if absent. The Service's name and namespace fall back to the labels of the
+         * ServiceL2Status. */
         const char *node, *service_name, *service_ns;
         struct str_list interfaces; /* status.interfaces[].name. An empty list means all interfaces. */
 };

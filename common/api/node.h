@@ -4,7 +4,8 @@
  * no I/O, clock or logging. */
 #include "common/api/object.h"
 
-/* A node with this label is excluded, whatever the label's value. */
+/* A node with this label does not announce VIPs, whatever the label's value, unless the speakers run with
+ * --ignore-exclude-lb. */
 #define NODE_EXCLUDE_LABEL "node.kubernetes.io/exclude-from-external-load-balancers"
 
 struct node {

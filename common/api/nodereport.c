@@ -11,7 +11,8 @@
 #include "common/base/json.h"
 #include "common/base/mac.h"
 
-#define TAIL_RESERVE 64 /* Bytes reserved for closing brackets, the keys of empty lists and "cut". */
+/* Bytes reserved for closing brackets, the keys of empty lists and the truncation flag "cut". */
+#define TAIL_RESERVE 64
 
 static const char *const state_names[NODEREPORT_N_MEMBER_STATES] = { "alive", "suspect", "dead", "left" };
 static const char *const reason_names[NODEREPORT_N_REASONS] = { "hold", "conflict", "silent", "other", "more",
@@ -133,7 +134,8 @@ static void put_link(struct buf *b, const struct nodereport *r, size_t i)
         buf_adds(b, l->n_subnets > 0 ? "]}" : "}");
 }
 
-/* Appends the list @key with as many entries as fit. Appends nothing for an empty list. */
+/* Appends the list @key with as many entries as keep the report within NODEREPORT_MAX - TAIL_RESERVE bytes.
+ * Appends nothing for an empty list. */
 static void put_list(struct buf *b, const char *key, struct nodereport *r, size_t n,
         void (*put)(struct buf *b, const struct nodereport *r, size_t i))
 {
@@ -184,7 +186,7 @@ static void put_memberlist(struct buf *b, struct nodereport *r)
 
 void nodereport_encode(struct buf *out, struct nodereport *r)
 {
-        assert(out->len == 0); /* The size limit applies to the whole buffer. */
+        assert(out->len == 0); /* NODEREPORT_MAX applies to the whole buffer. */
         sort_array(r->members, r->n_members, sizeof(*r->members), compare_members);
         sort_array(r->blocked, r->n_blocked, sizeof(*r->blocked), compare_addresses);
         sort_array(r->anomalies, r->n_anomalies, sizeof(*r->anomalies), compare_addresses);

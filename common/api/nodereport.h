@@ -12,10 +12,11 @@
  *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}]}
  *
  * "ring" describes the memberlist cluster and is omitted without memberlist. "withhold" is the end of the
- * failback delay, "ours" marks a metallb-c speaker, "held" lists blocked VIPs and "wrong" lists anomalies
- * (see enum nodereport_reason). Times are Unix times in seconds. Values that are false, zero, empty or
- * unknown are omitted, except "joined". If the report is too large, entries are dropped from the end of each
- * list and "cut" is set. */
+ * failback delay, "ours" marks a metallb-c speaker, "allnodes" means --ignore-exclude-lb, "held" lists
+ * blocked VIPs (this node is elected, but another host already answers) and "wrong" lists anomalies (VIPs for
+ * which no host or an unexpected host answers); see enum nodereport_reason. Times are Unix times in seconds.
+ * Values that are false, zero, empty or unknown are omitted, except "joined". If the report is too large,
+ * entries are dropped from the end of each list and "cut" is set. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
@@ -76,8 +77,10 @@ struct nodereport_address {
 struct nodereport {
         const char *version;
         bool truncated;
-        bool ignore_exclude_lb; /* --ignore-exclude-lb is set, so nodes with the exclude label also announce. */
-        bool has_memberlist; /* Memberlist is in use. If false, all memberlist fields are zero. */
+        /* --ignore-exclude-lb is set, so nodes with NODE_EXCLUDE_LABEL (node.h) also announce. */
+        bool ignore_exclude_lb;
+        /* Memberlist is in use. If false, the fields that are encoded under "ring" are zero. */
+        bool has_memberlist;
         bool joined; /* The speaker has reached another speaker, or has tried every known speaker. */
         bool leaving; /* The speaker is handing over all its VIPs and shutting down. */
         /* Unix time at which the failback delay ends; 0 if there is none. Until then, this newly started or

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MEASURE_ARENA_SIZE 4096 /* Large enough to measure most objects without a second block. */
+/* First block of the arena in which object_build() measures an object's size. Most objects need no second
+ * block. */
+#define MEASURE_ARENA_SIZE 4096
 
 const char *const object_annotation_prefixes[] = { "metallb.io/", "metallb.universe.tf/", NULL };
 

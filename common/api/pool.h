@@ -7,8 +7,8 @@
 #include "common/api/object.h"
 
 /* Pool annotation that lists addresses and ranges of the pool that are never allocated, separated by commas
- * or newlines. */
-#define POOL_RESERVED_ANNOTATION "reserved-addresses" /* Key suffix; both annotation prefixes work. */
+ * or newlines. The full key is this name after "metallb.io/" or "metallb.universe.tf/". */
+#define POOL_RESERVED_ANNOTATION "reserved-addresses"
 
 struct pool {
         struct object meta;
@@ -28,10 +28,11 @@ struct pool {
         struct str_list namespaces;
         struct selector_list ns_selectors, service_selectors;
         const char *error; /* Why the pool is invalid; NULL if it is valid. */
-        bool has_status; /* The status has all four of the following counters. */
+        bool has_status; /* The status has the assigned and available counts of both IP families. */
         /* Counters from the status; valid only if has_status is true. */
         int64_t assigned4, assigned6, available4, available6;
-        /* status.withheldIPv4 and withheldIPv6; 0 if absent, as with older CRDs. */
+        /* status.withheldIPv4 and withheldIPv6, which count the pool's addresses that the allocator must not
+         * assign, such as reserved ones; 0 if absent, as with older CRDs. */
         int64_t reserved4, reserved6;
         struct condition_list conditions;
 };

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements label selectors.
  *
- * A selector is compiled to a list of requirements. The matchLabels come first, sorted by key, each as an In
- * with one value. The matchExpressions follow in their original order. Every requirement has a text form, and
- * all equality checks compare text. That is unambiguous because keys and values are validated as label keys
- * and values, so they cannot contain a separator. */
+ * A selector is compiled to a list of requirements, each with a key, an operator and values. The matchLabels
+ * come first, sorted by key, each as an In with one value. The matchExpressions follow in their original
+ * order. Every requirement has a text form, and all equality checks compare text. That is unambiguous because
+ * keys and values are validated as label keys and values, so they cannot contain a separator. */
 #include "common/api/selector.h"
 
 #include <errno.h>

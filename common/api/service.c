@@ -176,7 +176,7 @@ const char *service_ingress_manager(const cJSON *json)
         const cJSON *entry;
         const char *name = "";
 
-        /* The last matching entry is the most recent writer. */
+        /* Of the managedFields entries that cover the ingress field, the last is the most recent writer. */
         cJSON_ArrayForEach (entry, json_at(json, "metadata.managedFields"))
                 if (json_at(entry, "fieldsV1.f:status.f:loadBalancer.f:ingress"))
                         name = json_str_at(entry, "manager", name);

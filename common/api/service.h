@@ -51,8 +51,8 @@ static inline const struct service *service_of(const struct object *o)
         return (const struct service *)o;
 }
 /* Returns the field manager that wrote status.loadBalancer.ingress, according to metadata.managedFields.
- * Returns NULL if no manager is recorded, or if the manager is this controller or MetalLB. The string is
- * borrowed from @json. */
+ * Returns NULL if no manager is recorded, or if the manager's name is "controller" or contains "metallb" in
+ * any letter case, which identifies this controller or MetalLB. The string is borrowed from @json. */
 const char *service_ingress_manager(const cJSON *json);
 /* Returns the ingress entry with address @ip, or NULL if there is none. */
 const struct service_ingress *service_find_ingress(

@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ALIGN       _Alignof(max_align_t)
-#define BLOCK_MIN   512
-#define BLOCK_MAX   65536 /* Size limit for growth. A larger request gets a block of its own size. */
+#define ALIGN     _Alignof(max_align_t)
+#define BLOCK_MIN 512
+/* New blocks grow up to this size. A larger allocation gets a block of its own size. */
+#define BLOCK_MAX   65536
 #define TOTAL_MAX   ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
 #define USED_FAILED UINT32_MAX
 
@@ -18,7 +19,7 @@
 struct arena_block {
         struct arena_block *next;
         uint32_t start_offset; /* Offset of data[0]. */
-        uint32_t total; /* Size of the whole arena in bytes, including this block. */
+        uint32_t total; /* Size in bytes of the arena up to and including this block. */
         _Alignas(max_align_t) char data[];
 };
 

@@ -27,8 +27,8 @@ enum flag_type { FLAG_TYPE_STRING, FLAG_TYPE_BOOL, FLAG_TYPE_INT };
 struct flag_def {
         const char *name;
         enum flag_type type;
-        /* The flag is accepted and reported but has no effect. Used for flags of other MetalLB versions and
-         * modes. */
+        /* The flag is accepted and listed in flags_result.ignored, but has no effect. Used for flags of other
+         * MetalLB versions and modes. */
         bool ignored;
         size_t offset; /* Offset of the field (const char *, bool or int) in the options struct. */
         const char *default_value; /* Default as text; NULL means "", false or 0. */
@@ -69,8 +69,8 @@ struct flag_set {
 };
 
 struct flags_result {
-        /* Help was requested: the caller prints the usage text and exits with 0. The options are
-         * incomplete. */
+        /* Help was requested: the caller prints the usage text and exits with 0. The caller's options struct
+         * is then only partly filled in. */
         bool help;
         /* Describes the parts of the command line that have no effect, for example "--host, all from 'true'
          * on"; "" if there are none. These parts are the ignored flags and all arguments after the point

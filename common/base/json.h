@@ -45,13 +45,13 @@ static inline UNUSED size_t json_next_delimiter(const char *p, size_t i, size_t 
 }
 
 /* The typed accessors read member @key of @obj. They return 0, -ENOENT if the member is absent or null or if
- * @obj is NULL, -EPROTOTYPE if the member has another type, or -ERANGE if the value does not fit. On failure
- * *ret is unchanged, so the caller can preset a default. */
+ * @obj is NULL, -EPROTOTYPE if the member has another type, or -ERANGE if json_int() finds a fraction or a
+ * value beyond +/-(2^53 - 1). On failure *ret is unchanged, so the caller can preset a default. */
 int json_str(const cJSON *obj, const char *key, const char **ret);
 int json_bool(const cJSON *obj, const char *key, bool *ret);
 int json_int(const cJSON *obj, const char *key, int64_t *ret);
-/* Returns the integer member @key. Values beyond +/-2^53 become INT64_MAX or INT64_MIN. Returns @fallback if
- * the member is absent or not an integer. */
+/* Returns the integer member @key. Values beyond +/-(2^53 - 1) become INT64_MAX or INT64_MIN. Returns
+ * @fallback if the member is absent or not an integer. */
 int64_t json_int_clamped(const cJSON *obj, const char *key, int64_t fallback);
 int json_obj(const cJSON *obj, const char *key, const cJSON **ret);
 int json_arr(const cJSON *obj, const char *key, const cJSON **ret);

@@ -61,7 +61,8 @@ static struct tree_node *rebalance(struct tree *t, struct tree_node *p, int heav
         struct tree_node *c = p->child[heavy], *top;
 
         if (balance_of(c) != -d) {
-                bool was_even = balance_of(c) == 0; /* Possible only after a removal. */
+                /* Equally tall subtrees occur here only after a removal. */
+                bool was_even = balance_of(c) == 0;
 
                 top = rotate(t, p, !heavy);
                 set_balance(p, was_even ? d : 0);

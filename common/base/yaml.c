@@ -25,7 +25,7 @@ struct yaml_reader {
         struct err *e;
         struct yaml_anchor anchors[ANCHORS_MAX];
         size_t n_anchors;
-        size_t cost, cost_max; /* Total size of the trees so far and its limit, in bytes. */
+        size_t cost, cost_max; /* Bytes in the cJSON trees of all documents so far, and their limit. */
 };
 
 static void event_fini(yaml_event_t *ev)

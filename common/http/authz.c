@@ -14,9 +14,10 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 
-/* A check (struct authz_request) sends up to two API requests in sequence. The API client reports the end of
- * every request exactly once, and the check stays allocated until then, even if the caller has cancelled or
- * the struct authz has been freed. A pending check is therefore freed in only one place, finish(). */
+/* A check (struct authz_request) sends up to two API requests ("reviews") in sequence: a TokenReview and a
+ * SubjectAccessReview. The API client reports the end of every request exactly once, and the check stays
+ * allocated until then, even if the caller has cancelled or the struct authz has been freed. A pending check
+ * is therefore freed in only one place, finish(). */
 
 /* Timeout of each review. Two reviews fit into the 10 s limit of an HTTP request and of a Prometheus
  * scrape. */
@@ -48,7 +49,8 @@ struct authz_request {
         void (*done)(void *ctx, enum authz_result result); /* NULL after authz_cancel(). */
         void *ctx;
         bool is_pending; /* The check is in a->pending and counts towards PENDING_MAX. */
-        /* Cache key: first the hash of the token, later the hash of the user, verb and path. */
+        /* Cache key: the hash of the token during the TokenReview, then the hash of the user, verb and path
+         * during the SubjectAccessReview. */
         unsigned char key[32];
         char *user, *verb, *path;
 };

@@ -28,7 +28,7 @@ enum http_server_drop_reason {
 
 enum http_server_conn_state {
         HTTP_CONN_HANDSHAKE, /* The TLS handshake is in progress. */
-        HTTP_CONN_HEAD, /* Idle between requests, or receiving a request head. */
+        HTTP_CONN_HEAD, /* Idle between requests, or receiving a head (request line and header fields). */
         HTTP_CONN_BODY,
         HTTP_CONN_HANDLING, /* The handler has the request and has not replied yet. */
         HTTP_CONN_WRITING,
@@ -55,12 +55,12 @@ struct http_server_request {
         bool running; /* conn_run() is on the call stack. */
         bool keep_alive; /* The connection stays open after the current response. */
         bool is_head_method; /* The method is HEAD, so the response has no body. */
-        /* The event (UV_READABLE or UV_WRITABLE) that the last -EAGAIN is waiting for, and the event that is
-         * currently being polled. */
+        /* The event (UV_READABLE or UV_WRITABLE) that the last blocked socket or TLS operation needs in order
+         * to continue, and the event that is currently being polled. */
         int wanted_events, polled_events;
         uint64_t deadline_ms;
-        /* Input buffer of HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW bytes: the head, followed by a window onto
-         * the body. Allocated only while there is input. */
+        /* Input buffer of HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW bytes: the head, followed by a window that is
+         * reused for each piece of the body. Allocated only while there is input. */
         char *in;
         /* Bytes in the input buffer, bytes of the head, and bytes consumed so far. */
         size_t in_len, head_len, in_pos;
@@ -76,11 +76,12 @@ struct http_server_request {
 struct http_server {
         uv_loop_t *loop;
         uv_poll_t listener;
-        /* Runs while there are connections or certificate files, or while the listener is paused. */
+        /* Timer for connection deadlines and certificate checks. Runs while there are connections or
+         * certificate files, or while the listener is paused. */
         uv_timer_t tick;
         int fd;
         uint16_t port;
-        /* Number of handles, connections and worker jobs whose final callback is still outstanding. */
+        /* Number of libuv handles, connections and worker jobs whose final callback is still outstanding. */
         unsigned n_open;
         bool closing;
         bool paused; /* File descriptors ran out; accepting resumes at the next tick. */

@@ -185,7 +185,7 @@ static int parse_value(
         switch (f) {
         case FIELD_AUTHORIZATION:
                 if (h->bearer)
-                        return ERR_MALFORMED; /* A second Authorization field would be ambiguous. */
+                        return ERR_MALFORMED; /* An Authorization field after a bearer token is ambiguous. */
                 parse_authorization(h, v);
                 return 0;
         case FIELD_CONNECTION: parse_connection(seen, v); return 0;

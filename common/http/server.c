@@ -87,8 +87,8 @@ static uint16_t local_port(int fd)
 
 static void on_tick(uv_timer_t *t);
 
-/* Schedules the next tick. A running timer is never postponed, because a steady stream of new connections
- * would then keep the timer from ever firing. */
+/* Schedules the next run ("tick") of the server's timer. A running timer is never postponed, because a steady
+ * stream of new connections would then keep the timer from ever firing. */
 static void arm_timer(struct http_server *s)
 {
         uint64_t now = uv_now(s->loop), due = UINT64_MAX;
@@ -111,8 +111,9 @@ static bool is_idle(const struct http_server_request *c)
         return c->state != HTTP_CONN_HANDLING && c->state != HTTP_CONN_WRITING;
 }
 
-/* Closes the connection that has been idle longest. If no connection is idle, closes the connection that has
- * been sending its response longest. Returns false if no connection can be evicted. */
+/* Closes the connection that has been idle longest, where idle means that no request is being handled and no
+ * response is being sent. If no connection is idle, closes the connection that has been sending its response
+ * longest. Returns false if no connection can be evicted. */
 static bool evict_connection(struct http_server *s)
 {
         struct http_server_request *c, *victim = NULL;

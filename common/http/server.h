@@ -5,7 +5,7 @@
  *
  * The server limits the number of connections, the head and body sizes, and the time to receive a request, to
  * handle the request and to send the response. At the connection limit, the longest-idle connection is
- * evicted first, then the connection that has been slowest to read its response. Connections whose request is
+ * evicted first, then the connection that has been sending its response longest. Connections whose request is
  * being handled are never evicted; if only those remain, new connections are refused.
  *
  * Certificate files are checked every 2 s and reloaded on change, without dropping connections. While the

@@ -81,8 +81,9 @@ int http_server_load_tls(struct http_server *s, const struct http_server_tls *tl
                         F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
         if (r != -ENOENT)
                 series_add(s->m_read_errors, 1);
-        /* This stamp matches neither existing nor missing files, so every check tries to load the files and
-         * updates the error message. */
+        /* Set the stamp (the files' inode, size and modification time) to a value that matches neither
+         * existing nor missing files, so that every periodic check tries to load the files and updates the
+         * error message. */
         memset(&s->stamp, 0xff, sizeof(s->stamp));
         http_server_report_cert_state(s);
         return 0;

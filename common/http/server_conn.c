@@ -14,10 +14,10 @@
 
 #include <openssl/err.h>
 
-/* A connection is a small state machine. conn_run() executes steps until a step would block, the step budget
- * is used up, or the request is waiting for the handler's reply. A reply given inside on_request is sent in
- * the same run. A later reply is sent in the next loop iteration, so that no call into this file ever calls
- * back into the handler.
+/* A connection is a small state machine. conn_run() executes steps until a step would block, STEPS_PER_RUN
+ * steps (the step budget) have run, or the request is waiting for the handler's reply. A reply given inside
+ * on_request is sent in the same run. A later reply is sent in the next loop iteration, so that no call into
+ * this file ever calls back into the handler.
  *
  * http_server_conn_close() unlinks the connection at once, but the memory stays valid until the uv_close()
  * callback. A handler that closes the server inside on_request can therefore still read the request. The
@@ -25,9 +25,9 @@
 
 #define STEPS_PER_RUN        16 /* Step budget per loop iteration. A step reads or writes at most 16 KiB. */
 #define WRITE_MAX            16384 /* The size of one TLS record. */
-#define IDLE_TIMEOUT_MS      120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
+#define IDLE_TIMEOUT_MS      120000 /* Limit between requests. Prometheus scrapes every 15 to 60 s. */
 #define LINGER_MS            2000
-#define SMALL_BODY           ((size_t)64 * 1024) /* Bodies up to this size are accepted even above max_total_body. */
+#define SMALL_BODY           ((size_t)64 * 1024) /* Bodies up to this size are exempt from max_total_body. */
 #define MIN_BYTES_PER_SECOND 262144 /* Slowest rate at which a client may read a response. */
 
 #define IN_SIZE (HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW)
@@ -268,8 +268,8 @@ void http_server_conn_expire(struct http_server_request *c)
         if (s->on_abort)
                 s->on_abort(s->ctx, c);
         if (c->closing) {
-                /* The callback closed the server. Leave HTTP_CONN_HANDLING, so that on_abort is not called a
-                 * second time. */
+                /* The callback closed the server. Switch out of the state HTTP_CONN_HANDLING, so that
+                 * on_abort is not called a second time. */
                 c->state = HTTP_CONN_WRITING;
                 return;
         }
@@ -338,8 +338,8 @@ static int head_complete(struct http_server_request *c)
                 return 0;
         }
         c->state = HTTP_CONN_BODY;
-        /* No other output is pending, so these few bytes fit into the socket buffer unless the connection is
-         * dead. */
+        /* No other output is pending, so the "100 Continue" response fits into the socket buffer unless the
+         * connection is dead. */
         if (c->head.expect_continue && c->in_len == c->head_len)
                 return conn_write(c, continue_line, sizeof(continue_line) - 1) ==
                                 (ssize_t)sizeof(continue_line) - 1
@@ -401,7 +401,8 @@ static int step_body(struct http_server_request *c)
         c->in_pos += (size_t)r;
         if (done)
                 return request_complete(c);
-        c->in_len = c->in_pos = c->head_len; /* All buffered body bytes are consumed, so reuse the window. */
+        /* All buffered body bytes are consumed, so reuse the input buffer after the head. */
+        c->in_len = c->in_pos = c->head_len;
         return read_more(c, IN_SIZE);
 }
 
@@ -484,7 +485,8 @@ static void conn_run(struct http_server_request *c)
         int r = 0, budget = STEPS_PER_RUN;
 
         assert(!c->running);
-        assert(c->state != HTTP_CONN_HANDLING); /* This state has no step. */
+        /* A connection that is waiting for the handler's reply has no step to run. */
+        assert(c->state != HTTP_CONN_HANDLING);
         c->running = true;
         while (r == 0 && budget-- > 0 && !c->closing)
                 r = steps[c->state](c);
@@ -496,8 +498,8 @@ static void conn_run(struct http_server_request *c)
                 return;
         }
         if (r == 0)
-                /* The step budget is used up. The socket is normally writable, so the run resumes in the next
-                 * loop iteration, after the other connections. */
+                /* The step budget is used up. Poll for writability: the socket is normally writable, so
+                 * conn_run() resumes in the next loop iteration, after the other connections. */
                 c->wanted_events = UV_WRITABLE;
         conn_poll(c);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frees an HTTP server when the last of its handles, connections and certificate checks has finished. */
+/* Frees an HTTP server when the last of its libuv handles, connections and certificate checks has
+ * finished. */
 #include "common/http/internal.h"
 
 #include <stdlib.h>

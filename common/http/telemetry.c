@@ -12,11 +12,11 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/procstat.h"
 
-/* A request for /metrics either gets an immediate reply or waits for authorization, with the pending check as
- * its user data. on_abort cancels the check, so an authorization result never arrives for a request that no
- * longer exists. */
+/* A request for /metrics either gets an immediate reply or waits for authorization, with the pending token
+ * check (authz.h) in the request's user data. The server's on_abort callback cancels the check, so an
+ * authorization result never arrives for a request that no longer exists. */
 
-#define DEFAULT_CERT_DIR        "/tmp/k8s-metrics-server/serving-certs" /* The default of controller-runtime. */
+#define DEFAULT_CERT_DIR        "/tmp/k8s-metrics-server/serving-certs" /* controller-runtime's default. */
 #define METRICS_BODY_MAX        ((size_t)32 * 1024 * 1024)
 #define MAX_CONNECTIONS         64 /* Generous, because there are only a few scrapers and probes. */
 #define CONTENT_TYPE_TEXT       "text/plain; charset=utf-8"
@@ -160,7 +160,8 @@ static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
 {
         struct telemetry_scrape *scrape = http_server_user_data(r);
 
-        assert(scrape); /* Every other request gets its reply inside on_metrics(). */
+        /* Only a request that waits for authorization can be aborted; on_metrics() replies to all others. */
+        assert(scrape);
         authz_cancel(scrape->authz_request);
         free(scrape);
 }

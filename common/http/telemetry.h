@@ -4,14 +4,14 @@
  *
  * The health listener serves the kubelet over plain HTTP, at "/healthz" and "/readyz" (also
  * "/healthz/healthz" and "/readyz/readyz"). The response is 200 "ok", or 503 with the reason; "?verbose"
- * lists the single check by name. The program is not ready while there is no usable metrics certificate. If a
- * certificate in use expires or is replaced by an invalid one, the response is "ok, but" followed by the
- * reason.
+ * adds the name of the endpoint's only check to the response. The program is not ready while there is no
+ * usable metrics certificate. If a certificate in use expires or is replaced by an invalid one, the response
+ * is "ok, but" followed by the reason.
  *
  * The metrics listener serves "/metrics" to Prometheus, either over HTTPS with authorization
  * (common/http/authz.h) or over plain HTTP without. The status is 200, 401 for a missing or invalid token,
- * 403 for a missing permission, 500 if the API server gave no usable response, or 503 if too many checks are
- * in flight. */
+ * 403 for a missing permission, 500 if the API server gave no usable response, or 503 if too many token
+ * checks are in flight. */
 #include "common/http/tlsopt.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"

@@ -98,7 +98,8 @@ static void append_item(struct buf *list, char sep, const char *text, size_t len
         buf_add(list, text, len);
 }
 
-/* Sets *@ret_only13 if the list leaves no suite for TLS 1.2 and below, so that only TLS 1.3 can work. */
+/* Translates the comma-separated IANA cipher suite names in @list into an OpenSSL cipher list. Sets
+ * *@ret_only13 if the list leaves no suite for TLS 1.2 and below, so that only TLS 1.3 can work. */
 static int parse_ciphers(
         struct buf *ret, struct buf *skipped, bool *ret_only13, const char *list, struct err *e)
 {

@@ -85,8 +85,8 @@ static bool is_standard_field(const struct log_field *f)
         return false;
 }
 
-/* Appends one field. If the field does not fit, a string value is truncated and any other field is
- * omitted. */
+/* Appends one field. If the field would exceed the size limit of @b, a string value is truncated and any
+ * other field is omitted. */
 static void add_field(struct buf *b, const struct log_field *f, size_t max)
 {
         size_t before = b->len;

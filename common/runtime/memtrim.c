@@ -52,8 +52,9 @@ static void on_timer(uv_timer_t *timer)
 
         if (t->before_trim)
                 t->before_trim(t->ctx);
-        /* Trim the heap even if no full trim is due. Short-lived allocations gradually touch one free page
-         * after another, which costs about 700 KiB in an hour of churn. */
+        /* Trim the heap even if no full trim (of the heap and the read-only pages) is due. Short-lived
+         * allocations gradually touch one free page after another, which costs about 700 KiB in an hour of
+         * churn. */
         if (memtrim_is_due(t, procstat_resident()))
                 memtrim_now();
         else

@@ -15,10 +15,11 @@
 #include "common/base/base.h"
 
 #define MEMTRIM_INTERVAL_MS 10000
-/* A full trim requires the resident size to be at least this many bytes above the baseline. */
+/* A full trim requires the resident size to be at least this many bytes above memtrim.baseline, the resident
+ * size after the last full trim. */
 #define MEMTRIM_MIN_GROWTH (1u << 20)
-/* A full trim also requires the resident size to have grown by fewer bytes than this since the previous
- * check. */
+/* A full trim also requires the resident size to have grown by fewer bytes than this since the previous check
+ * (the previous call of memtrim_is_due()). */
 #define MEMTRIM_QUIET_GROWTH (128u << 10)
 
 struct memtrim {
@@ -27,7 +28,7 @@ struct memtrim {
         uint64_t last_resident; /* Resident bytes at the previous check. */
         void (*before_trim)(void *ctx);
         void *ctx;
-        bool just_trimmed; /* The previous check triggered a full trim, so the new baseline is not known yet. */
+        bool just_trimmed; /* The previous check triggered a full trim; the new baseline is not known yet. */
 };
 
 /* Starts a timer that releases free heap every MEMTRIM_INTERVAL_MS, and also releases read-only pages when

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the metrics registry. Families form a list sorted by name, and each family keeps its series in
- * an array sorted by label values. */
+/* Implements the metrics registry. A family is one metric name, and a series is one combination of its label
+ * values. Families form a list sorted by name, and each family keeps its series in an array sorted by label
+ * values. */
 #include "common/runtime/metrics.h"
 
 #include <errno.h>
@@ -13,15 +14,15 @@
 
 /* Locking: the registry's lock protects the list of families, which only grows. Each family's lock protects
  * its table of series. Values are atomic and need no lock. Printing holds a family's lock for only
- * PRINT_BATCH series at a time and then resumes by key, so a thread that creates a series never waits for a
- * whole scrape. */
+ * PRINT_BATCH series at a time and then resumes after the label values that it printed last, so a thread that
+ * creates a series never waits for a whole scrape. */
 
 #define SERIES_MAX  20000
 #define PRINT_BATCH 64
 #define NUMBER_LEN  32 /* Fits "-1.7976931348623157e+308" and the terminating NUL. */
 
-/* One time series. The key is stored after the buckets in the same allocation, to save memory: there are
- * several series per IP address. */
+/* One time series. Its key (the label values) is stored after the buckets in the same allocation, to save
+ * memory: there are several series per IP address. */
 struct series {
         struct metrics_family *family;
         _Atomic double value; /* For a histogram, the sum of all observations. */

@@ -3,9 +3,10 @@
 /* metrics - a registry of counters, gauges and histograms, printed in the Prometheus text format 0.0.4. Pure:
  * no I/O, clock or logging.
  *
- * A handle stays valid until its series is removed. Updates to a series are atomic, so the dataplane thread
- * can count while another thread prints. Creating or removing a series takes an internal lock, so keep those
- * calls out of fast paths. */
+ * A family is one metric name, and a series is one combination of its label values. A pointer to a series
+ * stays valid until the series is removed. Updates to a series are atomic, so the dataplane thread can count
+ * while another thread prints. Creating or removing a series takes an internal lock, so keep those calls out
+ * of fast paths. */
 #include "common/base/base.h"
 #include "common/base/buf.h"
 

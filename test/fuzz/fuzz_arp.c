@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the ARP parser with one received Ethernet frame. Parsing and building must round-trip. The reply to
- * a request must be a valid ARP reply from the local MAC address, addressed only to the requester. */
+/* Fuzzes the ARP parser with one received Ethernet frame. Rebuilding a parsed frame must give the same first
+ * 42 bytes. The reply to a request must be a valid ARP reply from the local MAC address, addressed only to
+ * the requester. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,7 +35,8 @@ static void check_reply(const uint8_t *frame, size_t len)
         require(eth_mac_equal(m.eth_dst, info.sender_mac) && eth_mac_equal(m.eth_src, local_mac) &&
                 eth_mac_equal(m.sha, local_mac));
         require(memcmp(m.spa, info.target.b, 4) == 0 && memcmp(m.tpa, info.sender.b, 4) == 0);
-        /* The requester must read the reply as an announcement of the address. */
+        /* On the requester's side, arp_classify() must accept the reply and report that its sender claims the
+         * requested IP. Not checked for 0.0.0.0/8, 127.0.0.0/8, multicast and 255.255.255.255. */
         if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&info.target))
                 require(arp_classify(&back, out, sizeof(out), info.sender_mac) == FRAME_OK &&
                         ip_equal(&back.claimed, &info.target));

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the handling of certificates and keys that third parties put into the webhook's Secret or into
  * --cert-dir. The input is PEM text or a DER certificate. The target checks that:
- * - the certificate survives a round trip through a Secret;
- * - the validation result is self-consistent;
+ * - the certificate is unchanged after it is written to a Secret's JSON and decoded again;
+ * - the fields of cert_validate()'s result agree (for example, a usable certificate has not expired);
  * - OpenSSL's error queue is left empty;
  * - the validity period can be read from any certificate that the server accepts. */
 #include <openssl/err.h>

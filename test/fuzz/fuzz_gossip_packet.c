@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the decoding of a received memberlist datagram, with and without an encryption key and a label. An
- * encrypted copy of the input is decoded too, so that the fuzzer reaches the code behind decryption. A
- * dropped datagram must have a drop reason. The extracted messages must be neither compound nor compressed,
- * and their total size must stay within the limit. */
+/* Fuzzes the decoding of a received memberlist datagram, with and without an encryption key and a memberlist
+ * label (a prefix that identifies the cluster). An encrypted copy of the input is decoded too, so that the
+ * fuzzer reaches the code behind decryption. A dropped datagram must have a drop reason. The extracted
+ * messages must be neither compound nor compressed, and their total size must not exceed the size of the
+ * decoded datagram by more than PACKET_PLAIN_MAX. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the decoding of a memberlist TCP stream, with and without an encryption key and a label. The first
- * input byte sets a piece size. The stream must give the same message whether it arrives at once or in
- * pieces. If there is no message, one way may report an error while the other still waits for more bytes. */
+/* Fuzzes the decoding of a memberlist TCP stream, with and without an encryption key and a memberlist label
+ * (a prefix that identifies the cluster). The first input byte sets the size of the pieces in which the rest
+ * is delivered. The stream must give the same message whether it arrives at once or in pieces. If there is no
+ * message, the decoder may report an error in one of the two runs while in the other it still waits for more
+ * bytes. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

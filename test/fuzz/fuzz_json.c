@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the Kubernetes object decoders in the table kinds[] with untrusted JSON. The first input byte is the
- * letter of a decoder, and the rest is the object. A decoder may fail only if the name is missing, and
- * decoding twice must use the same amount of memory. The main lists of the decoded object are read, and
- * checked for order where they must be sorted. */
+/* Fuzzes the Kubernetes object decoders in the table kinds[] with untrusted JSON. The first input byte
+ * selects the decoder (for example 's' for a Service, 'p' for an IPAddressPool), and the rest is the object's
+ * JSON. A decoder may fail only if metadata.name is missing, and decoding twice must use the same amount of
+ * memory. The target then reads fields of the decoded object, so that ASan detects invalid pointers. Labels,
+ * annotations, a Service's selector, an EndpointSlice's nodes and an L2Advertisement's interfaces must be
+ * sorted. */
 #include <stdlib.h>
 #include <string.h>
 

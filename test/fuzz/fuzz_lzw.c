@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the LZW codec. Decompressing the input may succeed or fail, but must respect the size limit.
- * Compressing the input and decompressing the result must give the input back. */
+/* Fuzzes the LZW codec. Decompressing the input may succeed or fail, but must not produce more than LIMIT
+ * bytes. Compressing the input and decompressing the result must give the input back. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

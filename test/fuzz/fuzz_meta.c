@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the decoder of the memberlist node metadata that other speakers send. Every input must decode. The
- * metadata of a metallb-c speaker must keep its flags through a round trip of encoding and decoding. Unless
- * the encoder truncates the metadata, the interface names and subnet counts must be kept too. */
+ * metadata of a metallb-c speaker must keep its flags (failback delay, leaving, ineligible) through a round
+ * trip of encoding and decoding. Unless the encoder truncates the metadata, the interface names and subnet
+ * counts must be kept too. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the NDP parser with one received Ethernet frame. Each input is tried a second time with a correct
- * checksum, so that the fuzzer gets past checksum validation. Parsing and building must round-trip. The reply
- * to a solicitation must be a valid Neighbor Advertisement from the target address. The reply goes only to
- * the requester, or to a multicast address if the requester has no address yet. */
+ * checksum, so that the fuzzer gets past checksum validation. Rebuilding a parsed message and parsing the
+ * result must give the same fields. The reply to a solicitation must be a valid Neighbor Advertisement from
+ * the target address. The reply goes only to the requester, or to a multicast address if the requester has no
+ * address yet. */
 #include <stdlib.h>
 #include <string.h>
 

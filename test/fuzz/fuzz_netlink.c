@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the link table with datagrams of rtnetlink messages. The first two input bytes select where the rest
- * is split into two datagrams. The table's invariants must hold for any input, also after a datagram is
- * repeated. An empty dump must empty the table. */
+/* Fuzzes the table of the node's network interfaces (speaker/net/linktab.h) with datagrams of rtnetlink
+ * messages. The first two input bytes select where the rest is split into two datagrams. For any input, also
+ * after a datagram is repeated, the interfaces must be sorted by index and have valid names and addresses. An
+ * rtnetlink dump that lists no interface must empty the table. */
 #include <stdlib.h>
 #include <string.h>
 

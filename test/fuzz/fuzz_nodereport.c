@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the decoder of the node reports that speakers publish. A decoded report must encode within the size
- * limit and decode again. Unless entries were dropped, the copy must have as many addresses and interfaces,
- * and must encode to the same length. */
+/* Fuzzes the decoder of the node reports that speakers publish. A decoded report must encode within
+ * NODEREPORT_MAX bytes and decode again. Unless the encoder dropped entries, the second decoded report must
+ * have as many blocked VIPs, anomalies and interfaces as the first. With at most NODEREPORT_MEMBERS_MAX
+ * members, it must then also encode to the same length. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

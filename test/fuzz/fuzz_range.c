@@ -57,8 +57,8 @@ static void check_range(const char *text)
         require(r.first.family == r.last.family && ip_cmp(&r.first, &r.last) <= 0);
         require(ip_range_count(&r) >= 1 && ip_range_count_buggy(&r) <= ip_range_count(&r));
         require(ip_range_has(&r, &r.first) && ip_range_has(&r, &r.last) && ip_range_overlaps(&r, &r));
-        /* An IPv4-mapped address with family IPv6 occurs only as the bound of a prefix. Its text would parse
-         * as IPv4. */
+        /* An IPv4-mapped address with family IPv6 occurs only as the first or last address of a range that
+         * was written as a prefix. Its text would parse as IPv4, so skip the round trip. */
         if (is_mapped(&r.first) || is_mapped(&r.last))
                 return;
         (void)snprintf(canonical, sizeof(canonical), "%s - %s", ip_format(&r.first, first),

@@ -69,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                         abort();
                 data += n + 1;
                 size -= n + 1;
-                for (int i = 0; i < 20; i++) { /* Advance time through the next 20 deadlines. */
+                for (int i = 0; i < 20; i++) { /* Run the node's next 20 timer deadlines. */
                         now_ms = MAX(now_ms, swim_deadline(s));
                         swim_tick(s, now_ms);
                 }

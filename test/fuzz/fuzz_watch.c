@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the splitter for list and watch responses from the API server. The first input byte selects the mode
- * and how the data is split into chunks. The second byte sets the size limit of an object. The objects, the
- * metadata and the result codes must not depend on the chunking. Each object is also passed to peek_names()
- * and, unless it is truncated, to the JSON parser. */
+/* Fuzzes common/kube/stream.h, which splits the API server's list and watch responses into JSON objects. The
+ * first input byte selects list or watch mode and how the data is split into chunks. The second byte sets the
+ * size limit of an object. The objects, the list's metadata and the result codes must not depend on the
+ * chunking. Each object is also passed to peek_names() (common/kube/peek.h) and, unless it was truncated at
+ * the size limit, to the JSON parser. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
