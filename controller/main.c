@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Entry point of the controller: creates its components, connects them and shuts them down.
  *
- * A term is the period in which this process is the leader. The manager and the ConfigurationState exist only
- * during a term.
+ * A term is the period in which this process is the leader. The manager (manager.h) and the writer of the
+ * controller's ConfigurationState exist only during a term.
  *
  * On SIGTERM the controller starts no new work, waits up to 2 s for writes in flight, releases the Lease,
  * flushes queued events (until 5 s after the signal) and closes all components. The event loop must then be
@@ -34,7 +34,7 @@
 #define LEASE_RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
 #define EVENT_FLUSH_MS   5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
 #define DRAIN_POLL_MS    10
-/* Delay before checking for unsupported BGP objects and other controllers, so that the main work starts
+/* Delay before checking for unsupported BGP objects and other controllers, so that the manager starts
  * first. */
 #define BACKGROUND_CHECK_DELAY_MS 5000
 #define SERVICE_ACCOUNT_DIR       "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -47,7 +47,7 @@ struct controller {
         uv_loop_t loop;
         struct signals signals;
         struct memtrim memtrim;
-        uv_timer_t timer; /* Polls during shutdown, and retries a term that failed to start. */
+        uv_timer_t timer; /* Polls the progress of the shutdown, and retries a term that failed to start. */
         uint64_t shutdown_start_ms, release_until_ms;
         struct metrics *metrics;
         struct kube *kube;
@@ -64,7 +64,7 @@ struct controller {
         char webhook_dns_name[512]; /* DNS name of the webhook Service. */
         char pod_uid[64]; /* UID of the controller's Pod; "" while unknown. */
         unsigned n_term_closing; /* Number of components of the term that are still closing. */
-        unsigned n_open; /* Number of other components that are still closing at shutdown. */
+        unsigned n_open; /* Number of components outside the term that are still closing at shutdown. */
         bool shutting_down, releasing_lease, lease_released, closing;
 };
 
@@ -188,7 +188,7 @@ static void on_own_pod(void *ctx, const char *uid)
         struct controller *c = ctx;
 
         if (!uid)
-                return; /* The lookup keeps retrying. */
+                return; /* The lookup of this Pod's UID keeps retrying. */
         (void)snprintf(c->pod_uid, sizeof(c->pod_uid), "%s", uid);
         if (c->confstate)
                 confstate_set_owner(c->confstate, c->opt.pod_name, c->pod_uid);
@@ -272,7 +272,7 @@ static void close_begin(struct controller *c)
                 return;
         c->closing = true;
         uv_timer_stop(&c->timer);
-        /* Take an extra reference, so that shutdown also continues if no term is running. */
+        /* Count one extra closing component, so that shutdown also continues if no term is running. */
         c->n_term_closing++;
         term_end(c);
         on_term_closed(c);
@@ -429,8 +429,8 @@ static int open_webhook(struct controller *c)
 
 static int open_components(struct controller *c, struct err *e)
 {
-        /* The status writer alone has up to 16 requests in flight, and a Lease renewal must never queue
-         * behind them. */
+        /* The status writer (controller/status/writer.h) alone has up to 16 requests in flight, and a Lease
+         * renewal must never queue behind them. */
         const struct kube_limits limits = { .max_in_flight = 32 };
         struct elector_conf elector_conf = {
                 .ns = c->opt.ns, .identity = c->identity, .on_change = on_leadership_change, .ctx = c

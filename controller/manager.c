@@ -2,8 +2,9 @@
 /* Implements the manager. A change to a pool or a node only sets a dirty flag. The changes are applied to the
  * allocator together, by the timer or before the next batch of Services is planned.
  *
- * Closing has three steps, because each group of components uses the later ones: first the writer, then the
- * reconciler and the status controllers, then the informers and the timer. */
+ * Closing has three steps, because each group of components uses the later ones: first the writer
+ * (controller/status/writer.h), then the Service reconciler and the status controllers (the other modules of
+ * controller/status), then the informers and the timer. */
 #include "controller/manager.h"
 
 #include <errno.h>
@@ -30,7 +31,8 @@
 #define LOG_INTERVAL_MS       60000
 /* Delay before selectors are rechecked, so that a burst of Service changes causes one check per pool. */
 #define SELECTOR_DEBOUNCE_MS 500
-/* Covers the gap while a pool is split or replaced. The speaker's grace period is longer. */
+/* How long a Service keeps an address that is no longer in any pool. This covers the gap while a pool is
+ * split or replaced. The speaker's grace period is longer. */
 #define ORPHAN_GRACE_MS 3000
 
 enum watched_kind { SERVICES, POOLS, NAMESPACES, NODES, L2ADVS, N_KINDS };
@@ -66,7 +68,8 @@ struct manager {
         struct log_limit failure_log_limit;
         struct series *config_loaded;
         bool stopped, closing;
-        unsigned n_open; /* The timer, informers and announced_status that have not finished closing. */
+        /* How many of the timer, the informers and announced_status have not finished closing. */
+        unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -180,7 +183,8 @@ static int apply_nodes(struct manager *mgr)
         return code;
 }
 
-/* Runs once all initial lists are complete: claims the existing addresses, then starts planning. */
+/* Runs when all initial lists are complete: claims the addresses in the Services' statuses, then starts
+ * planning the Services. */
 static int start(struct manager *mgr)
 {
         int code = apply_pools(mgr);
@@ -263,7 +267,7 @@ static void on_timer(uv_timer_t *t)
                 at_ms = maybe_start(mgr);
         } else if (mgr->pools_dirty || mgr->nodes_dirty) {
                 apply_changes(mgr);
-                /* The flags are still set only if memory ran out. */
+                /* pools_dirty or nodes_dirty is still set only if memory ran out. */
                 if (mgr->pools_dirty || mgr->nodes_dirty) {
                         uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
                         return;
@@ -330,8 +334,8 @@ static void on_l2adv(struct manager *mgr, const struct object *old, const struct
         announced_status_mark_dirty(mgr->announced_status, true);
 }
 
-/* Kubelets update their Node every few minutes. Updates that leave these fields unchanged do not affect which
- * node announces an address. */
+/* Kubelets update their Node every few minutes. Updates that leave the Ready and NetworkUnavailable
+ * conditions unchanged do not affect which node announces an address. */
 static bool same_health(const struct node *a, const struct node *b)
 {
         return a->ready == b->ready && a->unready == b->unready &&
@@ -421,7 +425,7 @@ static void on_synced(void *ctx)
         if (res->kind == NODES)
                 mgr->nodes_dirty = true;
         if (kinds[res->kind].is_optional && reconciler_is_started(mgr->reconciler)) {
-                /* The list arrived after startup, or was repeated. */
+                /* The list of an optional resource arrived after startup, or was repeated. */
                 announced_status_mark_dirty(mgr->announced_status, res->kind == L2ADVS);
                 l2adv_status_enqueue_all(mgr->l2adv_status);
                 pool_status_enqueue_all(mgr->pool_status);
@@ -433,10 +437,10 @@ static void on_synced(void *ctx)
 
 static void on_child_closed(void *ctx);
 
-/* Handles a missing permission to watch Nodes, and possibly to list them. It is called only once the denial
- * is known to be permanent. Until then startup waits for the list, so that a temporary denial cannot cause a
- * node's address to be allocated. If Services cannot be listed either, the RBAC roles may not exist yet, and
- * startup keeps waiting. */
+/* Handles a missing permission to watch Nodes, and possibly to list them. It is called only after the denial
+ * is confirmed (common/kube/permission.h). Until then startup waits for the list, so that a temporary denial
+ * cannot cause a node's address to be allocated. If Services cannot be listed either, the RBAC roles may not
+ * exist yet, and startup keeps waiting. */
 static void on_nodes_denied(struct watched_resource *res, const char *message)
 {
         struct manager *mgr = res->mgr;
@@ -518,7 +522,8 @@ static int resource_open(struct watched_resource *res)
                 .on_raw_event = on_raw_event,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                /* Once Nodes are known to be denied, each periodic list should end at the first denial. */
+                /* After the missing permission for Nodes has been logged, each periodic list of Nodes ends at
+                 * its first 403, without waiting for the denial to be confirmed. */
                 .debounce_denials = res->kind != NODES || !mgr->nodes_denial_logged,
                 .on_bad_object = on_decode_error,
                 .ctx = res };
@@ -557,8 +562,9 @@ static const struct informer *get_nodes(void *ctx)
         return res->maybe_denied ? NULL : synced_informer(res);
 }
 
-/* Applies pool and node changes before the Services that were received in the same read. Otherwise a Service
- * could permanently get an address that the next event shows to be a node's. */
+/* Applies pool and node changes to the allocator before a batch of Services is planned, including changes
+ * that arrived together with those Services. Otherwise a Service could permanently get an address that the
+ * next event shows to be a node's. */
 static void before_batch(void *ctx)
 {
         struct manager *mgr = ctx;

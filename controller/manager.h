@@ -4,8 +4,8 @@
  * the Service reconciler and the status writers.
  *
  * The manager is created when the Lease is acquired and closed when the Lease is lost. Its initial lists are
- * therefore always newer than the previous leader's last write, and the addresses in them are claimed before
- * any address is allocated.
+ * therefore always newer than the previous leader's last write, and the addresses in the listed Services are
+ * claimed before any address is allocated.
  *
  * The manager watches all Services, Namespaces and Nodes, and the IPAddressPools and L2Advertisements in the
  * controller's namespace. Nodes are optional; their addresses are excluded from allocation. If RBAC allows

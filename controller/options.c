@@ -8,7 +8,8 @@
 
 #include "common/runtime/progflags.h"
 
-#define CERT_LIFE_MIN_MS 10000 /* Generating keys takes time, and so does getting clients to trust them. */
+/* Minimum of --cert-life. Generating keys takes time, and so does getting clients to trust them. */
+#define CERT_LIFE_MIN_MS 10000
 #define DURATION_MAX_MS  (366ULL * 24 * 3600 * 1000)
 
 static const struct flag_def defs[] = {

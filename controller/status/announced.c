@@ -3,7 +3,9 @@
  * ServiceL2Status. Entries that have an address but no alive announcing speaker are kept in the "unannounced"
  * list. When the grace period of one of these entries ends, a one-shot list fetches the EndpointSlices, which
  * are not cached. All unannounced entries are then diagnosed, in batches spread over as many loop iterations
- * as needed. */
+ * as needed. One such list and its diagnoses are a "round"; a "resync" is a round that repeats periodically.
+ *
+ * The "speaker summary" (speaker_health.h) says which speakers are alive and what they observe on the LAN. */
 #include "controller/status/announced.h"
 
 #include <errno.h>
@@ -32,12 +34,13 @@
 #define BURST_GAP_MS 1000
 /* Upper limit of the grace period while ServiceL2Status objects keep arriving. */
 #define BURST_GRACE_MAX_MS (2 * 60 * 1000)
-/* A speaker DaemonSet that was installed together with this controller has its Pods after this time. */
+/* Time allowed for a speaker DaemonSet that was installed together with this controller to create its
+ * Pods. */
 #define POD_CREATION_GRACE_MS  5000
 #define SPEAKER_START_GRACE_MS 60000 /* Grace period while no speaker has reported yet. */
-#define RESYNC_MIN_MS          5000 /* Shortest interval between two periodic rounds of diagnoses. */
+#define RESYNC_MIN_MS          5000 /* Shortest resync interval. */
 #define RESYNC_MAX_MS          (5 * 60 * 1000)
-#define RATE_LIMIT_MIN_MS      200 /* Shortest pause between two EndpointSlice lists. */
+#define RATE_LIMIT_MIN_MS      200 /* Rate limit: shortest time between two rounds. */
 /* Delay before reporting a second announcing node. Usually this is a handover, and the first node is about to
  * withdraw. */
 #define HANDOVER_GRACE_MS 3000
@@ -93,7 +96,7 @@ struct announced_status {
         uint64_t multi_ip_due_ms;
         struct speaker_health *speakers; /* Tracks the speakers' health; NULL until first needed. */
         bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
-        uint64_t ifaces_hash; /* Hash of the interfaces in the previous speaker summary. */
+        uint64_t ifaces_hash; /* Hash of the nodes' interface names in the previous speaker summary. */
         bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
         /* is_unavailable: RBAC denies listing ServiceL2Status objects, or their CRD is not installed. */
         bool synced, is_unavailable, logged_eps_denied;
@@ -105,8 +108,7 @@ struct announced_status {
         /* Earliest grace deadline of the entries whose diagnosis is missing or stale; UINT64_MAX if there are
          * none. */
         uint64_t stale_due_ms;
-        /* When all unannounced entries are next diagnosed again, and the current interval between these
-         * rounds. */
+        /* When the next resync diagnoses all unannounced entries again, and the current resync interval. */
         uint64_t resync_due_ms, resync_interval_ms;
         uint64_t not_before_ms; /* Rate limit: no EndpointSlice list starts before this time. */
         /* When the EndpointSlice list started. The list may not cover Services that became unannounced
@@ -236,7 +238,7 @@ static void set_unannounced(struct announced_status *a, struct announced_entry *
         entry->is_unannounced = is_unannounced;
         entry->is_transient = false;
         if (is_unannounced) {
-                assert(!entry->diagnosis); /* Only unannounced entries have one. */
+                assert(!entry->diagnosis); /* Only unannounced entries have a diagnosis. */
                 entry->unannounced_since_ms = now(a);
                 mark_stale(a, entry);
                 TAILQ_INSERT_TAIL(&a->unannounced, entry, unannounced_link);
@@ -465,7 +467,8 @@ static bool diagnose_entry(
                 entry->service_hash = 0;
                 return false;
         }
-        /* Too early, or out of memory. The next round tries again. */
+        /* The Service is not cached, became unannounced after the list started, or is still in its grace
+         * period; or memory ran out. The next round tries again. */
         if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
                 announced_diagnose(model, service_of(o), &diagnosis) < 0)
                 return false;
@@ -518,7 +521,7 @@ static int diagnose_batch(struct announced_status *a, struct announced_context *
 }
 
 /* Builds a cluster model from the informer caches and runs one batch on it. Each batch needs a new model,
- * because cached objects may be freed as soon as the event loop continues. */
+ * because cached objects may be freed as soon as control returns to the event loop. */
 static int diagnose_from_caches(struct announced_status *a)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
@@ -543,8 +546,8 @@ static int diagnose_from_caches(struct announced_status *a)
         return r < 0 ? r : diagnose_batch(a, model);
 }
 
-/* Ends a round: frees the EndpointSlice list, and schedules the next round after a pause that grows with the
- * time this round took. */
+/* Ends a round: frees the EndpointSlice list, schedules the next resync, and sets the rate limit, which grows
+ * with the time this round took. */
 static void finish_list(struct announced_status *a)
 {
         uint64_t took_ms;
@@ -574,8 +577,8 @@ static void continue_diagnosis(struct announced_status *a)
 static void on_endpointslices_listed(void *ctx, bool ok)
 {
         struct announced_status *a = ctx;
-        /* These lists are rare, so an earlier success says little about the current permission. Therefore a
-         * success is not recorded as a grant. */
+        /* EndpointSlice lists are rare, so an earlier success says little about the current permission.
+         * Therefore a success is not recorded as a grant. */
         int code = !ok && list_once_is_unavailable(a->eps_list, 0) ? ERR_DENIED : ERR_BUSY;
         bool is_denied = denied_classify(a->conf.kube, &a->eps_permission, code) == ERR_DENIED;
 
@@ -638,7 +641,8 @@ static void on_timer(uv_timer_t *t)
         if (a->is_diagnosing)
                 continue_diagnosis(a);
         if (next_list_ms(a) <= now(a))
-                /* ServiceL2Status objects that arrived meanwhile may have extended the grace periods. */
+                /* ServiceL2Status objects that arrived since the timer was armed may have extended the grace
+                 * periods. */
                 update_stale_deadline(a);
         if (next_list_ms(a) <= now(a) && list_endpointslices(a) < 0)
                 a->not_before_ms = now(a) + RESYNC_MIN_MS; /* Out of memory; retry later. */
@@ -714,7 +718,8 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         if (a->closing || (old && o && replace_ref(a, old, o)))
                 return;
         if (o)
-                /* Add before dropping, so that an update does not look like the end of the announcement. */
+                /* Add the new ref before dropping the old one, so that an update does not look like the end
+                 * of the announcement. */
                 add_ref(a, o);
         if (old)
                 drop_ref(a, old);
@@ -771,7 +776,8 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 
         if (ok || a->closing || a->synced || (code != ERR_DENIED && code != ERR_MISSING))
                 return;
-        /* The same role grants access to pools. If they cannot be listed either, this 403 proves nothing. */
+        /* The same role grants access to pools. If they cannot be listed either, this 403 does not show that
+         * the permission is missing. */
         if (!informer_is_synced(a->conf.pools))
                 permission_note_inconclusive(&a->l2status_permission);
         a->is_unavailable |= code == ERR_MISSING || permission_note_denied(&a->l2status_permission, now(a));

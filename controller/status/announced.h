@@ -3,18 +3,20 @@
 /* announced - computes the desired metallb.io/Announced condition of each Service.
  *
  * The condition names the nodes that announce the Service, according to the ServiceL2Status objects that the
- * speakers write. It also shows whether the speakers' self-tests on the LAN confirm this. The ServiceL2Status
- * objects of a speaker that is not alive (speaker_health.h) are ignored.
+ * speakers write. It also shows whether the speakers' self-tests on the LAN (speaker/failover/selftest.h)
+ * confirm this. The ServiceL2Status objects of a speaker that is not alive (speaker_health.h) are ignored.
  *
  * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
  * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets
  * 2 s to start announcing, and longer while new ServiceL2Status objects keep arriving.
  *
- * One list request covers all Services that need a diagnosis. The pause after a diagnosis is ten times its
- * duration (200 ms to 5 s), which limits the load. While the results stay the same, the interval grows to 5
- * minutes. If no speaker has ever reported, but speaker Pods exist or Pods cannot be listed, the speakers get
- * one minute to start. If RBAC forbids listing ServiceL2Status objects or their CRD is not installed, one
- * warning is logged and no Service gets the condition. */
+ * Diagnoses run in rounds; one list request covers all Services of a round. Two timers apply. A rate limit
+ * keeps the next round from starting for ten times the duration of the last one (200 ms to 5 s). A periodic
+ * resync repeats the round; its interval doubles from 5 s to 5 minutes while the results stay the same.
+ *
+ * If no speaker has ever reported, but speaker Pods exist or Pods cannot be listed, the speakers get one
+ * minute to start. If RBAC forbids listing ServiceL2Status objects or their CRD is not installed, one warning
+ * is logged and no Service gets the condition. */
 #include "common/kube/informer.h"
 #include "controller/status/patch.h"
 
@@ -29,7 +31,8 @@ struct announced_status_conf {
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Called when announced_status_desired() may return a different condition for this Service. */
         void (*on_service_changed)(void *ctx, const char *ns, const char *name);
-        /* Called when the interfaces listed by announced_status_speakers() have changed. */
+        /* Called when the names of the nodes' network interfaces, as the speakers report them, have changed,
+         * and when announced_status_speakers_pending() becomes false. */
         void (*on_ifaces_changed)(void *ctx);
         void *ctx;
 };
@@ -41,15 +44,16 @@ void announced_status_stop(struct announced_status *a);
 void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx);
 
 /* Returns the desired condition of the Service @ns/@name. Pass NULL for @s if the Service is deleted, has no
- * address, or is not handled by this controller. The returned strings are valid until the next call, and only
- * until the event loop continues. */
+ * address, or is not handled by this controller. The returned strings are valid until the next call or until
+ * the caller returns to the event loop, whichever comes first. */
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s);
-/* Returns the summary of the speakers' reports, built from the objects that RBAC allows reading. Returns NULL
- * if no summary is available. */
+/* Returns the speaker summary: which speakers are alive, their nodes' interfaces and their self-test
+ * failures. It is built from those Nodes, speaker Pods and node reports that RBAC allows reading. Returns
+ * NULL if no summary is available. */
 const struct announced_speakers *announced_status_speakers(struct announced_status *a);
-/* True if the summary of the speakers' reports is not available yet but is expected. on_ifaces_changed() is
- * called when the wait ends. */
+/* True if the speaker summary is not available yet but is expected. on_ifaces_changed() is called when the
+ * wait ends. */
 bool announced_status_speakers_pending(const struct announced_status *a);
 /* Call when Nodes, pools or L2Advertisements have changed, because the diagnoses may then be out of date.
  * @config_changed is true if a pool or an L2Advertisement changed in more than its status; the next diagnosis

@@ -20,13 +20,15 @@
 #define WRITE_INTERVAL_MS 1000 /* Minimum time between two writes of one object. */
 #define BUSY_INTERVAL_MS  2000 /* Replaces WRITE_INTERVAL_MS during continuous changes. */
 #define BUSY_WRITES       4 /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
-#define JOBS_MAX          4 /* Maximum number of writer jobs at a time. */
-/* Default wait after a rejected write, and between two writes that revert drift. */
+#define JOBS_MAX          4 /* Maximum number of writes (writer.h) at a time. */
+/* Default wait after a rejected write, and between two writes that revert drift (another client's change to
+ * the status). */
 #define RETRY_MS             60000
 #define UNSUPPORTED_RETRY_MS 600000 /* Wait before retrying a write that the CRD or RBAC does not allow. */
-/* Retry interval after a 403, until the permission is confirmed to be missing. */
+/* Retry interval after a 403, until the permission is confirmed to be missing (common/kube/permission.h). */
 #define UNCONFIRMED_RETRY_MS 5000
-#define EVENT_INTERVAL_MS    3600000 /* An event is recorded again after it expires, which takes an hour. */
+/* A rejected write is reported again after this time, because its Kubernetes event expires after an hour. */
+#define EVENT_INTERVAL_MS 3600000
 
 struct cr_sync_item {
         struct tree_node node;
@@ -37,7 +39,7 @@ struct cr_sync_item {
         unsigned consecutive_writes; /* Number of writes in a row that closely followed each other. */
         uint64_t drift_reverted_ms; /* When the last write was sent that only reverted drift; 0 if never. */
         bool desired_changed; /* The desired status may have changed since the last write. */
-        bool extended; /* The last write included the extended fields. */
+        bool extended; /* The last write included the extended fields, which upstream MetalLB's CRD lacks. */
         struct log_limit rejection_limit; /* Rate limit for reporting rejected writes. */
         struct writer_job *job; /* The write in progress; NULL if none. */
         /* The resourceVersion that the last write was based on, or NULL. While the cache still has this
@@ -154,7 +156,7 @@ static void handle_denied(struct cr_sync *sync, const char *message)
 {
         bool is_missing;
 
-        /* No write was attempted for a while after the last denial, so this denial is unrelated to that
+        /* If the wait after the last denial ended more than RETRY_MS ago, this denial is unrelated to that
          * one. */
         if (now(sync) > sync->denied_until_ms + RETRY_MS)
                 permission_note_inconclusive(&sync->permission);

@@ -9,8 +9,9 @@
  * first time, and once a minute if it recurs.
  *
  * Errors are handled as follows:
- * - With upstream MetalLB's CRDs, the API server prunes or rejects the extended status fields. This is logged
- *   once, and only the upstream fields are written for the next ten minutes.
+ * - With upstream MetalLB's CRDs, the API server prunes or rejects the extended status fields (those that
+ *   only metallb-c's CRDs have). This is logged once, and only the upstream fields are written for the next
+ *   ten minutes.
  * - If RBAC denies the write, this is logged once and the write is retried every ten minutes.
  * - If the write is rejected for a single object, for example by an admission policy, it is retried every
  *   minute and an event is recorded on the object. */
@@ -41,7 +42,8 @@ struct cr_sync_conf { /* All pointers are borrowed and must stay valid until the
 };
 
 int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf) MUST_CHECK;
-void cr_sync_stop(struct cr_sync *sync); /* Stops sending writes. Call this before closing the writer. */
+/* Stops sending writes. Call this before closing the writer (writer.h). */
+void cr_sync_stop(struct cr_sync *sync);
 /* Closes asynchronously. Close the writer first, because all writer jobs must have completed. */
 void cr_sync_close(struct cr_sync *sync, void (*closed)(void *ctx), void *ctx);
 

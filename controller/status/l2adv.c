@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements l2adv.h. cr_sync schedules the writes, and common/diagnose/l2adv.h evaluates each object against
- * a snapshot of the informer caches. */
+ * a snapshot of the informer caches. A snapshot lasts for one batch: the evaluations that run before control
+ * returns to the event loop. */
 #include "controller/status/l2adv.h"
 
 #include <errno.h>
@@ -231,8 +232,8 @@ static const struct object *find_cached(void *ctx, const char *name)
         return l2advs ? informer_get(l2advs, s->conf.ns, name) : NULL;
 }
 
-/* Implements cr_sync_conf.build_patch for an L2Advertisement. Its whole status is an extended field, so
- * without @extended problems are only logged and recorded as events. */
+/* Implements cr_sync_conf.build_patch for an L2Advertisement. Upstream MetalLB's CRD has none of its status
+ * fields, so if @extended is false, problems are only logged and recorded as events. */
 static bool build_patch(void *ctx, const struct object *o, bool extended, struct buf *body)
 {
         struct l2adv_status *s = ctx;

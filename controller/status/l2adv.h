@@ -20,18 +20,19 @@ struct l2adv_status_conf {
         const char *ns;
         /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
-        /* Returns the summary of the speakers' reports, or NULL if it is not available. */
+        /* Returns the speaker summary (speaker_health.h), which includes each node's network interfaces, or
+         * NULL if it is not available. */
         const struct announced_speakers *(*speakers)(void *ctx);
-        /* Returns true while the speaker summary is still expected. Conditions that depend on interfaces are
-         * not written during that time. */
+        /* Returns true while the speaker summary is still expected. Conditions that depend on the nodes'
+         * interfaces are not written during that time. */
         bool (*speakers_pending)(void *ctx);
         const struct informer *pools, *services;
         void *ctx;
 };
 
 int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf) MUST_CHECK;
-/* Shut down in this order: l2adv_status_stop(), close the writer, then l2adv_status_close(). The close is
- * asynchronous and requires that all writer jobs have completed. */
+/* Shut down in this order: l2adv_status_stop(), close the writer (writer.h), then l2adv_status_close(). The
+ * close is asynchronous and requires that all writer jobs have completed. */
 void l2adv_status_stop(struct l2adv_status *s); /* See cr_sync_stop(). */
 void l2adv_status_close(struct l2adv_status *s, void (*closed)(void *ctx), void *ctx);
 

@@ -163,8 +163,8 @@ static void on_batch_done(void *ctx)
 }
 
 /* Returns the pool size without reserved addresses. MetalLB's alerts consider a pool exhausted when the
- * number in use reaches this value. Very large counts are clamped, so the value is computed by adding, not by
- * subtracting the reserved count. */
+ * number in use reaches this value. Very large counts are clamped, so the value is assigned plus available,
+ * not capacity minus reserved. */
 static int64_t usable_total(const struct ipam_counts *c, int family)
 {
         return c->reserved[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])

@@ -28,8 +28,8 @@ struct pool_status_conf {
 };
 
 int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf) MUST_CHECK;
-/* Shut down in this order: pool_status_stop(), close the writer, then pool_status_close(). The close is
- * asynchronous and requires that all writer jobs have completed. */
+/* Shut down in this order: pool_status_stop(), close the writer (writer.h), then pool_status_close(). The
+ * close is asynchronous and requires that all writer jobs have completed. */
 void pool_status_stop(struct pool_status *p); /* See cr_sync_stop(). */
 void pool_status_close(struct pool_status *p, void (*closed)(void *ctx), void *ctx);
 

@@ -101,7 +101,7 @@ static void on_timer(uv_timer_t *t)
         s->conf.on_summary_changed(s->conf.ctx);
 }
 
-/* Schedules an update, but only once every informer has synced or is known to be unavailable. With a partial
+/* Schedules an update, but only if every informer has synced or is known to be unavailable. With a partial
  * list, the speakers missing from it would be wrongly reported as down. */
 static void schedule_if_synced(struct speaker_health *s, unsigned ms)
 {
@@ -111,8 +111,8 @@ static void schedule_if_synced(struct speaker_health *s, unsigned ms)
         schedule_update(s, ms);
 }
 
-/* True if the change can affect the summary. These objects change often, but only the speakers' objects
- * matter, and of those only a Pod's readiness and a ConfigurationState's annotations. */
+/* True if the change can affect the summary. Pods and ConfigurationStates change often, but only the
+ * speakers' objects matter, and of those only a Pod's readiness and a ConfigurationState's annotations. */
 static bool is_relevant_change(
         enum speaker_health_kind kind, const struct object *old, const struct object *o)
 {

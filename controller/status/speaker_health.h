@@ -2,9 +2,9 @@
 #pragma once
 /* speaker_health - tracks which speakers are alive and what they observe on the LAN.
  *
- * The summary is derived from the speakers' ConfigurationStates and Pods. It is recomputed 500 ms after one
- * of these objects or a Node has changed. A resource that cannot be read is treated as unknown and never
- * counts against a speaker. */
+ * The result, called the speaker summary, is derived from the speakers' ConfigurationStates and Pods. It is
+ * recomputed 500 ms after one of these objects or a Node has changed. A resource that cannot be read is
+ * treated as unknown and never counts against a speaker. */
 #include "common/diagnose/condition.h"
 #include "common/kube/informer.h"
 
@@ -29,7 +29,7 @@ void speaker_health_mark_dirty(struct speaker_health *s); /* Call when a Node ha
 /* Returns the latest summary, or NULL if none has been computed yet. */
 const struct announced_speakers *speaker_health_summary(const struct speaker_health *s);
 /* Fills @l with the cached Nodes, ConfigurationStates and Pods, as input for a diagnosis. The lists are valid
- * until the event loop continues. Returns 0 or -ENOMEM. */
+ * until the caller returns to the event loop. Returns 0 or -ENOMEM. */
 int speaker_health_collect(
         const struct speaker_health *s, struct announced_lists *l, struct arena *arena) MUST_CHECK;
 /* Fills @l with all objects of @inf. If @inf is NULL, the list is marked as unknown. Returns 0 or -ENOMEM. */

@@ -35,10 +35,12 @@ cJSON *watch_cache_get(const struct watch_cache *cache, const char *name, const 
                 if (!text || cache->v[i].rv_hash != rv_hash || json_parse(&event, text, strlen(text)) < 0)
                         continue;
                 if (strcmp(json_str_at(event, "object.metadata.name", ""), name) != 0)
-                        continue; /* A bookmark has the same resourceVersion as the preceding event. */
+                        /* The resourceVersion alone is not enough: a bookmark has the same one as the
+                         * preceding event. */
+                        continue;
                 object = cJSON_DetachItemFromObjectCaseSensitive(event, "object");
-                /* Remove managedFields, because the cached copy may have been emptied. If a write omits the
-                 * field, the API server keeps the stored value. */
+                /* Remove managedFields, because the stream decoder (common/kube/stream.h) may have emptied
+                 * that list. If a write omits the field, the API server keeps the stored value. */
                 cJSON_DeleteItemFromObjectCaseSensitive(
                         cJSON_GetObjectItemCaseSensitive(object, "metadata"), "managedFields");
                 return object;

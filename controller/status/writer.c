@@ -24,9 +24,10 @@
 
 #define SEND_POLL_MS          250 /* Poll interval while may_send() returns false. */
 #define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
-/* How long PUT replaces PATCH while the permission is not yet confirmed to be missing. */
+/* How long PUT replaces PATCH while the patch permission is not yet confirmed to be missing. */
 #define PATCH_UNCONFIRMED_RETRY_MS 5000
-/* Slots for the resources that the controller writes; one slot always stays empty. */
+/* Size of writer.resources: one element for each resource that the controller writes, such as "services", and
+ * one that always stays empty. */
 #define RESOURCE_MAX 4
 
 struct writer_job {

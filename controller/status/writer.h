@@ -6,7 +6,7 @@
  * A job is one PATCH, with the resourceVersion that the patch was built from as its precondition. A job is
  * retried until it gets a definitive response. A request without a response may have been applied, so a retry
  * sends exactly the same bytes; the precondition then prevents the patch from being applied twice. Connection
- * failures, 401, 429 and 503 pause all jobs for a while. Timeouts and other 5xx responses delay only the
+ * failures, 401, 429 and 503 pause all jobs, with backoff. Timeouts and other 5xx responses delay only the
  * affected job.
  *
  * If RBAC denies a PATCH (403), the writer reads the object and sends it back with PUT instead. If the PUT
@@ -72,9 +72,9 @@ void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx);
  * cached event saves a GET. */
 void writer_cache_event(
         struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
-/* True if the number of ready and in-flight jobs is below the limit. Callers should build the next patch only
- * then, so that patches do not pile up in memory. Jobs that are backing off after their own failure are not
- * counted. */
+/* True if the number of ready and in-flight jobs is below max_in_flight. Callers should build the next patch
+ * only then, so that patches do not pile up in memory. Jobs that are backing off after their own failure are
+ * not counted. */
 bool writer_has_capacity(const struct writer *w);
 /* Queues a job, even if the writer has no capacity. Returns 0, -ENOMEM, or -ECANCELED if the writer is
  * stopped. *ret is valid until on_done() is called. */

@@ -26,7 +26,8 @@ struct bgp_unsupported {
         uv_timer_t timer;
         struct list_once *list;
         struct bgp_uid_set
-                reported[LIST_ONCE_MAX]; /* For each kind, the objects that already got the event. */
+                /* For each kind, the objects that already got the NotSupported event. */
+                reported[LIST_ONCE_MAX];
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;

@@ -11,8 +11,9 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 
-#define INTERVAL_MS        120000
-#define DENIED_INTERVAL_MS (60 * 60 * 1000u) /* Used when RBAC denies listing Pods, which rarely changes. */
+#define INTERVAL_MS 120000
+/* Replaces INTERVAL_MS when RBAC denies listing Pods, because such a denial rarely ends. */
+#define DENIED_INTERVAL_MS (60 * 60 * 1000u)
 #define LIST_TIMEOUT_MS    30000
 
 /* Pods from upstream MetalLB's Helm chart have no "app" label. metallb-c's Pods carry the labels of both

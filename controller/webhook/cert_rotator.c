@@ -73,7 +73,9 @@ struct cert_rotator {
         char *served; /* The certificate (PEM) last passed to on_cert(); NULL if none. */
         int64_t served_not_after_s;
         const char *not_ready_reason;
-        char *published_ca; /* The CA bundle that all webhook objects have contained since published_ms. */
+        /* The CA bundle that the webhook configuration and the CRD, as far as this installation can write
+         * them, have contained since published_ms. */
+        char *published_ca;
         uint64_t published_ms;
         bool closing;
         /* References that keep this struct alive: the timer, the informers, @request and @job. */
@@ -146,7 +148,7 @@ static void retry_after_failure(struct cert_rotator *rotator, const char *op, co
 
 /* ---- writes ---- */
 
-/* Postpones the next write of a CA bundle after a 403. The webhook is served meanwhile, because another tool
+/* Postpones the next write of a CA bundle after a 403. The certificate is served anyway, because another tool
  * may inject the bundle. */
 static void handle_write_denied(struct cert_resource *resource, const char *message)
 {
@@ -301,7 +303,8 @@ static void on_generated(uv_work_t *w, int status)
         rotator->n_open--;
         if (status < 0 || j->r < 0)
                 retry_after_failure(rotator, "make", err_name(status < 0 ? status : j->r));
-        /* Discard the result: another replica changed the Secret first, or a write is in flight. */
+        /* Discard the generated certificates: another replica changed the Secret first, or a write is in
+         * flight. */
         else if (rotator->request || strcmp(j->rv, rv_of(cached_object(rotator, SECRET))) != 0)
                 arm_timer(rotator, 0);
         else
@@ -454,8 +457,7 @@ static void reconcile(struct cert_rotator *rotator)
         else
                 renew(rotator, &set, &result, &params);
         arm_timer(rotator, (uint64_t)in_s * 1000);
-        if (now(rotator) <
-                rotator->not_before_ms) /* This call may have come before the end of the backoff. */
+        if (now(rotator) < rotator->not_before_ms) /* Reconcile again when the backoff ends. */
                 arm_timer(rotator, rotator->not_before_ms - now(rotator));
         rotator->not_ready_reason = result.renewal == CERT_RENEW_NONE
                 ? "the CA bundle is not in the webhook configuration yet"
@@ -499,7 +501,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         struct cert_resource *resource = ctx;
         struct cert_rotator *rotator = resource->rotator;
 
-        /* An informer that has synced once is expected to recover. */
+        /* An informer that has synced before is expected to recover. */
         if (rotator->closing || ok || informer_is_synced(resource->inf))
                 return;
         if (!is_missing && code != -EAGAIN)

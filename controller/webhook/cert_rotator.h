@@ -12,7 +12,7 @@
  * the certificate is served anyway.
  *
  * Required permissions: get, list, watch, patch (and create) on the Secret; list, watch and patch on the
- * other two objects. Each object is accessed by name. */
+ * ValidatingWebhookConfiguration and the CRD. Each object is accessed by name. */
 #include "common/kube/kube.h"
 
 #define CERT_ROTATOR_WEBHOOK_CONFIG "metallb-webhook-configuration"
@@ -23,8 +23,8 @@ struct cert_rotator;
 struct cert_rotator_conf { /* The struct and its strings are copied. */
         struct kube *kube;
         const char *ns, *secret;
-        /* DNS name for the certificate. The name of the Service in the webhook configuration is added to
-         * it. */
+        /* DNS name for the certificate. The certificate also gets the DNS name of the Service in the webhook
+         * configuration. */
         const char *dns;
         int64_t lifetime_s; /* Lifetime of a serving certificate. */
         /* Delivers the certificate and key (PEM) to serve from now on. Called again whenever the certificate
@@ -41,8 +41,8 @@ int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *
 /* Closes asynchronously, then calls @closed. */
 void cert_rotator_close(struct cert_rotator *rotator, void (*closed)(void *ctx), void *ctx);
 
-/* True if a certificate has been delivered, which happens once clients are configured to trust it, and has
- * not expired. Otherwise appends an explanation to @reason. */
+/* True if a certificate has been delivered, which happens only after clients are configured to trust it, and
+ * has not expired. Otherwise appends an explanation to @reason. */
 bool cert_rotator_is_ready(const struct cert_rotator *rotator, struct buf *reason);
 /* True if the permission to read the Secret is confirmed to be missing and reading the webhook configuration
  * is denied too. */

@@ -10,7 +10,7 @@
 #include "common/base/json.h"
 
 #define GROUP "metallb.io/"
-/* Limit on the JSON values in a review. It is high because a list of peers may be long. */
+/* Limit on the JSON values in a review. It is high because a list of BGPPeers may be long. */
 #define JSON_VALUES_MAX 1000000u
 #define UID_MAX         128
 
@@ -80,8 +80,8 @@ static int to_v1beta1(cJSON *object)
 
 /* ---- v1beta1 to v1beta2 ---- */
 
-/* Moves the saved fields back into the spec. Only the v1beta2-only fields are accepted, because any user may
- * have edited the annotation. */
+/* Moves the fields saved in CONVERT_ANNOTATION back into the spec. Only the v1beta2-only fields are accepted,
+ * because any user may have edited the annotation. */
 static int restore_from_annotation(cJSON *object, const char *text)
 {
         CLEANUP(json_deletep) cJSON *extra = NULL;

@@ -7,7 +7,7 @@
  * - validate.c: parses a review, selects the validator and writes the response.
  * - validate_l2.c, validate_bgp.c: the validators of each kind.
  * - pool_impact.c: finds the Services that a pool change would take an address from.
- * - review.c: records denials and warnings, and sorts a snapshot's objects.
+ * - review.c: records denials and warnings, and sorts the objects of a webhook_snapshot (validate.h).
  *
  * The other files in this folder do not use this header. server.c calls validate.h, convert.h and
  * cert_rotator.h; cert_rotator.c calls cert_objects.h and cert.h. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* review - the primitives that all validators use: recording a review's denial and warnings, reading its
- * fields (the accessors of validate.h), and sorting a snapshot's objects. Pure: no I/O, clock or logging. */
+ * fields (the accessors of validate.h), and sorting the objects of a webhook_snapshot. Pure: no I/O, clock or
+ * logging. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

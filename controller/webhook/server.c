@@ -67,7 +67,7 @@ struct webhook_server {
         char crt_file[256], key_file[256];
         uint64_t listen_ms; /* When to try to listen; UINT64_MAX if not scheduled. */
         struct webhook_request_list waiting_for_cache, waiting_for_list;
-        unsigned n_waiting; /* Total length of both waiting lists. */
+        unsigned n_waiting; /* Total length of waiting_for_cache and waiting_for_list. */
         struct webhook_expectation expectations[EXPECTATIONS_MAX];
         size_t n_expectations;
         struct log_limit log_limit;
@@ -316,7 +316,8 @@ static void resume_waiting(struct webhook_server *w)
                         respond(req);
         }
         if (!TAILQ_EMPTY(&w->waiting_for_cache) && w->n_expectations > 0)
-                arm_timer(w, w->expectations[0].until_ms); /* The first expectation is the oldest. */
+                /* Element 0 is the oldest pool change that is still awaited. */
+                arm_timer(w, w->expectations[0].until_ms);
 }
 
 static void dispatch(struct webhook_request *req, bool may_wait)
@@ -396,7 +397,8 @@ static void on_request_aborted(void *ctx, struct http_server_request *r)
 
         if (!req)
                 return;
-        assert(w->n_waiting > 0); /* A request that has no response yet is in a waiting list. */
+        /* A request that has no response yet is in waiting_for_cache or waiting_for_list. */
+        assert(w->n_waiting > 0);
         if (req->list)
                 TAILQ_REMOVE(&w->waiting_for_list, req, next);
         else

@@ -12,7 +12,7 @@
 #define REVIEW_VERSION "admission.k8s.io/v1"
 #define GROUP          "metallb.io"
 #define UID_MAX        128
-#define UNNAMED        "(unnamed)" /* Placeholder name that no real object can have. */
+#define UNNAMED        "(unnamed)" /* Name for an object that has none yet; no real object can have it. */
 
 static const struct webhook_validator validators[] = {
         { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode,
@@ -86,7 +86,7 @@ static int parse_review(struct webhook_review *review, struct err *e)
         return 0;
 }
 
-/* Decodes an object. An object that uses generateName may have no name yet. It gets a placeholder, because
+/* Decodes an object. An object that uses generateName may have no name yet. It gets the name UNNAMED, because
  * the decoders require a name. */
 static int decode(struct object **ret, const struct webhook_review *review, const cJSON *json)
 {

@@ -15,11 +15,11 @@
  * - Pools that no L2Advertisement selects, and L2Advertisements that match nothing.
  * - Objects of the BGP kinds, which this implementation ignores.
  *
- * A problem in an already stored object never blocks a different object. The labels and finalizers of an
- * invalid object must remain editable. Therefore an update is allowed if the object is being deleted, or if
- * the update leaves the spec unchanged and introduces no new error.
+ * A problem in an already stored object never causes a request for a different object to be denied. The
+ * labels and finalizers of an invalid object must remain editable. Therefore an update is allowed if the
+ * object is being deleted, or if the update leaves the spec unchanged and introduces no new error.
  *
- * Usage: call webhook_review_new(), get the kinds to put into the snapshot from
+ * Usage: call webhook_review_new(), get the kinds to put into the webhook_snapshot from
  * webhook_review_required_kinds(), then call webhook_review_respond() once. */
 #include "common/api/object.h"
 #include "common/base/buf.h"

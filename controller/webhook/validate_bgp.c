@@ -211,7 +211,8 @@ static void check_communities(struct webhook_review *review, const cJSON *spec)
 
         (void)json_arr(spec, "communities", &list);
         cJSON_ArrayForEach (item, list) {
-                /* A value without a colon is the name of an alias, which may be defined later. */
+                /* A value without a colon is the name of an alias in a Community object, which may be defined
+                 * later. */
                 if (cJSON_IsString(item) && strchr(item->valuestring, ':') &&
                         !is_community(item->valuestring))
                         (void)webhook_deny(review,

@@ -24,7 +24,8 @@ static int validate_overlap(
         if (!pools->known)
                 return 0;
         if (review->op == WEBHOOK_OP_CREATE)
-                /* A new pool counts as the youngest, whatever its timestamp says. */
+                /* In an overlap, a pool that is being created counts as the youngest, whatever its
+                 * creationTimestamp says. */
                 p->meta.created_s = INT64_MAX;
         r = overlap_check(&o, pools->v, pools->n, p);
         if (r < 0 || !o.error)

@@ -190,7 +190,7 @@ void failover_events_report_selftest(
         char ip[IP_TEXT_MAX];
 
         if (!ips)
-                return; /* Out of memory. The next change reports the failures. */
+                return; /* Out of memory. The failures are reported when the list of failures next changes. */
         for (size_t i = 0; i < n; i++) {
                 ips[i] = failures[i].ip;
                 if (!has_ip(fe->failed_ips, fe->n_failed, &ips[i]))

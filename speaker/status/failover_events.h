@@ -16,7 +16,8 @@ struct failover_events {
         struct metrics_family *acquired, *lost, *blocked; /* Counters labeled by cause. */
         struct series *conflicts, *selftest_failures;
         struct series *detection, *probing, *handover; /* Histograms of durations. */
-        struct ip *failed_ips; /* The VIPs that failed the self-test at the last report; owned. */
+        /* The VIPs that failed the self-test (speaker/failover/selftest.h) at the last report; owned. */
+        struct ip *failed_ips;
         size_t n_failed;
 };
 

@@ -29,9 +29,10 @@ static unsigned read_arp_ignore(const char *name)
         return (unsigned)strtoul(text, NULL, 10);
 }
 
-/* True if the kernel would reply to an ARP request for @ip on one of @links. @not_strict has
- * one flag per interface. If any interface is on the subnet of @ip, only such interfaces count, because hosts
- * on other subnets send no ARP requests for @ip. */
+/* True if the kernel would reply to an ARP request for @ip on one of @links. @not_strict has one flag per
+ * element of @links: the interface is up and also replies for the addresses of other interfaces. If any
+ * interface is on the subnet of @ip, only such interfaces count, because hosts on other subnets send no ARP
+ * requests for @ip. */
 static bool kernel_would_reply(
         const struct nodereport_link *links, size_t n_links, const bool *not_strict, const struct ip *ip)
 {

@@ -10,6 +10,7 @@
  * Returns 0 or a negative error code. */
 int kernel_arp_check(const struct nodereport_link *links, size_t n_links, const struct ip *ips, size_t n,
         struct strictarp *found) MUST_CHECK;
-/* Logs that the problem has appeared, moved to another interface or ended. Call this only if the results of
- * two consecutive checks differ. */
+/* Logs that the kernel has started or stopped replying for addresses that this node does not announce, or
+ * that another interface now has those addresses. Call this only if the results of two consecutive checks
+ * differ. */
 void kernel_arp_log_change(const struct strictarp *previous, const struct strictarp *current);

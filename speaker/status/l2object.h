@@ -19,7 +19,8 @@ struct l2object { /* A stored ServiceL2Status. The label list and the strings of
         uint64_t interfaces_hash; /* Order-independent hash of status.interfaces. */
         /* status.interfaces is sorted and has no duplicates, as this speaker would write it. */
         bool is_sorted;
-        uint64_t owner_hash; /* Hash of the owner's UID; 0 unless there is exactly one owner. */
+        /* Hash of the UID in ownerReferences; 0 unless that list has exactly one entry. */
+        uint64_t owner_hash;
 };
 
 int l2object_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -42,8 +43,8 @@ uint64_t l2object_hash_owner(const char *uid);
 int l2object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CHECK;
 
 /* These functions append request bodies: a POST that creates the object (the API server generates the name),
- * a merge patch of its owner, and a merge patch of its status. If @pod is NULL, the object is created without
- * an owner. */
+ * a merge patch of its ownerReferences, and a merge patch of its status. If @pod is NULL, the object is
+ * created without an owner. */
 void l2object_create_body(
         struct buf *b, const struct l2object_desired *desired, const char *pod, const char *uid);
 void l2object_owner_patch(struct buf *b, const char *pod, const char *uid);

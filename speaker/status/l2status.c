@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements l2status.h with one entry for each Service that this node announces or has an object for. An
- * entry that needs a write is queued at most once, and at most IN_FLIGHT requests run at a time.
+/* Implements l2status.h with one entry for each Service that this node announces or has a ServiceL2Status
+ * ("object") for. An entry that needs a write is queued at most once, and at most IN_FLIGHT requests run at a
+ * time.
  *
  * Creating an object takes two requests: a POST, then a PATCH of the status under the name that the API
  * server generated. Every other action takes one request. Fixed names would not save a request, because the
@@ -9,7 +10,10 @@
  *
  * After a write, the entry waits until the watch delivers the resourceVersion from the response, or until
  * OBSERVE_TIMEOUT_MS has passed. This prevents a stale cached copy from causing the same write again. A
- * failed write requeues the entry and pauses all entries. */
+ * failed write requeues the entry and pauses all entries.
+ *
+ * A "sweep" (l2sweep.h) is a list request that finds the objects that other nodes left for Services that this
+ * node announces. */
 #include "speaker/status/l2status.h"
 
 #include <errno.h>
@@ -45,10 +49,11 @@
 struct l2status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
         struct l2status_writer *w;
-        /* The Service's object in the informer's store; NULL if none. Must not be dereferenced after
+        /* The Service's ServiceL2Status in the informer's store; NULL if none. Must not be dereferenced after
          * l2status_close(), because the store may be freed before the cancelled requests complete. */
         const struct object *cached;
-        TAILQ_ENTRY(l2status_entry) link; /* Link in either the queue or the expecting list. */
+        /* Link in either the write queue or the list of entries that wait for the watch. */
+        TAILQ_ENTRY(l2status_entry) link;
         struct kube_request *request;
         /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
         uint64_t expected;
@@ -201,7 +206,8 @@ static enum l2status_action next_action(const struct l2status_entry *e)
                 return e->announced ? ACTION_CREATE : cached ? ACTION_DELETE : ACTION_NONE;
         if (cached->has_status &&
                 cached->identity_hash != l2object_hash_identity(w->node, e->ns, service_name(e)))
-                /* These status fields are immutable, so the object is deleted and recreated. */
+                /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and
+                 * recreated. */
                 return ACTION_DELETE;
         if (w->uid && cached->owner_hash != l2object_hash_owner(w->uid))
                 return ACTION_SET_OWNER;
@@ -259,7 +265,7 @@ static void set_expectation(struct l2status_entry *e, uint64_t expected)
         e->expected = expected;
         if (!expected)
                 return;
-        assert(!e->queued); /* Both lists use the same link. */
+        assert(!e->queued); /* w->queue and w->expecting use the same link. */
         e->expected_until_ms = uv_now(e->w->timer.loop) + OBSERVE_TIMEOUT_MS;
         /* All entries have the same timeout, so appending keeps the list sorted by deadline. */
         TAILQ_INSERT_TAIL(&e->w->expecting, e, link);
@@ -549,7 +555,8 @@ static void process_queue(struct l2status_writer *w)
                         action = next_action(e);
                 }
                 if (action != ACTION_NONE) {
-                        /* Any change to the entry clears rejected; see expect_write(). */
+                        /* While the request is in flight, rejected means "unchanged since it was sent": any
+                         * change to the entry clears the flag. See expect_write(). */
                         e->busy = e->rejected = true;
                         if (start_action(e, action) < 0) {
                                 e->busy = e->rejected = false;
@@ -622,7 +629,7 @@ static void on_sweep_done(void *ctx, int code)
 }
 
 /* Stores the names of the Services announced since the last sweep in @names and returns their number. Returns
- * SWEEP_NAMES_MAX + 1 if they do not all fit. */
+ * SWEEP_NAMES_MAX + 1 if there are more than SWEEP_NAMES_MAX. */
 static size_t collect_unswept(const struct l2status_writer *w, const char *names[static SWEEP_NAMES_MAX])
 {
         size_t n = 0;

@@ -5,7 +5,7 @@
  * The writer is level-triggered. It compares the announced Services with the objects in the API and writes
  * only the differences, a few at a time. Objects left by an earlier speaker on this node are adopted.
  * Duplicates, and objects for Services that this node does not announce, are deleted. Shortly after a Service
- * has moved to this node, the objects that other nodes left for it are deleted once.
+ * has moved to this node, the objects that other nodes left for it are deleted, in a single pass.
  *
  * A failed request pauses all writes (for 1 s, doubling up to 5 minutes) and does not affect the rest of the
  * speaker. If a write is rejected for one object only, or a policy reverts it, only that object waits, for up
@@ -48,10 +48,11 @@ int l2status_announce(struct l2status_writer *w, const char *ns, const char *nam
 /* Declares that this node no longer announces the Service. */
 void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name);
 /* False until the initial list has completed or failed permanently. Until then l2status_exists() is not
- * reliable, and on_new_announcement() reports the new Services later. */
+ * reliable, and Services that have no status object yet are reported through on_new_announcement() when the
+ * wait ends. */
 bool l2status_is_synced(const struct l2status_writer *w);
 /* True if the API has an object from this node with a status for the Service. This means that the node
  * announced the Service earlier and has not withdrawn it. */
 bool l2status_exists(const struct l2status_writer *w, const char *ns, const char *name);
-/* Enables writes and deletions. Call this once all currently announced Services have been declared. */
+/* Enables writes and deletions. Call this after all currently announced Services have been declared. */
 void l2status_start(struct l2status_writer *w);

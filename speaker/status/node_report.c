@@ -29,7 +29,8 @@ struct node_reporter {
          * always encodes to the same text. */
         int64_t epoch_s;
         char *last_text; /* The report last passed to write(); NULL if none. */
-        struct nodereport_address *selftest_failures; /* The addresses that failed the self-test. */
+        /* The addresses that failed the self-test (speaker/failover/selftest.h). */
+        struct nodereport_address *selftest_failures;
         size_t n_selftest_failures;
         /* The addresses that the kernel wrongly replies for. Together with selftest_failures, they form the
          * report's "wrong" list. */
@@ -52,7 +53,8 @@ static size_t collect_problems(const struct node_reporter *nr, struct nodereport
 {
         size_t n = nr->n_selftest_failures;
 
-        assert(n <= SELFTEST_FAILURES_MAX && nr->kernel.n <= STRICTARP_MAX); /* The capacity of @v. */
+        /* @v has room for the sum of both limits. */
+        assert(n <= SELFTEST_FAILURES_MAX && nr->kernel.n <= STRICTARP_MAX);
         if (n > 0)
                 memcpy(v, nr->selftest_failures, n * sizeof(*v));
         for (size_t i = 0; i < nr->kernel.n; i++)
@@ -76,7 +78,7 @@ static void on_timer(uv_timer_t *t)
         r.n_anomalies = collect_problems(nr, problems);
         nodereport_encode(&b, &r);
         if (!buf_ok(&b)) {
-                /* Fails only for a closing handle. */
+                /* Starting the timer fails only for a closing handle. */
                 (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms, 0);
                 return;
         }
@@ -90,7 +92,7 @@ static void on_timer(uv_timer_t *t)
 /* Takes ownership of @a, which holds the new data of the section, and schedules a report. */
 static void section_changed(struct node_reporter *nr, enum node_reporter_section section, struct arena *a)
 {
-        /* All nodes see these changes at the same time. */
+        /* All nodes see a change of the members or of the kernel's ARP replies at the same time. */
         bool is_cluster_wide = section == SECTION_MEMBERS || section == SECTION_KERNEL;
         uint64_t jitter_ms =
                 is_cluster_wide ? rng_below(&nr->rng, nr->report.n_members * JITTER_PER_MEMBER_MS) : 0;
@@ -121,8 +123,8 @@ static bool is_used(const struct link_state_iface *l)
         return l->arp != LINK_STATE_UNKNOWN || l->ndp != LINK_STATE_UNKNOWN;
 }
 
-/* Copies the interfaces into the report. Used interfaces come first, so that they are kept if not all
- * interfaces fit. */
+/* Copies this node's interfaces into the report. Those for which is_used() is true come first, so that they
+ * are kept if there are more than NODEREPORT_LINKS_MAX. */
 static void update_ifaces(struct node_reporter *nr, const struct link_state_iface *links, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);

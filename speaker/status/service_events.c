@@ -78,7 +78,7 @@ static bool is_newly_announced(const struct view_address *a)
 
 static bool same_pool_and_ifaces(const struct view_address *a, const struct view_address *b)
 {
-        /* Interface sets are interned, so comparing pointers is enough. */
+        /* Equal interface sets share one allocation, so comparing pointers is enough. */
         return strcmp(a->pool, b->pool) == 0 && a->interfaces == b->interfaces;
 }
 
@@ -242,7 +242,8 @@ void service_events_report_reasons(const struct service_events *se, const struct
         for (size_t i = 0; i < c->n; i++) {
                 const struct view_address *a = &c->addresses[i];
 
-                /* If the state changed too, the report of the withdrawal or failure gives the reason. */
+                /* If the address's announcement state changed as well as its reason, the report of the
+                 * withdrawal or failure gives the reason. */
                 if (!a->reason_changed || a->was != a->now)
                         continue;
                 if (a->now == VIEW_NOT_ANNOUNCED)

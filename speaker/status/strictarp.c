@@ -8,10 +8,11 @@
 bool strictarp_is_off(unsigned all, unsigned per_iface)
 {
         switch (MAX(all, per_iface)) {
-        case 1: /* Reply only for addresses of the receiving interface. */
-        case 2: /* Like 1, and only to senders in the same subnet. */
-        case 8:
-                return false; /* Never reply. */
+        /* 1 replies only for addresses of the receiving interface, and 2 also requires a sender in the same
+         * subnet. 8 never replies. */
+        case 1:
+        case 2:
+        case 8: return false;
         /* 0 replies for every address, and 3 for all except those with host scope. 4 to 7 are reserved. */
         default: return true;
         }
@@ -22,7 +23,7 @@ void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip)
         if (strcmp(iface, "lo") == 0 || s->n == STRICTARP_MAX)
                 return;
         s->v[s->n].ip = *ip;
-        /* Every interface name fits. */
+        /* Never truncates: the buffer has IFNAMSIZ (16) bytes, the kernel's limit for an interface name. */
         (void)snprintf(s->v[s->n++].iface, sizeof(s->v[0].iface), "%s", iface);
 }
 
