@@ -81,8 +81,9 @@ static void check_pods(struct check_report *c)
                 "speakers", "%zu of %zu ready, on %zu nodes", n_ready, speakers, c->model->tables->n_nodes);
 }
 
-/* Evaluates the response to the dry run that creates an invalid pool. The API server's message is searched
- * for "denied the request" to tell MetalLB's webhook apart from other webhooks and from other errors. */
+/* Tests the admission webhook by evaluating the response to a dry run that creates an invalid pool. The API
+ * server's message is searched for "denied the request" to tell MetalLB's webhook apart from other webhooks
+ * and from other errors. */
 static void check_admission(struct check_report *c, const struct cli_check_probes *probes, bool has_hook)
 {
         const char *message = probes ? probes->dry_run_message : "";
@@ -158,8 +159,9 @@ static const char *describe_kernel_reply(struct model *m)
         return NULL;
 }
 
-/* Checks kube-proxy's strictARP setting. A speaker's observation overrides a configuration that looks
- * correct, because the ConfigMap may not exist or kube-proxy may not have loaded it yet. */
+/* Checks kube-proxy's strictARP setting. The check also fails if a speaker reports that its node's kernel
+ * replies for another node's IP. That report counts even if the configuration looks correct, because the
+ * ConfigMap may not exist or kube-proxy may not have loaded it yet. */
 static void check_kube_proxy(struct check_report *c)
 {
         const struct object *o = snapshot_find(c->model->snap, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
@@ -250,8 +252,8 @@ static void check_exclude_label(struct check_report *c)
                         c->model->tables->n_nodes, names);
 }
 
-/* Looks for other workloads that use host port 7946. Whether a firewall blocks the port cannot be seen until
- * speakers are running. */
+/* Looks for other workloads that use host port 7946, which memberlist needs. Whether a firewall blocks the
+ * port cannot be seen until speakers are running. */
 static void check_memberlist_port(struct check_report *c)
 {
         size_t n = 0;
@@ -272,7 +274,8 @@ static void check_memberlist_port(struct check_report *c)
                         "speakers will need it: open TCP and UDP 7946 between all nodes");
 }
 
-/* Infers from the speakers' membership reports whether the memberlist port 7946 is open between the nodes. */
+/* Infers from the member lists in the node reports whether the memberlist port 7946 is open between the
+ * nodes. */
 static void check_memberlist_connectivity(struct check_report *c)
 {
         size_t reports = 0, n_unreachable = 0;

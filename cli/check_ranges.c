@@ -9,7 +9,8 @@
 #include "common/base/yaml.h"
 #include "common/diagnose/link_rank.h"
 
-#define ROWS_MAX 5 /* Maximum number of rows per pool, because a pool may have thousands of ranges. */
+/* Maximum number of rows that a check prints per pool, because a pool may have thousands of ranges. */
+#define ROWS_MAX 5
 
 enum used_range_kind { POD_NET, POD_CIDR, SERVICE_NET, CLUSTER_IP, NODE_IP, N_RANGE_KINDS };
 
@@ -119,7 +120,8 @@ static void collect_used_ranges(struct used_range_list *used)
 
 /* ---- Messages ---- */
 
-/* Formats range @i of the pool. The text from the spec is used if all entries of the spec could be parsed. */
+/* Formats range @i of the pool as written in its spec or, if an entry of the spec could not be parsed, as
+ * "FIRST-LAST". */
 static const char *range_text(struct model *m, const struct pool *p, size_t i)
 {
         char a[IP_TEXT_MAX], b[IP_TEXT_MAX];
@@ -175,8 +177,8 @@ static void end_rows(struct check_pool_rows *r)
 
 /* ---- Checking the pools ---- */
 
-/* Adds at most one row each for overlaps with Pods, Services and nodes. A row names the first overlap and
- * counts the others of the same kind. */
+/* Reports the used IPs and networks that one range of the pool overlaps, in at most one row per enum
+ * used_range_kind. A row names the first overlap and counts the others of the same kind. */
 static void check_range(struct check_pool_rows *rows, const struct used_range_list *used, size_t range)
 {
         const struct used_range *first[N_RANGE_KINDS] = { NULL };

@@ -15,7 +15,7 @@ void check_add_row(struct check_report *c, enum check_level level, const char *t
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(text.text, sizeof(text.text), fmt, ap); /* Truncation is acceptable. */
+        (void)vsnprintf(text.text, sizeof(text.text), fmt, ap); /* A message that is too long is truncated. */
         va_end(ap);
         cli_table_add_row(&c->table);
         cli_table_add_cell(&c->table, colors[level], "%s", labels[level]);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements cli.h: loads a snapshot from the API server or from files, runs one command on it and prints the
- * output. With --watch these steps repeat. */
+/* Implements cli.h: loads a snapshot of the cluster (common/diagnose/snapshot.h) from the API server or from
+ * files, runs one command on it and prints the output. With --watch these steps repeat. */
 #include "cli/cli.h"
 
 #include <errno.h>
@@ -22,7 +22,8 @@
 
 #define IN_POD_SECRETS_DIR "/var/run/secrets/kubernetes.io/"
 #define WATCH_INTERVAL_S   2
-/* Longest error text that still fits into a message together with COMPLETENESS_SAVE_COMMAND. */
+/* Longest error text that still leaves room in the message for the advice to save the cluster again with
+ * COMPLETENESS_SAVE_COMMAND. */
 #define ERROR_PREFIX_MAX 80
 #define KIND(k)          (1u << SNAP_##k)
 #define CONFIG_KINDS     (KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
@@ -46,8 +47,8 @@ struct cli_state {
         int64_t credentials_expire_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
         struct snapshot current, to_apply;
         char ns[256], name[256]; /* Namespace and name of the Service given to `why`. */
-        /* For an argument like "svc/web", the prefix "svc"; otherwise "". If a namespace of that name
-         * contains the Service, the prefix is taken as the namespace and not as the resource type. */
+        /* For an argument like "svc/web" without -n, the prefix "svc"; otherwise "". If a namespace of that
+         * name contains the Service, the prefix is taken as the namespace and not as the resource type. */
         char preferred_ns[16];
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* commands - the CLI commands. Each one writes its report about a cluster model to a struct cli_output. Pure:
- * no I/O, clock or logging.
+/* commands - the CLI commands. Each one writes its report about a cluster model (common/diagnose/model.h) to
+ * a struct cli_output. Pure: no I/O, clock or logging.
  *
  * Every command returns an enum cli_exit_code, or a negative error code with a message in @e. */
 #include "cli/check_rbac.h"
@@ -15,7 +15,7 @@ enum cli_exit_code { /* Process exit codes. */
         CLI_EXIT_FINDINGS = 2, /* `plan` found changes, or `check` found a failure. */
 };
 
-/* Maximum number of speaker pairs to list that cannot reach each other. There may be thousands of such
+/* Limit on the listed pairs of speakers in which one cannot reach the other. There may be thousands of such
  * pairs. */
 #define CLI_UNREACHABLE_PAIRS_MAX 5
 
@@ -29,7 +29,7 @@ int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, s
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e) MUST_CHECK;
 int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e) MUST_CHECK;
 /* Shows what would happen if the pools and L2Advertisements in @change were applied to @current. @change must
- * not be sealed, because the order of the files matters. */
+ * not have been sorted by snapshot_seal(), because the order of the files matters. */
 int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,
         bool prune, enum cli_format f, struct err *e) MUST_CHECK;
 
@@ -45,7 +45,8 @@ struct cli_check_probes {
         int dry_run_status;
         char dry_run_message[512]; /* Error message from the response to the dry run. */
 };
-/* Runs the preflight checks. @probes is NULL if the snapshot was loaded from files. */
+/* Runs the `check` command, which looks for anything that would prevent layer 2 mode from working. @probes is
+ * NULL if the snapshot was loaded from files. */
 int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes,
         struct err *e) MUST_CHECK;
 
@@ -53,6 +54,6 @@ int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_chec
  * read pods: ...)". @kinds is the bitmask (1u << enum snapshot_kind) of the kinds that the command uses. */
 void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds);
 #define CLI_N_MISSING_DATA_NOTES (SNAP_KINDS + 2)
-/* Returns note number @i of cli_print_missing_data(), or NULL if that data is not missing. @i must be less
- * than CLI_N_MISSING_DATA_NOTES. */
+/* Returns the text of line @i among those that cli_print_missing_data() can print, or NULL if that line does
+ * not apply. @i must be less than CLI_N_MISSING_DATA_NOTES. */
 const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i);

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads one snapshot from the API server. The requests are sent in rounds, and the requests of one round run
- * concurrently over one connection:
- * - the Service in the preferred namespace, if there is one;
+ * concurrently over one connection. The target Service is the one given to `why`. The rounds fetch:
+ * - the target Service in fetch_conf.service_preferred_ns, if that is set;
  * - the lists of all requested kinds except Pods;
- * - all other Services, if the target Service lacks an IP that they may be using;
+ * - all other Services, if the target allows sharing or lacks an IP that it requested;
  * - Pods, once the install namespace is known, and all EndpointSlices if the target shares an IP;
- * - the field managers of Services that are not announced;
- * - for `check`, the RBAC and admission probes.
+ * - the field manager (metadata.managedFields) that wrote the status of the target, or of the Services with
+ *   the IP given to `who`, if they have an IP but are not announced;
+ * - for `check`, the probes: SubjectAccessReviews, and a dry run that tests the admission webhook.
  *
- * If the user may not list a MetalLB kind in all namespaces, the list is retried in the default install
- * namespace. */
+ * If the install namespace is not yet known and the user may not list a MetalLB kind in all namespaces, the
+ * list is retried in the default install namespace. */
 #include "cli/fetch.h"
 
 #include <errno.h>
@@ -35,7 +36,7 @@ struct fetch_list { /* One list request. */
         struct fetch_state *fetch;
         enum snapshot_kind kind;
         struct stream *stream;
-        bool narrowed; /* This request is the retry in a single namespace. */
+        bool narrowed; /* The cluster-wide list was forbidden, and this is the retry in one namespace. */
         char path[1024];
 };
 
@@ -147,7 +148,8 @@ static void on_list(void *ctx, const struct kube_response *res)
                 return finish(f,
                         err_set(f->e, ERR_DENIED, "the API server at %s does not know who is asking: %s",
                                 kube_server(f->kube), res->error));
-        /* The user may read only the target Service, so continue without the others. */
+        /* The user may read the target Service but may not list all Services, so continue without the
+         * others. */
         else if (r == ERR_DENIED && list->kind == SNAP_SERVICE && l->n > 0)
                 l->partial = true;
         else if (r == ERR_DENIED) {
@@ -258,7 +260,7 @@ static void on_review(void *ctx, const struct kube_response *res)
         if (kube_response_code(res) == 0 && json_parse(&json, res->body, res->len) == 0) {
                 bool allowed = false;
 
-                /* An absent field means denied. */
+                /* A review without the "allowed" field counts as denied. */
                 (void)json_bool(json_at(json, "status"), "allowed", &allowed);
                 f->conf->probes->permissions[v->rule].known |= 1u << v->verb;
                 f->conf->probes->permissions[v->rule].allowed |= (unsigned)allowed << v->verb;
@@ -348,7 +350,7 @@ static void on_dry_run(void *ctx, const struct kube_response *res)
         if (f->closing)
                 return;
         f->conf->probes->dry_run_status = res->status;
-        /* Truncation is acceptable. */
+        /* A message that is too long is truncated. */
         (void)snprintf(
                 f->conf->probes->dry_run_message, sizeof(f->conf->probes->dry_run_message), "%s", res->error);
         advance(f);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fetch - fills a snapshot from the API server (fetch.c) or from files (load.c). Both functions block until
- * they are done. */
+/* fetch - fills a snapshot of the cluster (common/diagnose/snapshot.h) from the API server (fetch.c) or from
+ * files (load.c). Both functions block until they are done. */
 #include "cli/commands.h"
 #include "common/kube/conf.h"
 
@@ -9,8 +9,9 @@
 #define FETCH_FILE_MAX ((size_t)512 << 20)
 
 /* Adds the objects in a YAML or JSON file, or in the files of a directory, to @s. The path "-" means stdin.
- * The caller must seal @s. If @to_apply is set, anything that the API server would reject is an error.
- * Returns 0, or a negative error code with a message; -ENODATA means that the file is truncated. */
+ * The caller must call snapshot_seal() on @s. If @to_apply is set, anything that the API server would reject
+ * is an error. Returns 0, or a negative error code with a message; -ENODATA means that the file is
+ * truncated. */
 int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct err *e) MUST_CHECK;
 
 struct fetch_conf {
@@ -27,12 +28,12 @@ struct fetch_conf {
         const char *service_preferred_ns;
         const char *address; /* The IP given to `who`, or NULL. */
         unsigned timeout_s;
-        /* Receives the probe results for `check`; NULL for other commands. If it is set, missing MetalLB CRDs
-         * are not an error. */
+        /* Receives the results of the RBAC and admission webhook tests of `check`; NULL for other commands.
+         * If it is set, missing MetalLB CRDs are not an error. */
         struct cli_check_probes *probes;
 };
 
-/* Fetches the cluster into @ret and seals it. A list that is forbidden or not served is marked as such in
- * @ret. Returns 0, or a negative error code with a message if the API server is unreachable, does not respond
- * in time, or does not have the MetalLB CRDs. */
+/* Fetches the cluster into @ret and calls snapshot_seal() on it. A list that is forbidden or not served is
+ * marked as such in @ret. Returns 0, or a negative error code with a message if the API server is
+ * unreachable, does not respond in time, or does not have the MetalLB CRDs. */
 int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, struct err *e) MUST_CHECK;

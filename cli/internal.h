@@ -21,7 +21,7 @@ struct check_report {
         bool not_installed; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
 };
 
-/* Adds one result to the table and raises c->worst to @level. */
+/* Adds one result to the table and raises c->worst to @level if that is more severe. */
 void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
         PRINTF_LIKE(4, 5);
 

@@ -62,7 +62,8 @@ enum cli_flag_id {
 static const struct {
         enum cli_flag_id id;
         char short_name;
-        const char *name, *value; /* value is the placeholder shown in the help; NULL for a boolean flag. */
+        /* value is the word that stands for the flag's argument in the help; NULL for a boolean flag. */
+        const char *name, *value;
         unsigned for_commands;
         const char *help;
 } flags[] = {
@@ -230,7 +231,7 @@ static int parse_positional(struct cli_options *o, const char *arg, struct err *
                         : 0;
         }
         if (o->command == CLI_CMD_WHY && o->arg && cli_options_is_service_type(o->arg, strlen(o->arg))) {
-                o->arg = arg; /* In "why svc web", the name replaces the resource type. */
+                o->arg = arg; /* In "why svc web", "web" replaces "svc" as the argument. */
                 return 0;
         }
         if (o->arg || !takes_argument(o->command))

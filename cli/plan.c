@@ -2,9 +2,9 @@
 /* The `plan` command, which compares the current cluster with the cluster after a set of files has been
  * applied. Pure: no I/O, clock or logging.
  *
- * To predict IPs, an ipam is loaded with the current allocations and given the proposed pools, and every
- * Service is reconciled again, as in the controller. To predict announcements, the election for each IP is
- * run on both the current and the proposed model. */
+ * To predict IPs, an IP allocator (struct ipam) is loaded with the current allocations and given the proposed
+ * pools, and every Service is reconciled again, as in the controller. To predict announcements, the election
+ * for each IP is run on models (common/diagnose/model.h) of both the current and the proposed cluster. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +30,9 @@ static const struct {
 struct cli_plan_change {
         const char *key, *ns, *name;
         enum cli_change_kind kind;
-        const char *text, *before, *after; /* before and after are NULL if there is no such value. */
+        /* text describes the change. before and after are the old and the new value, or NULL if there is
+         * none. */
+        const char *text, *before, *after;
 };
 
 struct cli_plan_allocation { /* The IPs of one Service and the pools that they come from. */
@@ -49,7 +51,8 @@ struct cli_plan {
          * without the change. */
         struct cli_plan_allocation *before, *baseline, *after;
         struct cli_plan_change *changes;
-        size_t n, cap, count[N_CHANGE_KINDS]; /* Length and capacity of changes, and its entries per kind. */
+        /* Length and capacity of the changes array, and the number of changes of each kind. */
+        size_t n, cap, count[N_CHANGE_KINDS];
         struct plan_apply files;
 };
 
@@ -96,7 +99,7 @@ static int by_age(const void *a, const void *b)
 }
 
 /* Reconciles every Service, oldest first. Then reconciles the Services that were waiting for a released IP,
- * until none is left. */
+ * until none is left or a limit on the number of retries is reached. */
 static int replan_all(struct cli_plan *c)
 {
         size_t n = c->current->lists[SNAP_SERVICE].n, budget = 4 * n + 16;
@@ -164,7 +167,8 @@ static int read_allocations(struct cli_plan *c, struct cli_plan_allocation **ret
 }
 
 /* Computes the allocations before and after the change. A Service that is only waiting for the controller
- * would get an IP even without the change, so a baseline is simulated first and the ipam is then reset. */
+ * would get an IP even without the change, so the Services are first reconciled with the current pools (the
+ * baseline). The allocator is then reset and run with the proposed pools. */
 static int simulate_allocation(struct cli_plan *c)
 {
         int r = model_load_ipam(&c->old_model);
@@ -320,8 +324,8 @@ static int add_withdrawal(struct cli_plan *c, const struct model_service *old_sv
 }
 
 /* Compares the announcing node of an IP that the Service keeps. If the election gives the same node before
- * and after, the change does not move the IP. Otherwise the node that really announces the IP is reported as
- * the previous node. */
+ * and after, the change does not move the IP. Otherwise the previous node in the output is the one that
+ * reports announcing the IP or, if none does, the one elected before the change. */
 static int compare_announcer(struct cli_plan *c, const struct model_service *old_svc,
         struct model_service *new_svc, const struct model_claim *old_claim)
 {
@@ -354,7 +358,7 @@ static int compare_announcer(struct cli_plan *c, const struct model_service *old
         return 0;
 }
 
-/* Reports a withdrawal if a Service that was announced gets a new IP that no node would announce. */
+/* Reports "no longer announced" if a Service that was announced gets a new IP that no node would announce. */
 static int compare_new_ip(struct cli_plan *c, const struct model_service *old_svc,
         struct model_service *new_svc, const struct model_claim *new_claim)
 {

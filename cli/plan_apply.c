@@ -23,7 +23,8 @@ void plan_apply_add_note(struct plan_apply *apply, const char *fmt, ...)
         if (!n)
                 return;
         va_start(ap, fmt);
-        (void)vsnprintf(message.text, sizeof(message.text), fmt, ap); /* Truncation is acceptable. */
+        /* A note that is too long is truncated. */
+        (void)vsnprintf(message.text, sizeof(message.text), fmt, ap);
         va_end(ap);
         n->text = arena_dup(apply->arena, message.text);
         *apply->next_note = n;
@@ -53,8 +54,8 @@ bool plan_apply_files_contain(const struct plan_apply *apply, enum snapshot_kind
 
 /* ---- Overlap validation, as in the webhook ---- */
 
-/* Suggests applying the pool @other first if it comes after @o in the files, because its new version may
- * remove the overlap. */
+/* Returns a hint to apply the pool @other first if it comes after the rejected pool @o in the files, because
+ * the new version of @other may remove the overlap. Returns "" otherwise. */
 static const char *ordering_hint(const struct plan_apply *apply, const struct object *o, const char *other)
 {
         bool later = false;
@@ -89,7 +90,8 @@ static int validate_overlap(struct plan_apply *apply, const struct snapshot_list
                 ordering_hint(apply, &p->meta, o.overlaps_with));
 }
 
-/* Adds a note for each pool in the files that cannot assign IPs because another pool still contains them. */
+/* Adds a note for each pool in the files that cannot assign IPs because another pool still overlaps its
+ * ranges. */
 static int note_blocked_pools(struct plan_apply *apply, const struct snapshot_list *l)
 {
         CLEANUP(ipam_freep) struct ipam *m = NULL;
@@ -112,8 +114,8 @@ static int note_blocked_pools(struct plan_apply *apply, const struct snapshot_li
 
 /* ---- Applying the objects in order ---- */
 
-/* Sets the namespace and creation time as the API server would. A new object is younger than all objects
- * before it. */
+/* Sets the namespace and creation time as the API server would. A new object gets a later creation time than
+ * the existing objects and those that precede it in the files. */
 static void set_server_metadata(
         const struct plan_apply *apply, const struct object *o, const struct object *old, size_t n_left)
 {

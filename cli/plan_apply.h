@@ -15,8 +15,9 @@ struct plan_apply_note {
 
 struct plan_apply {
         struct arena *arena; /* Borrowed arena for everything that this module allocates. */
-        const struct snapshot *current; /* The current cluster, sealed. */
-        const struct snapshot *files; /* The objects to apply. Not sealed, so they are in file order. */
+        const struct snapshot *current; /* The current cluster, sorted by snapshot_seal(). */
+        /* The objects to apply. They are in file order, not sorted by snapshot_seal(). */
+        const struct snapshot *files;
         bool prune; /* Objects that are not in the files are deleted at the end. */
         /* Notes for the user, in order, and the tail of that list. */
         const struct plan_apply_note *notes, **next_note;

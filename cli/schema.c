@@ -157,7 +157,8 @@ static int PRINTF_LIKE(2, 3) reject(const struct schema_validator *c, const char
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(message.text, sizeof(message.text), fmt, ap); /* Truncation is acceptable. */
+        /* A message that is too long is truncated. */
+        (void)vsnprintf(message.text, sizeof(message.text), fmt, ap);
         va_end(ap);
         return err_set(c->e, -EINVAL, "%.40s %.60s would be refused: %s", c->kind, c->name, message.text);
 }
@@ -168,7 +169,7 @@ static size_t push_path(struct schema_validator *c, const char *name)
 {
         size_t len = strlen(c->path);
 
-        /* Truncation is acceptable. */
+        /* A path that is too long is truncated. */
         (void)snprintf(c->path + len, sizeof(c->path) - len, "%s%.60s", len ? "." : "", name);
         return len;
 }

@@ -44,8 +44,8 @@ static const char *format_speaker_state(const struct model *m, const struct mode
         return s->down_votes > s->alive_votes ? "not reached" : "not ready";
 }
 
-/* Prints the members that each speaker sees as not alive, the IPs that it is blocked from announcing, and its
- * failed self-tests. */
+/* Prints the members that each speaker sees as not alive, the IPs that it does not announce because another
+ * host answers for them, and its failed self-tests (IPs that get no reply or a reply from the wrong host). */
 static void print_speaker_problems(struct cli_output *out, struct model *m)
 {
         size_t n_unreachable = 0;

@@ -42,8 +42,9 @@ static void add_problem(
 
 /* ---- Finding problems ---- */
 
-/* Returns true if the Service counts as announced. If no report is available, the elected node is assumed to
- * announce it. */
+/* Returns true if the Service counts as announced. That is the case if its diagnosis has no error and a node
+ * reports announcing it. Without such a report, the elected node is assumed to announce it unless the
+ * diagnosis has a warning. */
 static bool is_announced(const struct diagnose_result *result)
 {
         bool any = result->n_addresses > 0 && result->level < DIAGNOSE_WARNING;

@@ -5,7 +5,8 @@
 
 #include "cli/internal.h"
 
-/* Prints the summary for the IP of @c, followed by the relevant other findings of its Service. */
+/* Prints the one-line diagnosis of one IP of a Service (@c), followed by the Service's other warnings and
+ * errors. If that line is itself a warning or an error, all other findings of the Service follow. */
 static void print_claim_summary(struct cli_output *out, struct model *m, const struct diagnose_result *result,
         const struct model_claim *c)
 {

@@ -12,8 +12,8 @@
 
 #define EVENTS_MAX 8
 
-/* Prints the one-line summary. If the summary is a warning or an error, the other findings follow on their
- * own lines. */
+/* Prints the one-line diagnosis of the Service. If that line is a warning or an error, the other findings
+ * follow on their own lines. */
 static void print_summary(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         cli_print(out, CLI_COLOR_BOLD, "%s: ", result->service->key);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds the messages of condition.h. To explain why a Service is not announced, the controller's lists are
- * wrapped in a snapshot and passed to diagnose_service(). */
+ * wrapped in a snapshot (snapshot.h) and passed to diagnose_service(). */
 #include "common/diagnose/condition.h"
 
 #include <errno.h>
@@ -43,9 +43,10 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         borrow_list(a, SNAP_L2ADV, &l->l2advs);
         borrow_list(a, SNAP_CONFSTATE, &l->states);
         borrow_list(a, SNAP_POD, &l->pods);
-        /* Marking the list as partial prevents a simulated IP allocation. */
+        /* Marking the Service list as partial keeps diagnose_service() from simulating the IP allocation. */
         a->snap.lists[SNAP_SERVICE].partial = true;
-        /* A known, empty list: only Services that no node announces are diagnosed. */
+        /* The ServiceL2Status list is marked as known and left empty, because only Services that no node
+         * announces are diagnosed. */
         a->snap.lists[SNAP_L2STATUS].state = SNAP_KNOWN;
         r = snapshot_seal(&a->snap);
         if (r == 0)
@@ -201,7 +202,7 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
 
 /* ---- Problems on the network ---- */
 
-/* Returns the index of the first failure whose IP is not less than @ip. */
+/* Returns the index of the first self-test failure whose IP is not less than @ip. */
 static size_t find_first_failure(const struct announced_speakers *s, const struct ip *ip)
 {
         size_t lo = 0, hi = s->n_failures;
@@ -217,7 +218,8 @@ static size_t find_first_failure(const struct announced_speakers *s, const struc
         return lo;
 }
 
-/* Returns the node in @nodes that the failure applies to, or NULL if the IP has moved since the report. */
+/* Returns the node in @nodes that the self-test failure applies to, or NULL if the IP has moved since the
+ * failure was reported. @nodes are the announcing nodes. */
 static const char *affected_node(
         const struct announced_selftest_failure *failure, const char *const *nodes, size_t n)
 {
@@ -237,8 +239,9 @@ static bool is_on_subnet(const struct announced_node *n, const struct ip *ip)
         return i < n->n_subnets;
 }
 
-/* Returns true if the announcing nodes @a and @b cannot reach each other. Returns false if only one of them
- * is on the subnet of @ip, because then no network segment sees both announcements. */
+/* Returns true if the announcing nodes @a and @b cannot reach each other. Returns false if both have reported
+ * all their interfaces and only one of them is on the subnet of @ip, because then no network segment sees
+ * both announcements. */
 static bool is_split_brain(
         const struct announced_speakers *speakers, const struct ip *ip, const char *a, const char *b)
 {

@@ -59,8 +59,8 @@ void announced_format_nodes(struct announced_result *ret, const char *const *nod
 bool announced_check_partial(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l);
 
-/* A speaker's report that the announcing node is not the only host that replies for an IP, or does not
- * reply. */
+/* A failed self-test: a speaker found that the announcing node does not reply for an IP, or that another host
+ * replies for it. */
 struct announced_selftest_failure {
         struct ip ip;
         enum nodereport_reason kind;
@@ -88,9 +88,11 @@ struct announced_speakers {
         /* Sorted by name. NULL if liveness is unknown, in which case all speakers are assumed to be alive. */
         struct announced_node *nodes;
         size_t n_nodes;
-        uint64_t **reachable; /* One bitmap per node, with the same meaning as model.reachable. */
+        /* For each node, a bitmap of the nodes that its speaker can reach over memberlist, as in
+         * model.reachable. */
+        uint64_t **reachable;
         uint64_t ifaces_hash; /* Hash of the interface names of all nodes. */
-        /* Sorted by IP. For each IP, causes come first and missing replies last. */
+        /* Sorted by IP. For each IP, replies from the wrong host come first and missing replies last. */
         struct announced_selftest_failure *failures;
         size_t n_failures;
 };

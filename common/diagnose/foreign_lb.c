@@ -8,7 +8,8 @@
 /* ---- Evidence from managedFields ---- */
 
 static const struct {
-        /* A substring of the field manager, and the display name (NULL to show the field manager itself). */
+        /* A substring that identifies a load balancer's field manager, and the name to show for that load
+         * balancer (NULL to show the field manager itself). */
         const char *substring, *name;
 } balancers[] = {
         { "k3s", "ServiceLB of k3s" },
@@ -29,8 +30,8 @@ static const char *manager_of(const struct snapshot *s, const struct object *o)
         return f ? snapshot_summary_of(f)->text : "";
 }
 
-/* Returns the display name if @manager is a known load balancer, otherwise NULL. Other programs write the
- * status too, for example when they restore a backup. */
+/* Returns the name to show if the field manager @manager is a known load balancer, otherwise NULL. Programs
+ * that are not load balancers write the status too, for example when they restore a backup. */
 static const char *balancer_name(const char *manager)
 {
         for (size_t i = 0; i < ARRAY_LEN(balancers); i++)

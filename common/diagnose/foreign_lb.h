@@ -12,5 +12,5 @@
  * changes behaviour. */
 const char *foreign_lb_describe(struct model *m, const struct model_service *s);
 /* Returns true if the Service's annotation or condition shows that this installation's controller has
- * processed its IPs. */
+ * allocated its IPs. */
 bool foreign_lb_controller_has_allocated(const struct service *s);

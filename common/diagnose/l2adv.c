@@ -53,7 +53,7 @@ static void end_names(struct l2adv_name_list *l)
                 append_message(l->result, " and %zu more", l->n - NAMES_MAX);
 }
 
-/* Starts the description of a problem. The first problem determines the reason. */
+/* Starts the description of a problem. The first problem determines the condition's reason. */
 static void begin_problem(struct diagnose_l2adv_result *result, const char *reason)
 {
         if (!result->ok)

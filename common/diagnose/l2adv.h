@@ -46,8 +46,8 @@ struct diagnose_l2adv_unmatched { /* Parts of a spec that match nothing yet. The
         struct str_list namespaces; /* Namespaces that are named but do not exist. */
         bool ns_selectors, service_selectors;
 };
-/* Appends the unmatched parts to the message. A successful result stays successful, but its reason becomes
- * "Waiting". */
+/* Appends the parts of the spec in @unmatched to the message of @result. A successful result stays
+ * successful, but its reason becomes "Waiting". */
 void diagnose_l2adv_add_unmatched(
         struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched);
 

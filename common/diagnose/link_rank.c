@@ -10,7 +10,7 @@
 
 static const struct l2adv *l2adv_object(const struct elect_l2adv *l2adv)
 {
-        /* The cast is valid because the election data is the first member of struct cluster_l2adv. */
+        /* The cast is valid because struct elect_l2adv is the first member of struct cluster_l2adv. */
         return l2adv_of(*((const struct cluster_l2adv *)(const void *)l2adv)->object);
 }
 
@@ -46,8 +46,8 @@ const char *link_rank_allowed_ifaces(struct model *m, const struct model_electio
                         if (l->n == 0)
                                 return "";
                         for (size_t k = 0; k < l->n; k++)
-                                /* A name that is a substring of another name may be omitted, which is
-                                 * acceptable in a message. */
+                                /* The duplicate check also drops a name that is a substring of an earlier
+                                 * one, which is acceptable in a message. */
                                 if (!strstr(text, l->v[k]))
                                         text = arena_printf(
                                                 m->arena, "%s%s%s", text, text[0] ? ", " : "", l->v[k]);
@@ -185,7 +185,7 @@ int link_rank_reorder(struct model *m, struct model_election *e, struct elect_no
         if (!by_rank)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++)
-                by_rank[node_results[i].rank] = i; /* Slot 0 receives the non-candidates and is never read. */
+                by_rank[node_results[i].rank] = i; /* Non-candidates have rank 0; by_rank[0] is never read. */
         for (int group = GROUP_ON_SUBNET; group <= GROUP_LEGACY; group++)
                 for (size_t rank = 1; rank <= e->result.n_candidates; rank++) {
                         size_t i = by_rank[rank];

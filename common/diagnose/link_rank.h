@@ -4,15 +4,15 @@
  * network of an IP. Pure: no I/O, clock or logging.
  *
  * The rules mirror those that the speakers apply (speaker/failover/failover.h). A node that has none of the
- * allowed interfaces is skipped, and a node on the IP's subnet ranks above a node that is not. Legacy
- * (MetalLB Go) speakers do not know these rules: a legacy speaker announces the IP if it wins the election,
- * and never otherwise. */
+ * interfaces that the L2Advertisements allow is skipped, and a node on the IP's subnet ranks above a node
+ * that is not. Legacy (MetalLB Go) speakers do not know these rules: a legacy speaker announces the IP if it
+ * wins the election, and never otherwise. */
 #include "common/diagnose/model.h"
 
 enum link_rank_state {
         LINK_RANK_OK, /* An allowed interface is up on the IP's subnet, or the interfaces are unknown. */
         LINK_RANK_OFF_SUBNET, /* An allowed interface is up, but the IP is in none of its subnets. */
-        LINK_RANK_DOWN, /* The interfaces that would be used have no carrier. */
+        LINK_RANK_DOWN, /* The interfaces on which the node would announce the IP have no carrier. */
         LINK_RANK_NO_IFACE, /* The node has none of the allowed interfaces. */
 };
 

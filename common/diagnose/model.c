@@ -104,7 +104,7 @@ static void parse_announcers(struct model *m, struct model_service *s, const cha
                 text = end + 1 + strspn(end + 1, ", and")) {
                 end = strchr(++text, '"');
                 if (!end)
-                        return; /* The message was truncated. */
+                        return; /* The closing quote is missing, so the message was truncated. */
                 s->announcers[s->n_announcers++] = arena_dup_n(m->arena, text, (size_t)(end - text));
         }
 }
@@ -190,7 +190,8 @@ const char *model_announcer(const struct model *m, const struct model_service *s
                 const struct model_speaker *sp = model_find_speaker(m, s->announcers[i]);
 
                 if (!sp || (m->speakers_known && !sp->alive))
-                        /* Skip a stale status from a node that was deleted or whose speaker is down. */
+                        /* Skip a stale ServiceL2Status from a node that was deleted or whose speaker is
+                         * down. */
                         continue;
                 if (best[0] == '\0' || strcmp(s->announcers[i], elected) == 0)
                         best = s->announcers[i];

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* model - a snapshot indexed for diagnosis. It shows which Services claim an IP, which node is elected for
- * it, which node reports that it announces it, what the speakers report, and what the allocator would do.
- * Pure: no I/O, clock or logging.
+/* model - a snapshot of the cluster (snapshot.h) indexed for diagnosis. It shows which Services claim an IP
+ * (have it in their status), which node is elected for it, which node reports that it announces it, what the
+ * speakers report, and what the allocator would do. Pure: no I/O, clock or logging.
  *
  * The model runs the same election code (common/election) as the speaker and the same allocation code
  * (common/ipam) as the controller. Only the link ranking (link_rank.h) is a copy of the speaker's rules. */
@@ -28,7 +28,7 @@ struct model_endpoints {
 };
 
 struct model_service {
-        UT_hash_handle hh; /* Keyed by key. */
+        UT_hash_handle hh; /* Keyed by the "key" field. */
         const char *key; /* "namespace/name". */
         const struct service *object; /* The Service object. Always set once the model is built. */
         struct model_endpoints *endpointslices;
@@ -65,11 +65,11 @@ struct model_speaker { /* What is known about the speaker on one node. */
         const char *node;
         const struct pod *pod; /* NULL if no speaker Pod is known on the node. */
         const struct object *state; /* The speaker's ConfigurationState, or NULL. */
-        const struct nodereport *report; /* NULL if the speaker has not published a report. */
+        const struct nodereport *report; /* NULL if the speaker has not published a node report. */
         bool is_running; /* According to Kubernetes, the speaker is running and its node is Ready. */
         /* Number of other running speakers that see this speaker as alive, and as dead or left. */
         unsigned alive_votes, down_votes;
-        bool alive; /* Best estimate, from is_running and the votes. */
+        bool alive; /* Best estimate, from is_running, alive_votes and down_votes. */
         bool is_legacy; /* The speaker is MetalLB's Go speaker. */
 };
 
@@ -84,7 +84,8 @@ struct model {
         /* For each speaker, a bitmap of the nodes that it can reach over memberlist. An entry is NULL if the
          * speaker is down or reports no membership. */
         uint64_t **reachable;
-        bool speakers_known; /* If false, every Node is assumed to have a speaker. */
+        /* If false, it is unknown where speakers run, and every Node is assumed to have one. */
+        bool speakers_known;
         size_t n_alive_speakers, n_speaker_pods; /* Number of live speakers, and of speaker Pods. */
         bool ignore_exclude; /* The speakers ignore the exclude-from-external-load-balancers label. */
         struct model_service *services; /* Hash table. Iteration follows the snapshot order. */
@@ -95,7 +96,7 @@ struct model {
         const struct model_service *only_service;
 };
 
-/* Builds the model. @s is borrowed and must be sealed. Returns 0 or -ENOMEM. */
+/* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or -ENOMEM. */
 int model_init(struct model *ret, const struct snapshot *s) MUST_CHECK;
 void model_fini(struct model *m); /* Idempotent. */
 
@@ -140,7 +141,7 @@ const struct model_speaker *model_find_speaker(const struct model *m, const char
 /* Returns true if memberlist is partitioned between the live speakers with the indexes @a and @b. @reachable
  * is model.reachable and has @n entries.
  *
- * A speaker that alone has lost its peer may just be the first to notice that the peer died. The loss must
- * therefore be mutual. If the peer publishes no membership, every speaker that reaches the peer must have
- * lost the first speaker instead. */
+ * If only one of the two reports the other as unreachable, it may just be the first to notice that the other
+ * died. Each must therefore report the other as unreachable. If one of them publishes no member list, the
+ * condition is instead that no speaker reaches both. */
 bool model_is_partitioned(uint64_t *const *reachable, size_t n, size_t a, size_t b);

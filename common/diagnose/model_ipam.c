@@ -31,7 +31,7 @@ static int fill_ipam(struct model *m)
 }
 
 /* Records why the Service got no IP by repeating the allocation. The allocation fails again, so it does not
- * change the ipam. */
+ * change the allocator (m->ipam). */
 static int record_rejections(struct model *m, struct model_service *s, const struct plan_input *in)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
@@ -45,7 +45,7 @@ static int record_rejections(struct model *m, struct model_service *s, const str
                 return 0;
         r = ipam_allocate(m->ipam, &q, 0, rejections);
         for (size_t i = 0; i < rejections->n; i++) {
-                /* Copy the names, because the next change to the ipam may free them. */
+                /* Copy the rejection's strings, because the next change to the allocator may free them. */
                 rejections->v[i].pool = arena_dup(m->arena, rejections->v[i].pool);
                 rejections->v[i].other = arena_dup(m->arena, rejections->v[i].other);
         }
@@ -113,7 +113,7 @@ static int simulate_service(struct model *m, struct model_service *s)
         struct ipam_assignment allocation = { .n = 0 };
         int r;
 
-        /* If the ipam does not know the Service, the allocation stays empty. */
+        /* If the allocator does not know the Service, the allocation stays empty. */
         (void)ipam_get_assignment(m->ipam, s->key, &allocation);
         r = model_replan(m, s);
         return r < 0 ? r : restore_allocation(m, s, &allocation);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of model.h that estimates which speakers are alive and which of them can reach each other, from
- * their Pods and their reports. Pure: no I/O, clock or logging. */
+ * their Pods and their node reports. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <string.h>
 
@@ -54,9 +54,9 @@ static bool reports_peer_dead(const struct model_speaker *s, const char *node)
         return false;
 }
 
-/* Counts the membership view of @from as votes on the other speakers. Its view of itself is skipped, because
- * that is always alive. If the cluster is too large to list in a report, only the members that are not alive
- * are listed. */
+/* Counts each entry in the member list of @from as a vote on whether that speaker is alive. The entry for
+ * @from is skipped, because a speaker always sees itself as alive. If the cluster is too large to list in a
+ * report, only the members that are not alive are listed. */
 static void count_votes(struct model *m, const struct model_speaker *from)
 {
         const struct nodereport *r = from->report;
@@ -196,7 +196,8 @@ int model_read_speakers(struct model *m)
                 m->n_alive_speakers += s->alive;
                 m->tables->nodes[i].has_speaker = s->alive || !m->speakers_known;
                 m->tables->nodes[i].excluded &= !m->ignore_exclude;
-                /* Node readiness is already included in the liveness estimate, which also uses the Pod. */
+                /* An unready Node is not demoted to a last resort here, because has_speaker already reflects
+                 * the readiness of the Node and of its speaker Pod. */
                 m->tables->nodes[i].last_resort = false;
         }
         return 0;

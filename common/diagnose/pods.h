@@ -10,12 +10,14 @@ bool pods_is_controller(const struct pod *p);
 /* Returns the value of "--name=VALUE" or "--name VALUE" in the Pod's arguments. Returns "true" for a flag
  * without a value, and NULL if the flag is absent. */
 const char *pods_flag_value(const struct pod *p, const char *name);
-/* Returns true if a speaker Pod runs with --ignore-exclude-lb. Needed for speakers that publish no report. */
+/* Returns true if a speaker Pod runs with --ignore-exclude-lb. This is needed for speakers that publish no
+ * node report. */
 bool pods_ignores_exclude_label(const struct pod *p);
 /* Returns the tag of the Pod's image, or "" if it has none. */
 const char *pods_image_tag(const struct pod *p);
 
 /* Sets the loadBalancerClass that the installation handles in @s. Uses @user_class if it is not NULL,
- * otherwise the --lb-class flag of the Pods, otherwise the class of the Services that have an IP from a
- * pool. @s must be sealed, because the class is borrowed from an object and sealing frees duplicates. */
+ * otherwise the --lb-class flag of the Pods, otherwise the class of the Services that have an IP from a pool.
+ * Call snapshot_seal() first, because the class is borrowed from an object and sealing frees duplicate
+ * objects. */
 void pods_detect_lb_class(struct snapshot *s, const char *user_class);

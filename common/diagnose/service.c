@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements service.h. The describe_*() functions build the text of one cause, and the diagnose_*()
- * functions choose the findings. */
+ * functions choose the findings (the messages of a diagnosis, each with a severity). */
 #include "common/diagnose/service.h"
 
 #include <errno.h>
@@ -21,8 +21,8 @@ struct diagnose_context {
         struct diagnose_result *result;
         struct model *model;
         const struct service *service;
-        const char *reason; /* Reason given to the findings that are added next. */
-        const struct model_claim *claim; /* Claim given to the findings that are added next. */
+        const char *reason; /* Condition reason given to the findings that are added next. */
+        const struct model_claim *claim; /* The Service's IP that the findings added next are about. */
         bool is_final; /* The diagnosis is complete; further findings are dropped. */
 };
 
@@ -181,8 +181,8 @@ static const char *describe_link_problem(
         const char *down, *name = m->tables->nodes[node].name;
 
         if (link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
-                /* The node keeps its rank when legacy speakers are involved, because they do not skip
-                 * nodes. */
+                /* A node without an allowed interface can still have a rank, because legacy speakers do not
+                 * skip such nodes. */
                 return a->election.node_results[node].rank > 0
                         ? arena_printf(m->arena, "node %s has none of the interfaces it may use", name)
                         : arena_printf(m->arena, "%s%s",
@@ -191,7 +191,8 @@ static const char *describe_link_problem(
         return down[0] ? arena_printf(m->arena, "link %s of node %s is down", down, name) : NULL;
 }
 
-/* Formats a MAC address together with the node and interface that own it, or marks it as foreign. */
+/* Formats a MAC address together with the node and interface that own it, or marks it as belonging to a
+ * foreign host. */
 static const char *describe_mac(struct model *m, const uint8_t mac[static 6])
 {
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -246,8 +247,9 @@ static const char *describe_conflict(struct model *m, const struct ip *ip, const
         return NULL;
 }
 
-/* Returns true if a self-test failure no longer applies now that @node announces the IP: the IP has moved, or
- * the node whose kernel replied has become the announcer. */
+/* Returns true if a self-test failure (a missing or wrong reply for an IP that a speaker reported) no longer
+ * applies now that @node announces the IP: the IP has moved, or the node whose kernel replied has become the
+ * announcer. */
 static bool failure_is_stale(
         const struct model_speaker *s, const struct nodereport_address *x, const char *node)
 {
@@ -256,8 +258,9 @@ static bool failure_is_stale(
         return x->node[0] != '\0' && strcmp(x->node, node) != 0;
 }
 
-/* Describes the most significant self-test failure for @ip, which @node announces. A cause is preferred over
- * its symptoms. Returns NULL if there is no failure. */
+/* Describes the most significant self-test failure for @ip, which @node announces. A reply from a node's
+ * kernel ranks first, then an extra reply, a wrong reply and a missing reply. Returns NULL if there is no
+ * failure. */
 static const char *describe_worst_selftest_failure(struct model *m, const struct ip *ip, const char *node)
 {
         const struct nodereport_address *worst = NULL;
@@ -599,8 +602,8 @@ static int diagnose_address(
         a->reason = model_claim_reason(&a->election, c);
         if (a->election.result.chosen != SIZE_MAX)
                 a->elected = m->tables->nodes[a->election.result.chosen].name;
-        /* Announcers are reported per Service, not per IP. If no node is elected for this IP, they announce
-         * another IP of the Service. */
+        /* Announcers are reported per Service, not per IP. If no node is elected for this IP, any reported
+         * node is taken to announce another IP of the Service. */
         if (a->reason == ELECT_ANNOUNCED)
                 a->announcer = model_announcer(m, ctx->result->service, a->elected);
         ctx->reason = condition_reason(m, a);
@@ -859,7 +862,8 @@ const char *diagnose_claim_summary(struct model *m, const struct diagnose_result
         size_t n = 0;
 
         *ret = DIAGNOSE_OK;
-        /* Iterate backwards to end on the first match, which is the most severe. */
+        /* Findings are sorted most severe first, so iterating backwards ends on the most severe one for
+         * @c. */
         for (size_t i = result->n_findings; i-- > 0;)
                 if (applies_to_claim(&result->findings[i], c)) {
                         *ret = result->findings[i].level;

@@ -14,7 +14,7 @@ struct diagnose_finding {
         enum diagnose_level level;
         const char *reason; /* Condition reason, one CamelCase word. The string is static. */
         const char *text;
-        /* The claim that the finding is about; NULL if it is not specific to one IP. */
+        /* The Service's IP (its "claim") that the finding is about; NULL if it is not specific to one IP. */
         const struct model_claim *claim;
 };
 
@@ -43,11 +43,11 @@ struct diagnose_result {
  * Services is partial or the pools are unknown. Returns 0 or -ENOMEM. */
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s) MUST_CHECK;
 
-/* Returns a one-line summary: the most severe finding or, if there is no warning or error, the successes
- * followed by the notes. The string is allocated in m->arena. */
+/* Returns a one-line summary: the most severe finding or, if there is no warning or error, the DIAGNOSE_OK
+ * findings followed by the DIAGNOSE_NOTE findings. The string is allocated in m->arena. */
 const char *diagnose_summary(struct model *m, const struct diagnose_result *result);
-/* Like diagnose_summary(), but leaves out the findings about IPs other than that of @c. Stores the level in
- * @ret. */
+/* Like diagnose_summary(), but leaves out the findings about IPs other than that of @c. Stores the level of
+ * the most severe remaining finding in @ret. */
 const char *diagnose_claim_summary(struct model *m, const struct diagnose_result *result,
         const struct model_claim *c, enum diagnose_level *ret);
 
@@ -56,8 +56,8 @@ const char *diagnose_claim_summary(struct model *m, const struct diagnose_result
 const char *diagnose_describe_candidate(
         struct model *m, const struct diagnose_address_result *a, size_t node);
 
-/* Describes a failed self-test from the report of @s as a clause, such as "foreign MAC ... answers for it too
- * (heard by n2 on eth0)". The string is allocated in m->arena. */
+/* Describes a failed self-test (a missing or wrong reply for an IP) from the node report of @s as a clause,
+ * such as "foreign MAC ... answers for it too (heard by n2 on eth0)". The string is allocated in m->arena. */
 const char *diagnose_describe_selftest(
         struct model *m, const struct model_speaker *s, const struct nodereport_address *failure);
 
@@ -65,9 +65,9 @@ const char *diagnose_describe_selftest(
  * list Pods cannot look for peers, but peers can still find it. */
 bool diagnose_is_joining(const struct nodereport *r);
 
-/* Detects a live speaker in the smaller part of a partitioned memberlist cluster. This happens when port 7946
- * is blocked, and each part then announces all IPs. Returns "@subject hears 0 of 2 other speakers ..." in
- * m->arena, or NULL if the speaker is not isolated. */
+/* Detects a live speaker that reaches fewer than half of the other live speakers over memberlist. This
+ * happens when port 7946 is blocked, and each part of the partitioned cluster then announces all IPs. Returns
+ * "@subject hears 0 of 2 other speakers ..." in m->arena, or NULL if the speaker is not isolated. */
 const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject);
 
 /* If objects of @kind exist only outside the install namespace, returns a clause such as "; IPAddressPool lan

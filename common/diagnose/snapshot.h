@@ -89,10 +89,12 @@ int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct o
  * its "kind" field, and that list becomes SNAP_KNOWN. Unusable objects are skipped and counted. Returns 0 or
  * -ENOMEM. */
 int snapshot_add_json(struct snapshot *s, const cJSON *json) MUST_CHECK;
-/* Sorts all lists. If an object was added twice, the later version is kept. Returns 0 or -ENOMEM. */
+/* Seals the snapshot, which means sorting all lists by namespace and name. If an object was added twice, the
+ * later version is kept. Returns 0 or -ENOMEM. */
 int snapshot_seal(struct snapshot *s) MUST_CHECK;
 
-/* Returns the object, or NULL. @s must be sealed. @ns is "" for a cluster-scoped kind. */
+/* Returns the object, or NULL. snapshot_seal() must have been called on @s. @ns is "" for a cluster-scoped
+ * kind. */
 const struct object *snapshot_find(
         const struct snapshot *s, enum snapshot_kind kind, const char *ns, const char *name);
 static inline bool snapshot_knows(const struct snapshot *s, enum snapshot_kind kind)
@@ -127,6 +129,6 @@ static inline const struct snapshot_summary *snapshot_summary_of(const struct ob
         return (const struct snapshot_summary *)o;
 }
 
-/* Decodes a Service into a struct snapshot_summary whose text is service_ingress_manager(), or "" if that is
- * NULL. */
+/* Decodes a Service into a struct snapshot_summary whose text is the field manager that wrote its IPs, or ""
+ * if that is this controller, MetalLB or not recorded. */
 int snapshot_decode_status_manager(struct object **ret, const cJSON *json) MUST_CHECK;

@@ -73,7 +73,7 @@ static bool uses_host_port(const cJSON *pod, int64_t port)
         const cJSON *c, *item;
         bool host = false;
 
-        (void)json_bool(pod, "hostNetwork", &host); /* An absent field means false. */
+        (void)json_bool(pod, "hostNetwork", &host); /* An absent hostNetwork means false. */
         cJSON_ArrayForEach (c, json_at(pod, "containers")) {
                 cJSON_ArrayForEach (item, json_at(c, "ports"))
                         if (json_int_clamped(item, host ? "containerPort" : "hostPort", 0) == port)

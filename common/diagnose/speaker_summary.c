@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds and searches struct announced_speakers of condition.h. The summary copies what it needs from the
- * model, so it stays valid after the model and its objects are freed. Pure: no I/O, clock or logging. */
+/* Builds and searches struct announced_speakers of condition.h, a summary of the speakers' node reports. The
+ * summary copies what it needs from the cluster model (model.h), so it stays valid after the model and its
+ * objects are freed. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

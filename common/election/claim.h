@@ -16,7 +16,7 @@ enum elect_reason claim_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n) MUST_CHECK;
 
 bool claim_has_usable_endpoint(const struct endpointslice *eps);
-/* Sets the bit in @map of every node that has a usable endpoint in @eps. */
+/* Sets the bit in @map of every node that has a usable (ready or serving) endpoint in @eps. */
 void claim_mark_local_endpoints(const struct cluster *c, const struct endpointslice *eps, uint64_t *map);
 
 /* Fills @ret for the Service @s. @l2advs receives the L2Advertisements of @pool that select the Service and

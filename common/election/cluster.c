@@ -37,7 +37,8 @@ struct cluster_old_pool { /* A previous version of a pool that was changed or de
         uint64_t expires_ms;
 };
 
-/* A Node. The entry owns copies of all its data, because it outlives the Node object by the grace period. */
+/* A Node. The entry owns copies of all its data, because it outlives the Node object by up to the grace_ms
+ * given to cluster_new(). */
 struct cluster_node_entry {
         UT_hash_handle hh;
         struct arena *arena;
@@ -162,8 +163,8 @@ static bool labels_equal(const struct kv_list *a, const struct kv_list *b)
         return true;
 }
 
-/* metadata.generation changes with the spec but not with the labels, so the labels are compared
- * separately. */
+/* Returns true if @a and @b are the same object with the same spec and labels. metadata.generation changes
+ * with the spec but not with the labels, so the labels are compared separately. */
 static bool spec_is_same(const struct object *a, const struct object *b)
 {
         return a->generation != 0 && a->generation == b->generation && strcmp(a->uid, b->uid) == 0 &&
@@ -263,7 +264,8 @@ static void drop_deleted_l2advs(struct cluster *c, uint64_t due_ms)
         HASH_ITER (hh, c->l2advs, entry, after) {
                 if (entry->expires_ms == 0 || entry->expires_ms > due_ms)
                         continue;
-                /* The caller has released a deleted object, so the entry must have its own reference. */
+                /* The caller no longer keeps a deleted L2Advertisement in memory, so the entry must hold its
+                 * own reference. */
                 assert(entry->last_valid && entry->latest == entry->last_valid);
                 entry_drop(&c->l2advs, entry);
                 c->changed = true;
@@ -276,8 +278,8 @@ int cluster_update_l2adv(
         struct cluster_entry *entry;
 
         HASH_FIND_STR(c->l2advs, (cur ? cur : old)->name, entry);
-        /* A new name has appeared, so the deleted L2Advertisements were replaced and will not be
-         * re-created. */
+        /* When an L2Advertisement with a new name appears, assume that it replaces the deleted ones, and stop
+         * waiting for those to be re-created. */
         if (cur && !entry)
                 drop_deleted_l2advs(c, UINT64_MAX);
         if (cur || !entry || c->grace_ms == 0)
@@ -535,7 +537,8 @@ static int build_l2adv(struct cluster_l2adv *ret, struct cluster_tables *t,
         return 0;
 }
 
-/* Builds the list of usable L2Advertisements, sorted by name. */
+/* Builds the list of L2Advertisements, sorted by name. Those whose version in effect has an error are left
+ * out. */
 static int build_l2advs(struct cluster *c, struct cluster_tables *t, struct cluster_node_entry *const *nodes,
         struct cluster_l2adv **ret, size_t *ret_n)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* cluster - the election inputs that change rarely: Nodes, IPAddressPools and L2Advertisements. They are
- * indexed in advance, so that an election only has to do lookups.
+ * indexed in advance into struct cluster_tables ("the tables"), so that an election only has to do lookups.
  *
  * Pure: no I/O, clock or logging. Objects are borrowed. Each object must stay valid until the next update
  * call for that object, as in speaker/view/view.h. */
@@ -44,9 +44,10 @@ struct cluster;
 /* Creates an empty cluster for the local node @self. @self is copied and @members is borrowed. Returns 0 or
  * -ENOMEM.
  *
- * A deleted object stays in effect for a while, because it may be about to be re-created under the same name
- * (or, for a pool, under another name). Nodes and L2Advertisements stay for @grace_ms. The old ranges of a
- * pool stay for ten seconds, which gives the controller time to move the Services of that pool. */
+ * A deleted object stays in effect for a grace period, because it may be about to be re-created under the
+ * same name (or, for a pool, under another name). Nodes and L2Advertisements stay for @grace_ms. The old
+ * ranges of a pool stay for ten seconds, which gives the controller time to move the Services of that
+ * pool. */
 int cluster_new(struct cluster **ret, const char *self, bool ignore_exclude, uint32_t grace_ms,
         const struct members *members) MUST_CHECK;
 struct cluster *cluster_free(struct cluster *c);

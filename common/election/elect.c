@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements elect.h. Pure: no I/O, clock or logging.
  *
- * A first linear pass finds the eligible nodes. A second pass hashes only the nodes that can still win.
- * Digests are cached in the per-node results, so that ranking all nodes later does not hash any node
+ * A first linear pass finds the eligible nodes. A second pass hashes only the nodes that can still win. The
+ * SHA-256 digests are cached in the per-node results, so that ranking all nodes later does not hash any node
  * twice. */
 #include "common/election/elect.h"
 
@@ -121,8 +121,9 @@ enum elect_reason elect_claim_reason(const struct elect_claim *c)
         return c->n_l2advs > 0 ? ELECT_ANNOUNCED : ELECT_NO_ADVERTISEMENT;
 }
 
-/* Returns the status that prevents node @i from serving the claim, or ELECT_ELIGIBLE, and computes the node's
- * score. The score wraps around on overflow, as it does in MetalLB. */
+/* Returns the status that prevents node @i from serving the claim (one Service that has the IP), or
+ * ELECT_ELIGIBLE, and computes the node's score. The score wraps around on overflow, as it does in
+ * MetalLB. */
 static enum elect_node_status evaluate_claim_on_node(
         const struct elect_claim *c, size_t i, int64_t *ret_score)
 {
@@ -170,7 +171,8 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
                         p.n_served++;
                         p.score = MAX(p.score, score);
                 } else {
-                        /* If claims fail for different reasons, report the check that comes last. */
+                        /* If claims fail for different reasons, report the one with the highest enum
+                         * value. */
                         claim_status = MAX(claim_status, status);
                 }
         }
@@ -199,8 +201,8 @@ static int hash_node(struct elect *e, const struct elect_input *in, size_t i, st
         return 0;
 }
 
-/* Returns the reason to report when no claim takes part. Taking the highest enum value makes the result
- * independent of the order of the claims. */
+/* Returns the reason to report when no claim takes part in the election. Taking the highest enum value makes
+ * the result independent of the order of the claims. */
 static enum elect_reason combined_claim_reason(const struct elect_input *in)
 {
         enum elect_reason r = ELECT_ANNOUNCED;
@@ -210,7 +212,7 @@ static enum elect_reason combined_claim_reason(const struct elect_input *in)
         return r == ELECT_ANNOUNCED ? ELECT_NO_IP : r;
 }
 
-/* Marks the last-resort nodes as ELECT_NOT_READY if any other node is eligible. */
+/* Marks the nodes that have elect_node.last_resort set as ELECT_NOT_READY if any other node is eligible. */
 static void exclude_last_resort_nodes(const struct elect_input *in, struct elect_node_result *node_results)
 {
         bool others = false;

@@ -6,10 +6,11 @@
  * An election is held per IP, not per Service. Every Service that has the IP is a "claim", and all claims are
  * decided together, so that two nodes never reply for the same IP.
  *
- * Candidates are ordered as in MetalLB: by score descending, then by the SHA-256 of "<node>#<address>"
- * ascending. With one claim, or with claims that agree, the candidates and the winner are the same as in
- * MetalLB. If the claims differ (for example, Services in different namespaces with externalTrafficPolicy
- * Local and different endpoints), the candidates are the nodes that can serve the most claims.
+ * Candidates are ordered as in MetalLB: by score (from the L2Advertisements' preferredNodeSelectors)
+ * descending, then by the SHA-256 of "<node>#<address>" ascending. With one claim, or with claims that allow
+ * the same nodes and give them the same scores, the candidates and the winner are the same as in MetalLB. If
+ * the claims differ (for example, Services in different namespaces with externalTrafficPolicy Local and
+ * different endpoints), the candidates are the nodes that can serve the most claims.
  *
  * Events, status, metrics, logs and the CLI all use the same result. The result does not depend on the order
  * of nodes, claims or L2Advertisements, and removing a node other than the winner does not move the IP. */
@@ -27,7 +28,7 @@ enum elect_reason {
         ELECT_IP_CHANGED, /* The Service now has a different IP. */
         ELECT_INVALID_IP, /* An ingress entry is not a valid IP. */
         ELECT_IP_NOT_ALLOWED, /* No pool contains the IP, or it is a node's own IP. */
-        ELECT_NO_ENDPOINTS, /* The Service has no usable endpoint. */
+        ELECT_NO_ENDPOINTS, /* The Service has no usable (ready or serving) endpoint. */
         /* The Service has the allow-shared-ip annotation, and one of its L2Advertisements has
          * serviceSelectors. */
         ELECT_SHARED_WITH_SELECTOR,
@@ -60,7 +61,8 @@ enum elect_node_status {
         ELECT_NO_LOCAL_ENDPOINT, /* externalTrafficPolicy is Local and the node has no usable endpoint. */
         ELECT_SERVES_FEWER, /* Other nodes can serve more of the Services that share the IP. */
         ELECT_NOT_READY, /* elect_node.last_resort is set and other nodes are eligible. */
-        ELECT_IP_NOT_ANNOUNCED, /* The node is usable, but no node announces the IP; see elect_result.reason. */
+        /* Nothing disqualifies the node, but no claim takes part in the election; see elect_result.reason. */
+        ELECT_IP_NOT_ANNOUNCED,
         ELECT_N_NODE_STATUSES,
 };
 const char *elect_node_status_message(enum elect_node_status status);
@@ -69,7 +71,9 @@ struct elect_node { /* Node properties that are the same for every IP. Node name
         const char *name;
         bool has_speaker;
         bool network_unavailable;
-        bool excluded; /* The node has the exclude label. Always false with --ignore-exclude-lb. */
+        /* The node has the exclude-from-external-load-balancers label. Always false with
+         * --ignore-exclude-lb. */
+        bool excluded;
         bool last_resort; /* The node is a candidate only if no other node is eligible. */
 };
 
@@ -116,7 +120,8 @@ struct elect_input {
         size_t n_claims;
 };
 
-struct elect_node_result { /* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
+/* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
+struct elect_node_result {
         enum elect_node_status status;
         /* Set by elect_rank(): 1 for the chosen node, 2 for its successor, and so on; 0 if the node is not a
          * candidate. */
