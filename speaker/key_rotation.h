@@ -24,7 +24,7 @@ struct key_rotation { /* Zero-initialize before use. */
         uv_timer_t rekey_timer;
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
         struct keyring_key pending_key;
-        bool open; /* The two handles need to be closed. */
+        bool open; /* rekey_timer and secret_poll are open, and must be closed. */
 };
 
 /* Starts watching the secret file. Returns 0 or a negative error code; call key_rotation_close() in either

@@ -109,8 +109,8 @@ static void close_all(struct speaker *s)
 
 static void on_leave_timer(uv_timer_t *t);
 
-/* Called once announcements have stopped. Waits for pending Kubernetes events to be written, then closes all
- * components. */
+/* Called at shutdown, after this node has stopped announcing. Waits for pending Kubernetes events to be
+ * written, then closes all components. */
 static void drain_events(struct speaker *s)
 {
         s->left = true;
@@ -341,7 +341,7 @@ static int open_all(struct speaker *s, struct err *e)
 }
 
 /* Configures memberlist. As in MetalLB, memberlist is enabled only if both a bind address and Pod labels are
- * given. Otherwise MetalLB's log messages for that case are written. */
+ * given. Otherwise this function logs, in MetalLB's words, that memberlist is disabled. */
 static int configure_memberlist(struct speaker *s, struct err *e)
 {
         int r;
@@ -474,8 +474,8 @@ int main(int argc, char **argv)
         (void)signal(SIGPIPE, SIG_IGN);
         raise_open_file_limit();
         (void)mallopt(M_ARENA_MAX, 2); /* One malloc arena for each of the two busy threads. */
-        /* Sets and tables for thousands of VIPs are allocated and freed often. Serve each from its own
-         * mapping, so that freeing returns the memory to the kernel. */
+        /* Desired sets and tables for thousands of VIPs are allocated and freed often. Serve each from its
+         * own mapping, so that freeing returns the memory to the kernel. */
         (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
         if (configure(&s) < 0)
                 return 1;

@@ -81,7 +81,8 @@ void config_errors_log_change(
 
 /* ---- L2Advertisements that have no effect ---- */
 
-struct config_errors_logged { /* One list entry for each L2Advertisement that was warned about. */
+/* One entry of a linked list: an L2Advertisement for which a warning has been logged. */
+struct config_errors_logged {
         struct config_errors_logged *next;
         char *name, *message;
 };

@@ -34,8 +34,8 @@
 
 #define BATCH_BUDGET 25000 /* Number of candidate nodes evaluated in one batch; takes about 10 ms. */
 #define OOM_RETRY_MS 1000
-/* How long existing status objects are kept after startup. This node becomes active for a VIP only after it
- * has probed the LAN and heard from the memberlist cluster. */
+/* How long the ServiceL2Status objects that exist at startup are kept. The delay is needed because this node
+ * starts answering for a VIP only after it has probed the LAN and heard from the memberlist cluster. */
 #define KEEP_STATUS_MS 10000
 /* Minimum interval between repeated log messages about an unusable API server or a lack of memory. */
 #define LOG_REPEAT_MS 300000
@@ -82,20 +82,24 @@ struct control {
         bool no_packet_socket;
         bool converged; /* Every VIP has been through the election at least once. */
         bool missing_node_logged; /* No Node has this speaker's node name, and the error has been logged. */
-        bool needs_replay; /* The view failed to store an object, so all objects must be replayed. */
-        /* The ServiceL2Status writer failed to record an announced Service, so all of them must be
-         * replayed. */
+        /* The view failed to store an object, so all cached objects must be passed to the view again. */
+        bool needs_replay;
+        /* The ServiceL2Status writer failed to record an announced Service, so all announced Services must be
+         * passed to the writer again. */
         bool needs_status_replay;
         bool config_dirty; /* Pools or L2Advertisements have changed since they were last validated. */
         bool publish_needed;
         uint64_t next_publish_ms; /* Earliest time at which the next desired set may be published. */
         /* Current minimum interval between published sets; 0 before the first set. */
         uint64_t publish_gap_ms;
-        /* Digest of the last published set; 0 if there was none or if that set was partial. */
+        /* Digest of the last published desired set; 0 if there was none, or if that set was partial (held
+         * only changes). */
         uint64_t published_digest;
 
         struct ownpod *ownpod; /* Lookup of this speaker's Pod; NULL if no Pod name was given. */
-        bool pod_lookup_done; /* The UID of this speaker's Pod is known, or will not be known soon. */
+        /* The UID of this speaker's Pod is known, or the ServiceL2Status writer should start without waiting
+         * for it. */
+        bool pod_lookup_done;
 
         uv_timer_t outage_log_timer;
         struct log_limit oom_log_limit;
@@ -156,8 +160,8 @@ static void on_view_change(void *ctx, const struct view_change *change)
         for (size_t i = 0; i < change->n && !announced; i++)
                 if (change->addresses[i].now == VIEW_ANNOUNCED)
                         announced = &change->addresses[i];
-        /* If the existing status objects have not been listed yet, on_new_status() records the event
-         * later. */
+        /* If the existing ServiceL2Status objects have not been listed yet, on_new_status() records the
+         * nodeAssigned event later. */
         known = announced &&
                 (!l2status_is_synced(c->l2status) || l2status_exists(c->l2status, change->ns, change->name));
         warm_start_mark_dirty(c->warm_start);
@@ -181,7 +185,7 @@ static void replay_status(void *ctx, const struct view_active_vip *active)
                 c->needs_status_replay = true;
 }
 
-/* Records the deferred nodeAssigned event for a Service that turned out to have no status object. When the
+/* Records the deferred nodeAssigned event for a Service that turned out to have no ServiceL2Status. When the
  * Service was first announced, it was not yet known whether an earlier speaker on this node had already
  * reported the announcement. */
 static void on_new_status(void *ctx, const char *ns, const char *name)
@@ -417,8 +421,8 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
 {
         struct control_informer *inf = ctx;
         struct control *c = inf->c;
-        /* A denied or missing resource concerns this informer alone. Such an error may be reported after a
-         * different failure. */
+        /* A denied or missing resource concerns this informer alone. Such an error may arrive while informers
+         * are already failing for another reason. */
         bool resource_specific = code == ERR_DENIED || code == ERR_MISSING,
              was_unreachable = is_api_unreachable(c);
         unsigned before = c->n_failing;
@@ -458,7 +462,8 @@ static void start_if_synced(struct control *c)
         c->synced = true;
         warm_start_on_synced(c->warm_start);
         c->config_dirty = true;
-        /* Publish even an empty set, which tells the dataplane thread that all decisions have been made. */
+        /* Publish even an empty desired set, which tells the dataplane thread that all decisions have been
+         * made. */
         c->publish_needed = true;
         arm_timer(c);
 }
@@ -516,7 +521,8 @@ static void on_failover_event(struct control *c, const struct failover_event *ev
         failover_events_report(&c->failover_events, c->view, ev);
         if (ev->type == FAILOVER_EVENT_ACQUIRED && view_set_active(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
-        /* For a Service, a blocked VIP is the same as a lost VIP. */
+        /* A blocked VIP (this node is elected, but another host answers) is reported to the view like a lost
+         * VIP: this node does not answer for it. */
         if (ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED ||
                 ev->state == FAILOVER_BLOCKED)
                 view_set_inactive(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
@@ -542,8 +548,8 @@ static void on_members(struct control *c, const struct dataplane_member *members
                 retry_after_oom(c); /* The next membership change retries the update. */
                 return;
         }
-        /* In a small cluster every eligible node fits in the candidate list, so a link change concerns only
-         * the dataplane thread and needs no new election. */
+        /* In a small cluster every eligible node fits in the candidate list, so a change in the links that a
+         * member advertises concerns only the dataplane thread and needs no new election. */
         changed |= c->alive.links_hash != links && c->alive.n > CANDIDATE_LIST_MAX;
         if (!changed)
                 return;

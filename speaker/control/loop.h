@@ -27,8 +27,8 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         const char *pod; /* Name of this speaker's Pod; "" if unknown. */
         const char *lb_class;
         bool ignore_exclude;
-        uint32_t grace_ms; /* See view_conf.grace_ms. */
-        const char *state_file_path; /* See warm_start_conf.path. */
+        uint32_t grace_ms; /* Time for which deleted objects still count; see view_conf.grace_ms. */
+        const char *state_file_path; /* Path of the state file; see warm_start_conf.path. */
         /* The nodes that count as alive. Borrowed; unused when memberlist is enabled. */
         const struct members *members;
         /* Memberlist is enabled: the dataplane thread reports which nodes are alive (DATAPLANE_MEMBERS), and
@@ -38,10 +38,11 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         enum ip_family memberlist_family;
         /* Receives the IP addresses of the speaker Pods, to be passed to dataplane_set_peers(). */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
-        /* Called with memberlist when all informers have synced and only the member list is still missing.
-         * The callback should call dataplane_join(). */
+        /* Called, if memberlist is enabled, when all informers have synced and only the member list is still
+         * missing. The callback should call dataplane_join(). */
         void (*on_synced)(void *ctx);
-        /* Takes ownership of a sealed desired set, to be passed to dataplane_publish(). */
+        /* Takes ownership of a finished desired set (see desired_seal()), to be passed to
+         * dataplane_publish(). */
         void (*publish)(void *ctx, struct desired *d);
         void *ctx;
 };

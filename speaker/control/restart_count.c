@@ -23,7 +23,7 @@ unsigned restart_count_next(const char *text, uint64_t now_s)
 
         if (!text || sscanf(text, FORMAT_IN, &starts, &last_s, &end) != 3 || end != '\n' || starts == 0)
                 return 1;
-        /* A clock that was set back also resets the count. */
+        /* A clock that was set back has the same effect as RESTART_COUNT_RESET_S without a restart. */
         if (now_s < last_s || now_s - last_s >= RESTART_COUNT_RESET_S)
                 return 2;
         return MIN(starts, STARTS_MAX - 1u) + 1;
@@ -60,7 +60,7 @@ static void write_text(const char *path, const char *text)
         if (fd < 0)
                 return;
         n = write(fd, text, strlen(text));
-        (void)n; /* A failed write only means that the next start uses the configured delay. */
+        (void)n; /* A failed write only means that the next start uses the configured failback delay. */
         (void)close(fd);
 }
 

@@ -260,7 +260,8 @@ int state_file_parse(struct state_file **ret, const char *text, size_t len, stru
         if (len > STATE_FILE_BYTES_MAX)
                 return err_set(e, ERR_TOO_BIG, "it has more than %u bytes", STATE_FILE_BYTES_MAX);
         end = find_trailer(text, len, &n);
-        if (!end || n > len / 2) /* Each VIP line is longer than two bytes, which bounds n. */
+        /* Each VIP line is longer than two bytes, which bounds the number of VIPs, n. */
+        if (!end || n > len / 2)
                 return err_set(e, ERR_MALFORMED, "it is not whole, or was changed");
         if (len < strlen(MAGIC) || memcmp(text, MAGIC, strlen(MAGIC)) != 0)
                 return err_set(e, ERR_MALFORMED, "it is something else");

@@ -47,7 +47,7 @@ struct state_file_writer {
         size_t n;
 };
 
-/* Starts a new file. @w must be zero-initialized, or left over from an earlier file. */
+/* Starts a new file. @w must be zero-initialized, or have been used to write an earlier file. */
 void state_file_begin(struct state_file_writer *w, const char *node);
 /* Adds one Service of one VIP. All Services of a VIP must be added consecutively, or the parser will reject
  * the file. Names that no interface can have (too long, or containing spaces, slashes or colons) are omitted.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the warm start; see warm_start.h. A single timer first limits the wait for the API server and
- * later schedules writes. While `busy` is set, the thread pool owns the writer, and a change that arrives
- * meanwhile is written afterwards. */
+ * later schedules writes of the state file. While `busy` is set, libuv's thread pool owns the
+ * state_file_writer, and a change that arrives meanwhile is written afterwards. */
 #include "speaker/control/warm_start.h"
 
 #include <errno.h>
@@ -16,14 +16,17 @@
 #include "common/runtime/timer.h"
 
 #define WRITE_RETRY_MS 60000 /* Delay before a failed write is retried. */
-/* Large files are written less often: each time this many bytes adds 1 ms to the interval. */
+/* Large files are written less often: the interval between writes grows by 1 ms per this many bytes. */
 #define BYTES_PER_DELAY_MS 100
 #define PROTOCOL           "layer2"
 
 enum warm_start_phase {
-        WAITING, /* Nothing has been published yet. */
-        ACTIVE, /* The saved VIPs are in effect. Skipped if the API server responds in time. */
-        CONVERGED, /* The view decides, and the state file is kept up to date. */
+        WAITING, /* No desired set has been published yet. */
+        /* The saved VIPs are the desired set. This phase is skipped if the API server responds in time. */
+        ACTIVE,
+        /* All elections have run: the view supplies the desired set, and the state file is kept up to
+         * date. */
+        CONVERGED,
 };
 /* The outcome for one saved VIP. ELSEWHERE means that another host answered the probe. */
 enum { PROBING, ANNOUNCED, ELSEWHERE, N_OUTCOMES };
@@ -48,7 +51,8 @@ struct warm_start {
         bool changed; /* The file is out of date. */
         bool failed; /* The last write failed. */
         bool closing;
-        unsigned n_open; /* Counts the timer and any write in progress. */
+        /* Number of things that must end before closing completes: the timer, and any write in progress. */
+        unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -160,7 +164,8 @@ void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *l
 
         if (!ws->saved || ws->closing || link_health_set(&ws->link_health, links, n, now) < 0)
                 return;
-        /* Skip the debounce period: a brief flap may show in the gauge. */
+        /* Count an interface failure at once, without waiting LINK_HEALTH_DEBOUNCE_MS. A brief flap may
+         * therefore show in the metric metallb_speaker_announced. */
         (void)link_health_tick(&ws->link_health, now + LINK_HEALTH_DEBOUNCE_MS);
         for (size_t i = 0; ws->phase == ACTIVE && i < ws->saved->n; i++)
                 if (ws->outcome[i] == ANNOUNCED)
@@ -299,7 +304,7 @@ static void after_write(uv_work_t *w, int status)
 
 static void save(struct warm_start *ws)
 {
-        /* Before convergence, the file would be overwritten with an incomplete list of VIPs. */
+        /* Before the CONVERGED phase, a write would replace the file with an incomplete list of VIPs. */
         assert(ws->phase == CONVERGED && !ws->busy);
         ws->changed = false;
         state_file_begin(&ws->writer, ws->node);

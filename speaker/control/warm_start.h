@@ -30,7 +30,8 @@ struct warm_start_conf { /* Copied by warm_start_new(), including the strings. *
         const char *node; /* This node's name. A file written on another node is ignored. */
         struct metrics *reg;
         struct metrics_family *announced; /* The metric metallb_speaker_announced; borrowed. */
-        /* Takes ownership of a sealed desired set and sends the set to the dataplane thread. */
+        /* Takes ownership of a finished desired set (see desired_seal()) and sends it to the dataplane
+         * thread. */
         void (*publish)(void *ctx, struct desired *d);
         /* Must call state_file_add() for every VIP that this node announces. */
         void (*write)(void *ctx, struct state_file_writer *w);
@@ -39,8 +40,8 @@ struct warm_start_conf { /* Copied by warm_start_new(), including the strings. *
 
 /* Reads the state file, if it exists. An unusable file is logged and ignored. Returns 0 or -ENOMEM. */
 int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf) MUST_CHECK;
-/* True while the saved VIPs are in effect. During that time the caller must not publish another set until all
- * elections have run. */
+/* True while the saved VIPs are in effect. During that time the caller must not publish another desired set
+ * until all elections have run. */
 bool warm_start_is_active(const struct warm_start *ws);
 /* Handles a DATAPLANE_PROBE_RESULTS event. */
 void warm_start_on_probe_results(struct warm_start *ws, const struct dataplane_probe_result *v, size_t n);
@@ -49,8 +50,8 @@ void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *l
 /* Called when the view of the cluster is complete and elections are about to run. If the saved VIPs are not
  * in effect yet, they will never be used. */
 void warm_start_on_synced(struct warm_start *ws);
-/* Called when all elections have run and the caller is about to publish its own set. From this call on, the
- * state file is written. */
+/* Called when all elections have run and the caller is about to publish its own desired set. From this call
+ * on, the state file is written. */
 void warm_start_on_converged(struct warm_start *ws, struct view *view);
 /* Schedules a write, because this node's VIPs or their Services have changed. */
 void warm_start_mark_dirty(struct warm_start *ws);

@@ -117,7 +117,8 @@ int candidate_list_get(struct candidate_list **ret, struct candidate_list_table 
                 sweep_unreferenced(table);
         HASH_ADD_KEYPTR(hh, table->lists, key_of(fresh), fresh->key_len, fresh);
         if (fresh->hh.tbl)
-                /* Take the table's reference. If the insertion failed, the list is still usable. */
+                /* Take the table's reference. If the list could not be added to the table, the caller can
+                 * still use it. */
                 (void)candidate_list_ref(&fresh->pub);
         return 0;
 }

@@ -19,7 +19,9 @@ struct candidate_list_entry { /* One node that may announce the VIP. */
 };
 
 struct candidate_list { /* An empty list is represented by a NULL pointer. */
-        uint64_t digest; /* Hash of the entries. Equal lists have equal digests, even in different tables. */
+        /* Hash of the entries. Equal lists have equal digests, even if they are interned in different
+         * candidate_list_tables. */
+        uint64_t digest;
         size_t n;
         struct candidate_list_entry entries[];
 };

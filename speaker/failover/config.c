@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies full and partial desired sets to the failover state machine. A VIP that is in both the old and the
- * new set keeps its state. Pure: no I/O, clock or logging. */
+/* Applies full desired sets, and partial ones (which hold only changes), to the failover state machine. A VIP
+ * that is in both the old and the new set keeps its state. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 /* Frees the peers that are in no candidate list and not alive in memberlist, because they are gone from the
  * cluster. Peers with remembered MAC addresses are kept. The control loop removes dead nodes from the lists,
  * but such a node is still on the LAN if only gossip is interrupted, or if it left and came back with a
- * different key. It must not be mistaken for a foreign host. */
+ * different memberlist key. It must not be mistaken for a foreign host. */
 static void forget_unused_peers(struct failover *d, uint64_t now_ms)
 {
         struct failover_peer *n, *next;
@@ -81,7 +81,8 @@ static void count_candidates(const struct failover_vip *p, int by)
                 p->candidates[i]->n_candidacies += (unsigned)by;
 }
 
-/* True if @h may come back, and is not in the new candidate list. */
+/* True if @h is a peer that memberlist considers dead but that may still answer on the LAN, and @h is not in
+ * the VIP's new candidate list. */
 static bool is_lost(const struct failover *d, const struct failover_peer *h, const struct failover_vip *now,
         uint64_t now_ms)
 {
@@ -89,9 +90,10 @@ static bool is_lost(const struct failover *d, const struct failover_peer *h, con
                 rank_in(now, h) == rank_in(now, NULL);
 }
 
-/* Computes p->ahead from the old `ahead` array and the old candidate list. If only gossip is interrupted, a
- * peer that died as the first candidate keeps announcing; among several such peers, the one that died first
- * does. These peers are therefore forgotten last. */
+/* Computes p->ahead (the peers that outranked this node until they were removed from the candidate list as
+ * dead) from the old `ahead` array and the old candidate list. If only gossip is interrupted, a peer that was
+ * the first candidate when it was declared dead keeps announcing; among several such peers, the earliest
+ * does. Former first candidates are therefore dropped last when the array is full. */
 static void keep_ahead(
         const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
@@ -113,7 +115,8 @@ static void keep_ahead(
         memcpy(p->ahead, found, sizeof(found));
 }
 
-/* Copies everything from @old to @p, except for the candidate list, which @p already has. */
+/* Copies the state of a VIP from @old to @p, except for the candidate list, which @p already has. Updates
+ * p->ahead to match that list. */
 static void inherit(
         const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
@@ -145,7 +148,7 @@ static void carry_over(
         }
 }
 
-/* Rebuilds the waiting list after the indexes of the VIPs have changed. */
+/* Rebuilds d->waiting, the list of VIPs that have a deadline, after the indexes of the VIPs have changed. */
 static void rebuild_waiting_list(struct failover *d)
 {
         d->n_waiting = 0;
@@ -239,7 +242,8 @@ void failover_finish_partial(struct failover *d)
 {
         for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
                 d->blocked_changed |= n->block_reported;
-                if (n->phase != FAILOVER_LIVENESS_IDLE) /* The check continues, however often sets arrive. */
+                /* A running liveness check of the peer continues, however often partial sets arrive. */
+                if (n->phase != FAILOVER_LIVENESS_IDLE)
                         failover_liveness_rebase(d, n);
         }
 }

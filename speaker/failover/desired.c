@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements desired.h as an array with a hash index. The index detects duplicates while the set is built.
- * After sealing, the dataplane thread uses the index for the lookup that every received frame needs. Pure: no
- * I/O, clock or logging. */
+ * After desired_seal(), the dataplane thread uses the index for the lookup that every received frame needs.
+ * Pure: no I/O, clock or logging. */
 #include "speaker/failover/desired.h"
 
 #include <errno.h>

@@ -12,7 +12,8 @@
 struct desired_vip {
         struct ip ip;
         /* If true, a VIP that is not announced yet is announced only if no other host on the LAN answers a
-         * probe for it, even if conflict probes are disabled. May be changed until the set is sealed. */
+         * probe for it, even if conflict probes are disabled. May be changed until desired_seal() is
+         * called. */
         bool probe_first;
         bool removed; /* In a partial set: remove this VIP. */
         uint32_t n_interfaces; /* 0 means all interfaces. */

@@ -2,7 +2,8 @@
 /* Core of the failover state machine: ranks the candidates, changes VIP states, and runs the timers. Input
  * functions only mark work, except when they report a reply to a probe. failover_tick() makes the decisions,
  * so that all input from one loop iteration is decided together. Evaluating one VIP costs a few comparisons,
- * and all VIPs are evaluated when a peer changes or a full set arrives. Pure: no I/O, clock or logging. */
+ * and all VIPs are evaluated when a peer changes or a full desired set arrives. Pure: no I/O, clock or
+ * logging. failover.h defines the terms, and describes the VIP states. */
 #include "speaker/failover/internal.h"
 
 #include <errno.h>
@@ -27,9 +28,9 @@ const char *failover_cause_name(enum failover_cause c)
 /* ---- ranking the candidates ---- */
 
 /* True if the failback delay of @n applies to this VIP. The delay only keeps a node from taking VIPs that
- * other nodes own. The node may keep its own VIPs, and an unowned VIP goes to the elected node. A legacy
- * owner does not count, because it knows no delay and has already stopped answering when it saw the node
- * join. */
+ * other nodes own. The node may keep its own VIPs, and an unowned VIP goes to the elected node. The delay
+ * does not apply if the owner is a legacy speaker, which knows no delay and stops answering as soon as it
+ * sees @n join. */
 static bool is_in_failback_delay(
         const struct failover *d, const struct failover_vip *p, const struct failover_peer *n)
 {
@@ -58,8 +59,9 @@ enum failover_link_rank {
         N_LINK_RANKS
 }; /* Ordered from best to worst. */
 
-/* After a switch restart, the links of all nodes are dampened. A dampened link therefore still ranks above a
- * link that has not come back. */
+/* Rates the links of the candidate at position @rank. A dampened link (one that works again but failed
+ * recently) ranks above a link that is still down, because after a switch restart the links of all nodes are
+ * dampened. */
 static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip, size_t rank)
 {
         const struct desired_vip *v = &d->set->vips[vip];
@@ -80,8 +82,9 @@ static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip
         return reach == NODE_META_OFF_SUBNET ? RANK_OFF_SUBNET : RANK_DAMPENED_OFF_SUBNET;
 }
 
-/* Returns the penalty of a metallb-c candidate. The lowest penalty wins, and the order of the candidate list
- * breaks ties. */
+/* Returns a score for the metallb-c candidate at position @rank. It grows most if the node declines new VIPs,
+ * less for worse links, and least for a failback delay. The lowest score wins, and the order of the candidate
+ * list breaks ties. */
 static unsigned penalty(const struct failover *d, size_t vip, size_t rank)
 {
         const struct failover_peer *n = d->vips[vip].candidates[rank];
@@ -92,8 +95,8 @@ static unsigned penalty(const struct failover *d, size_t vip, size_t rank)
 
 /* Between two legacy speakers, and between a legacy speaker and a metallb-c speaker, only the list order
  * decides, because legacy speakers know no other rule. A legacy speaker therefore gets the VIP whenever no
- * metallb-c speaker precedes it, regardless of link quality. If a metallb-c speaker does precede it, the
- * legacy speaker stays silent, and the metallb-c speakers decide among themselves. */
+ * alive metallb-c speaker that accepts VIPs precedes it, regardless of link quality. If such a speaker does
+ * precede it, the legacy speaker stays silent, and the metallb-c speakers decide among themselves. */
 struct failover_peer *failover_best_candidate(
         const struct failover *d, size_t vip, const struct failover_peer *without)
 {
@@ -186,7 +189,7 @@ static void enlist(struct failover *d, size_t vip, uint64_t due_ms)
 void failover_vip_wait(struct failover *d, size_t vip, uint64_t until_ms)
 {
         d->vips[vip].next_ms = until_ms;
-        if (until_ms != NEVER) /* For NEVER, tick_waiting() removes the VIP from the list. */
+        if (until_ms != NEVER) /* For NEVER, tick_waiting() removes the VIP from d->waiting. */
                 enlist(d, vip, until_ms);
 }
 
@@ -241,7 +244,9 @@ void failover_vip_lose(
         failover_vip_set_state(d, vip, FAILOVER_BACKUP, now_ms);
         failover_vip_set_owner(p, to);
         first = failover_best_candidate(d, vip, NULL);
-        d->dirty |= to && to != first && first != d->self; /* A third node will take the VIP over from @to. */
+        /* If neither @to nor this node is the best candidate, a third node will take the VIP over from @to,
+         * so evaluate the VIPs again. */
+        d->dirty |= to && to != first && first != d->self;
         if (answered || was_blocked)
                 failover_emit_event(
                         d, vip, answered ? FAILOVER_EVENT_LOST : FAILOVER_EVENT_REASSIGNED, why, to, NULL);
@@ -278,10 +283,10 @@ static void give_up(struct failover *d, size_t vip, struct failover_peer *to, ui
         }
 }
 
-/* Handles a VIP for which this node is elected but does not answer yet. The owner's leave message alone is
- * not enough for a takeover, because the message may be a replay. A metallb-c speaker that has left keeps
- * answering, but not to its successor (see failover_should_reply()), so the probe costs nothing. A legacy
- * speaker answers every host until its process exits. */
+/* Handles a VIP for which this node is elected but does not answer yet. If the owner has left, this node
+ * probes first, because memberlist's leave message may be a replay. A metallb-c speaker that has left keeps
+ * answering, but not to its successor (see failover_should_reply()), so the probe goes unanswered while
+ * clients are still served. A legacy speaker answers every host until its process exits. */
 static void begin_takeover(struct failover *d, size_t vip, uint64_t now_ms)
 {
         struct failover_vip *p = &d->vips[vip];
@@ -311,7 +316,7 @@ static void begin_takeover(struct failover *d, size_t vip, uint64_t now_ms)
  * node to take over, or has already stopped answering. */
 static bool gives_away(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        if (d->set->vips[vip].probe_first) /* The set is outdated, so the next owner is unknown. */
+        if (d->set->vips[vip].probe_first) /* The desired set is outdated: the next owner is unknown. */
                 return false;
         return d->vips[vip].owner_reset || is_leaving(d, n) || has_no_usable_link(d, vip, n);
 }
@@ -322,8 +327,8 @@ static void take(struct failover *d, size_t vip, uint64_t now_ms)
 
         if ((p->state == FAILOVER_PROBING || p->state == FAILOVER_BLOCKED) && d->conf.probes == 0 &&
                 !d->set->vips[vip].probe_first && !failover_legacy_owner(d, vip))
-                /* Probing is no longer required, because the control loop has decided that the VIP belongs
-                 * here. */
+                /* Conflict probes are disabled, and the control loop has decided that the VIP belongs to this
+                 * node (probe_first is not set), so probing is no longer required. */
                 failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms);
         switch (p->state) {
         case FAILOVER_BACKUP: begin_takeover(d, vip, now_ms); break;
@@ -384,7 +389,8 @@ static void consider_all(struct failover *d, uint64_t now_ms)
         d->dirty = false;
         d->fast_ping_changed = true;
         for (struct failover_peer *n = d->peers; n; n = n->hh.next)
-                /* Only an answered ping shows that such a peer is back. */
+                /* Keep pinging a peer that this node declared down while memberlist considers it alive: only
+                 * an answered ping shows that the peer is back. */
                 n->fast_pinged = n->down && n->status == FAILOVER_PEER_ALIVE;
         for (size_t i = 0; i < d->set->n; i++)
                 failover_vip_evaluate(d, i, now_ms);
@@ -524,7 +530,8 @@ void failover_start_failback_delay(struct failover *d, uint64_t now_ms)
                         ? MIN(d->failback_delay_ms * 2, MAX(d->conf.failback_ms, FAILBACK_MAX_MS))
                         : starts ? MAX(d->conf.initial_failback_ms, d->conf.failback_ms)
                                  : d->conf.failback_ms;
-                /* A first start does not count as a flap. */
+                /* The speaker's first start does not count as a flap (a stall or restart that lengthens the
+                 * next failback delay). */
                 if (!starts || d->conf.initial_failback_ms > d->conf.failback_ms)
                         d->last_flap_ms = now_ms;
                 mark_owner_reset(d, d->self);
@@ -551,9 +558,9 @@ void failover_on_stall(struct failover *d, uint64_t now_ms)
                 others |= n != d->self &&
                         (((n->n_candidacies || n->owns_vips) && failover_peer_is_up(d, n)) ||
                                 failover_peer_may_be_alive(n, now_ms));
-                n->missed = 0; /* This node was stalled, so the misses say nothing about the peer. */
+                n->missed = 0; /* This node was stalled, so missed pings say nothing about the peer. */
                 n->missing_ms = 0;
-                /* Start over, because this node was not listening for replies. */
+                /* Restart any liveness check of the peer, because this node was not listening for replies. */
                 failover_liveness_end(d, n);
         }
         for (size_t i = 0; i < d->set->n && others; i++)
@@ -576,9 +583,10 @@ static void check_peer_recovered(struct failover *d, struct failover_peer *n, ui
                 failover_on_ping_answered(d, n->name, now_ms);
 }
 
-/* Probes a peer that seems dead. A partitioned LAN may heal while gossip stays interrupted, and then neither
- * owner announces anything. As during a block, the probe is unicast to the peer. The peer's rank does not
- * matter, because the peer may not know of this node. */
+/* Probes a peer that seems dead. A partitioned LAN may heal while gossip stays interrupted, and then this
+ * node and the peer both own a VIP but neither sends an announcement that would reveal the conflict. The
+ * probe is unicast to the peer, as during a blocked takeover. The peer's rank does not matter, because the
+ * peer may not know of this node. */
 static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         uint64_t dead_ms = n->status == FAILOVER_PEER_DEAD ? now_ms - n->died_ms : 0;
@@ -603,8 +611,8 @@ static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_
         d->due_ms = MIN(d->due_ms, n->next_dead_probe_ms);
 }
 
-/* Ticks the waiting VIPs in the order in which they were listed. VIPs that are listed meanwhile are handled
- * by the next call. */
+/* Calls failover_vip_tick() for each VIP in d->waiting whose deadline has passed, in list order. VIPs that
+ * are added to the list during this call are handled by the next call. */
 static void tick_waiting(struct failover *d, uint64_t now_ms)
 {
         size_t kept = 0, end = d->n_waiting;
@@ -675,7 +683,7 @@ bool failover_get_flags(struct failover *d, struct failover_flags *ret)
         const struct failover_flags was = d->reported_flags;
 
         *ret = d->reported_flags = (struct failover_flags){ .in_failback_delay = d->in_failback_delay,
-                /* To peers, a node without a set is the same as a leaving node. */
+                /* Until its first desired set arrives, this node advertises itself as leaving. */
                 .leaving = d->leaving || d->set == &empty_set,
                 .ineligible = d->set->node_ineligible };
         return ret->in_failback_delay != was.in_failback_delay || ret->leaving != was.leaving ||

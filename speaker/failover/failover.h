@@ -9,7 +9,9 @@
  *
  * Terms: a peer is another speaker in the memberlist cluster. A legacy speaker is MetalLB's Go speaker. A
  * foreign host is a host that is not a speaker. A probe is an ARP request or a neighbor solicitation that
- * this node sends for a VIP.
+ * this node sends for a VIP. A host claims a VIP by replying for it or announcing it. A node is elected if it
+ * is the first candidate that is able to announce the VIP. A stall is a period in which the dataplane thread
+ * did not run.
  *
  * A node starts answering only for a reason that the LAN confirms:
  * - The owner is alive and hands the VIP over. The new owner starts at once. The old owner keeps answering
@@ -154,12 +156,13 @@ struct failover_conf { /* Copied by failover_new(). */
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         /* With failback_ms == 0, a recovered node takes its VIPs back at once. */
         uint32_t probe_gap_ms, handover_ms, failback_ms;
-        /* The first failback delay, which is longer after repeated restarts; 0 means failback_ms. */
+        /* The failback delay at startup, which is longer after repeated restarts; 0 means failback_ms. */
         uint32_t initial_failback_ms;
         /* Starts or stops answering for a VIP. In all callbacks, @vip is an index into the current desired
          * set. */
         void (*set_answering)(void *ctx, size_t vip, bool answers);
-        void (*announce)(void *ctx, size_t vip); /* Announces a VIP that this node owns again, immediately. */
+        /* Immediately repeats the announcement of a VIP that this node owns. */
+        void (*announce)(void *ctx, size_t vip);
         /* Sends a probe to @mac, or to all hosts on the VIP's LANs if @mac is NULL. Returns the number of
          * frames sent; 0 means that probing is not possible right now. */
         unsigned (*probe)(void *ctx, size_t vip, const uint8_t *mac);
@@ -178,10 +181,10 @@ DEFINE_CLEANUP(struct failover, failover_free);
  * their state. VIPs that are missing from @set are lost immediately, and the callbacks receive their old
  * indexes. All other decisions wait for failover_tick(). Returns 0, or -ENOMEM with nothing changed. */
 int failover_set_desired(struct failover *d, const struct desired *set, uint64_t now_ms) MUST_CHECK;
-/* These four functions keep this module in step while the caller merges a partial set into the current set.
- * First call failover_begin_partial(), which returns 0 or -ENOMEM. Then, for each VIP of the partial set,
- * call failover_put_vip() after desired_put(), or failover_drop_vip() before desired_drop(). Finally call
- * failover_finish_partial(). */
+/* These four functions update this module's state while the caller merges a partial set (one that holds only
+ * changes) into the current desired set. First call failover_begin_partial(), which returns 0 or -ENOMEM.
+ * Then, for each VIP of the partial set, call failover_put_vip() after desired_put(), or failover_drop_vip()
+ * before desired_drop(). Finally call failover_finish_partial(). */
 int failover_begin_partial(struct failover *d, const struct desired *partial) MUST_CHECK;
 void failover_put_vip(struct failover *d, size_t vip, bool is_new, uint64_t now_ms);
 void failover_drop_vip(struct failover *d, size_t vip, uint64_t now_ms);
@@ -243,7 +246,8 @@ bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t
 size_t failover_get_successors(struct failover *d, const char **names, size_t max);
 /* Returns an alive peer that keeps answering for a VIP which this node should own. The two nodes disagree
  * about the membership and should exchange their memberlist state. Returns NULL if there is no such peer, or
- * if the peer was returned recently. The name is valid until the next input call. */
+ * if the peer was returned recently. The name is valid until the next call to a function of the "inputs"
+ * section. */
 const char *failover_take_conflicting_peer(struct failover *d);
 struct failover_flags {
         bool in_failback_delay, leaving, ineligible;
@@ -253,8 +257,9 @@ struct failover_flags {
  * announce VIPs that it does not know. */
 bool failover_get_flags(struct failover *d, struct failover_flags *ret);
 bool failover_is_idle(const struct failover *d); /* True if this node answers for no VIP. */
-/* True if this node should run the self-test for the VIP: a healthy peer announces the VIP and this node is
- * the next candidate. Sets *ret_owner to the owner's name, which is valid until the next input call. */
+/* True if this node should run the self-test (selftest.h) for the VIP: a healthy peer announces the VIP and
+ * this node is the next candidate. Sets *ret_owner to the owner's name, which is valid until the next call to
+ * a function of the "inputs" section. */
 bool failover_should_selftest(const struct failover *d, size_t vip, const char **ret_owner);
 /* True if @mac belongs to the VIP's owner, or may belong to the owner. The MAC addresses of legacy speakers
  * are not reliably known. */
@@ -264,7 +269,8 @@ uint64_t failover_failback_deadline(const struct failover *d);
 
 struct failover_blocked_vip { /* A VIP that this node would own, but for which another host answers. */
         struct ip ip;
-        /* The owner; NULL for a foreign host or an unknown owner. Valid until the next input call. */
+        /* The owner; NULL for a foreign host or an unknown owner. Valid until the next call to a function of
+         * the "inputs" section. */
         const char *node;
         uint8_t mac[6];
         bool foreign;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* internal - types and functions shared by the files of the failover state machine (failover.h). No other
- * code may include this header. Pure: no I/O, clock or logging. */
+ * code may include this header. Pure: no I/O, clock or logging. failover.h defines the terms. A liveness
+ * check probes a few VIPs of an owner that seems dead, to confirm that the owner is gone from the LAN. */
 #include "common/base/table.h"
 #include "speaker/failover/failover.h"
 
@@ -24,7 +25,8 @@ enum failover_liveness_phase {
 /* A peer that has joined advertises its MAC addresses within this time, if it has any. */
 #define NEW_PEER_MS     3000
 #define FAILBACK_MAX_MS 300000u
-/* A flap of this node is forgotten after this long without another flap. */
+/* A stall or restart of this node no longer lengthens its next failback delay after this long without another
+ * one. */
 #define FAILBACK_RESET_MS 600000
 #define KEEP_MACS_MS      3600000 /* How long the MAC addresses of a dead peer are remembered. */
 #define AHEAD_MAX         6
@@ -32,7 +34,8 @@ enum failover_liveness_phase {
 #define SAMPLE_VIPS 4
 /* Time within which the other speakers also learn that a VIP has moved. */
 #define MOVE_MS 2000
-/* A claim that arrives this long after doubted_ms is treated as unrelated to the earlier claim. */
+/* A claim of a VIP that arrives this long after failover_vip.doubted_ms is treated as unrelated to the claim
+ * at that time. */
 #define DOUBT_MS 10000
 
 struct failover_peer_mac { /* Maps an interface's MAC address to its node. */
@@ -51,19 +54,21 @@ struct failover_peer {
         bool down; /* This node took over from the peer. Cleared when the peer answers again. */
         /* The peer is pinged at a high rate, typically because this node is its successor for some VIP. */
         bool fast_pinged;
-        bool owns_vips; /* The peer owned a VIP when the last set arrived. */
+        bool owns_vips; /* The peer owned a VIP when the last desired set arrived. */
         bool is_successor; /* Used only within failover_get_successors(). */
         bool macs_unknown; /* The peer is alive, but its MAC addresses are unknown. */
         unsigned n_candidacies; /* Number of VIPs for which the peer is a candidate. */
         unsigned missed;
-        uint64_t joined_ms, died_ms; /* When memberlist last reported these changes. */
+        /* When memberlist last reported that the peer joined, and when it last reported a change of status.
+         * died_ms is meaningful only if the peer died or left. */
+        uint64_t joined_ms, died_ms;
         uint64_t missing_ms; /* Start of the current series of missed pings. */
         uint64_t missed_ms; /* Time of the last missed ping. */
         /* Time of the next probe for whether a peer that seems dead is still on the LAN. */
         uint64_t next_dead_probe_ms;
         size_t dead_probe_cursor;
-        /* When all of this node's VIPs were last announced for the peer, while memberlist considered the peer
-         * dead. */
+        /* When this node last announced its VIPs again because the peer, which seemed dead, claimed one of
+         * them. */
         uint64_t announced_to_ms;
         uint64_t disputed_ms; /* When the peer was last selected for failover_take_conflicting_peer(). */
         /* State of the liveness check, which probes the LAN to confirm that the peer is down. */
@@ -71,7 +76,7 @@ struct failover_peer {
         uint64_t started_ms, next_ms, answered_ms;
         unsigned probes_sent;
         bool block_reported;
-        uint8_t mac[6]; /* The MAC address that answered the probes. */
+        uint8_t mac[6]; /* The MAC address that answered the probes of the liveness check. */
         size_t sample_vips[SAMPLE_VIPS];
         size_t n_sample_vips;
         char name[];
@@ -80,8 +85,8 @@ struct failover_peer {
 struct failover_vip { /* The state of the VIP at the same index in the desired set. */
         enum failover_state state;
         struct failover_peer *candidates[CANDIDATE_LIST_MAX]; /* Unused elements are NULL. */
-        /* Peers that outranked this node until the control loop removed them from the list as dead. If such a
-         * peer is in fact alive, the VIP belongs to that peer. */
+        /* Peers that outranked this node until the control loop removed them from the candidate list as dead.
+         * If such a peer is in fact alive, the VIP belongs to that peer. */
         struct failover_peer *ahead[AHEAD_MAX];
         /* Number of leading elements of `ahead` that were the first candidate when they died. */
         uint8_t n_firsts;
@@ -90,7 +95,8 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint64_t next_ms; /* Deadline, set by failover_vip_wait(); NEVER if nothing is due. */
         uint64_t since_ms; /* When the current state was entered. */
         uint64_t peer_defended_ms; /* When a peer's claim was last countered with an announcement. */
-        uint64_t foreign_defended_ms; /* The same for a foreign host's claim. */
+        /* When a foreign host's claim was last countered with an announcement. */
+        uint64_t foreign_defended_ms;
         uint64_t warned_ms; /* When a foreign host's claim was last reported. */
         /* Time since which a host that may be a legacy speaker has claimed the VIP. A value before since_ms
          * means that there is no such claim. */
@@ -104,7 +110,8 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
          * too. */
         bool owner_reset;
         bool foreign; /* BLOCKED: the blocker is a foreign host. */
-        bool reported; /* BLOCKED and YIELDING: the event has been emitted. */
+        /* BLOCKED and YIELDING: the event that reports the block or the delayed handover has been emitted. */
+        bool reported;
         /* YIELDING: one probe from the successor may be answered, because the successor may in turn be
          * yielding to this node. */
         bool may_reply_to_successor;
@@ -135,17 +142,19 @@ struct failover {
         bool in_failback_delay, leaving;
         struct failover_flags reported_flags;
         uint64_t failback_until_ms;
-        /* When this node last started a failback delay for a reason other than a normal start; 0 if never. */
+        /* When this node last started a failback delay for a reason other than the speaker's first start; 0
+         * if never. */
         uint64_t last_flap_ms;
         uint32_t failback_delay_ms; /* Length of the current failback delay. */
         uint64_t due_ms;
         unsigned tokens; /* Number of probes that the rate limit allows right now. */
         uint64_t tokens_ms;
-        bool fast_ping_changed; /* The peers to ping may have changed since the list was last returned. */
-        uint64_t fast_ping_hash; /* Hash of the names in that list. */
+        /* The result of failover_get_fast_ping_peers() may have changed since the last call. */
+        bool fast_ping_changed;
+        uint64_t fast_ping_hash; /* Hash of the peer names in the last result of that function. */
         size_t n_macs_unknown;
         bool blocked_changed;
-        uint32_t handover_ms; /* The handover_ms value for the next event. */
+        uint32_t handover_ms; /* The value of failover_event.handover_ms for the next event. */
         struct failover_peer *disputed; /* See failover_take_conflicting_peer(). */
 };
 
@@ -204,7 +213,8 @@ void failover_announce_to(struct failover *d, const struct failover_peer *n);
 bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uint64_t now_ms);
 /* Starts, continues or ends the liveness check of @n. */
 void failover_liveness_tick(struct failover *d, struct failover_peer *n, uint64_t now_ms);
-/* Selects the sample VIPs again, after the indexes of the VIPs have changed. */
+/* Reselects the VIPs that the liveness check of @n probes, after the indexes of the VIPs have changed.
+ * Ends the check if there are none. */
 void failover_liveness_rebase(struct failover *d, struct failover_peer *n);
 void failover_liveness_answered(struct failover *d, struct failover_peer *n, size_t vip,
         const uint8_t mac[static 6], uint64_t now_ms);
@@ -212,11 +222,13 @@ void failover_liveness_end(struct failover *d, struct failover_peer *n);
 /* True if the VIP's owner seems to be down, but answers on the LAN. */
 bool failover_liveness_blocks(const struct failover *d, size_t vip);
 void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms);
-/* @by is NULL if the blocker is a foreign host, or a legacy speaker whose MAC address is unknown. */
+/* Puts the VIP in the BLOCKED state, because @mac of the peer @by answers for it. @by is NULL if @mac belongs
+ * to no known peer: to a foreign host, or to a speaker whose MAC address is unknown. */
 void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6],
         bool report, uint64_t now_ms);
-/* A block is rechecked once a second. To end the block sooner when the blocking peer dies, the first function
- * has that peer pinged. The second function probes the LAN at once when the peer starts missing pings. */
+/* A VIP that a peer blocks is probed about once a second. To end the block sooner when that peer dies,
+ * failover_vip_fast_ping_blocker() has the peer pinged, and failover_on_blocker_ping_missed() probes the LAN
+ * at once when the peer starts missing pings. */
 void failover_vip_fast_ping_blocker(struct failover *d, size_t vip);
 void failover_on_blocker_ping_missed(struct failover *d, const struct failover_peer *n, uint64_t now_ms);
 /* Called when the MAC addresses of @n have become known, so that none of them counts as a foreign host any

@@ -32,7 +32,8 @@ struct node_meta {
         bool leaving; /* The speaker is shutting down, or does not know yet which VIPs to announce. */
         /* According to the API server, the node may not announce any VIP, so it will not take one over. */
         bool ineligible;
-        /* Not all links with a carrier fit in the metadata, so the absence of a link proves nothing. */
+        /* Not all links with a carrier fit in NODE_META_MAX bytes, so the node may have links that are not
+         * listed. */
         bool truncated;
         const struct node_meta_link *links;
         size_t n_links;

@@ -61,7 +61,8 @@ static void add_mac(struct failover *d, struct failover_peer *n, struct failover
         at->node = n;
         HASH_FIND(hh, d->macs, at->mac, 6, known);
         if (known && known->node->status != FAILOVER_PEER_ALIVE) {
-                /* The machine has a different node name now. */
+                /* The MAC address belonged to a node that is not alive: assume that the machine was
+                 * renamed. */
                 HASH_DEL(d->macs, known);
                 known->hh.tbl = NULL;
                 known = NULL;
@@ -71,8 +72,8 @@ static void add_mac(struct failover *d, struct failover_peer *n, struct failover
 }
 
 /* A node that has just started, or that now runs MetalLB, advertises no links, so it keeps its previous MAC
- * addresses. If the index cannot be allocated, the node's MAC addresses are unknown until its next metadata
- * arrives. */
+ * addresses. If the entries for the MAC address table cannot be allocated, the node's MAC addresses are
+ * unknown until its next metadata arrives. */
 void failover_peer_set_meta(struct failover *d, struct failover_peer *n, struct node_meta *meta)
 {
         free(n->meta);

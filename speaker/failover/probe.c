@@ -3,7 +3,8 @@
  * Pure: no I/O, clock or logging.
  *
  * A VIP is probed individually before first use, while it is blocked, and after a stall. The liveness of an
- * owner is checked once per owner, by probing a small sample of that owner's VIPs. */
+ * owner is checked once per owner, by probing a small sample of that owner's VIPs. failover.h defines the
+ * terms, and describes the VIP states. */
 #include <string.h>
 
 #include "speaker/failover/internal.h"
@@ -14,20 +15,24 @@
 #define PAUSE_MS             300
 #define UNICAST_PROBE_GAP_MS 200
 #define LATE_REPLY_MS        60 /* Replies to the last broadcast probe may still arrive for this long. */
-#define BLOCKED_CHECK_MS     1000 /* Interval between rechecks of a VIP that a peer blocks. */
-#define BLOCKED_FIRST_MS     250 /* The first such interval, because a new block often ends soon. */
-#define BLOCKED_APART_MS     300 /* Offset between the rechecks of two nodes that block each other. */
-#define BLOCKED_SOON_MS      100 /* Recheck delay for an unreported block, whose cause may be outdated. */
-#define FOREIGN_CHECK_MS     5000
+/* Longest interval between rechecks (probes) of a VIP that a peer blocks. */
+#define BLOCKED_CHECK_MS 1000
+#define BLOCKED_FIRST_MS 250 /* The first such interval, because a new block often ends soon. */
+#define BLOCKED_APART_MS 300 /* Offset between the rechecks of two nodes that block each other. */
+/* Delay before rechecking a block for which no event is emitted yet, because its cause may be outdated. */
+#define BLOCKED_SOON_MS  100
+#define FOREIGN_CHECK_MS 5000
 /* A legacy speaker has stopped answering after this many unanswered probes. */
 #define LEGACY_PROBES 2
 #define LEGACY_GAP_MS 8 /* Time to wait for a reply to each of those probes. */
 #define DISPUTE_MS    5000
 #define YIELD_SOON_MS 100 /* Interval between probes at the start of a handover. */
-/* The later interval. With many waiting VIPs, it is YIELD_EACH_MS per VIP. */
+/* Interval between probes later in a handover. If YIELD_EACH_MS times the number of VIPs that have a deadline
+ * is longer, that interval applies. */
 #define YIELD_PROBE_MS 400
 #define YIELD_EACH_MS  5
-/* One reply to the successor is allowed per this many own probes, so that the successor's block can end. */
+/* During a delayed handover, this node may reply to its successor once per this many probes that it sends. If
+ * the successor is in turn yielding to this node, the reply ends its wait. */
 #define YIELD_PROBES_PER_REPLY 8
 #define YIELD_MAX_MS           5000 /* Longest wait for a successor that this node cannot hear. */
 #define DEFEND_MS              10000
@@ -80,8 +85,8 @@ static bool shares_subnet(const struct failover *d, size_t vip, const struct fai
         return node_meta_shares_subnet(n->meta, at->interfaces, at->n_interfaces, d->self->meta);
 }
 
-/* Returns how well @n can announce the VIP. NODE_META_UNREACHABLE also means that the node's metadata does
- * not say. */
+/* Returns how well @n can announce the VIP. Also returns NODE_META_UNREACHABLE if that is unknown: @n is not
+ * a candidate, or its metadata is absent, truncated or not from metallb-c. */
 static enum node_meta_reach peer_reachability(
         const struct failover *d, size_t vip, const struct failover_peer *n)
 {
@@ -177,7 +182,9 @@ static void tick_liveness_probing(struct failover *d, struct failover_peer *n, u
                                                              : FAILOVER_LIVENESS_GAP_MS);
 }
 
-/* Emits FAILOVER_EVENT_BLOCKED once per block. A single lost ping is not worth reporting. */
+/* Emits FAILOVER_EVENT_BLOCKED once per block, that is, when @n seems dead but answers probes. Emits nothing
+ * while @n is alive in memberlist and has missed fewer than FAILOVER_MISSED_PINGS pings, or is a legacy
+ * speaker that has just left. */
 static void report_blocked(struct failover *d, struct failover_peer *n, size_t vip, uint64_t now_ms)
 {
         if (n->block_reported || (n->status == FAILOVER_PEER_ALIVE && n->missed < FAILOVER_MISSED_PINGS) ||
@@ -191,8 +198,8 @@ static void report_blocked(struct failover *d, struct failover_peer *n, size_t v
 static void tick_liveness_answered(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         bool ending = is_ending(d, n, now_ms);
-        /* Use half the timeout for a new block, which may be caused by a link that came back briefly rather
-         * than by interrupted gossip. */
+        /* Use half of FAILOVER_BLOCK_TIMEOUT_MS for a block that has just begun, which may be caused by a
+         * link that came back briefly rather than by interrupted gossip. */
         uint64_t haste = n->answered_ms - n->started_ms < FAILOVER_BLOCK_TIMEOUT_MS ? 2 : 1;
 
         if (now_ms - n->answered_ms >=
@@ -344,7 +351,8 @@ void failover_on_peer_macs_learned(struct failover *d, struct failover_peer *n)
         }
 }
 
-/* Sends @times probes, @gap milliseconds apart, one per call. Returns true once all have gone unanswered. */
+/* Sends @times probes, @gap milliseconds apart, one per call. Returns true when all have gone unanswered.
+ * Unless the VIP is blocked, stops early if over half of the rate limit's burst is used up. */
 static bool probes_went_unanswered(
         struct failover *d, size_t vip, unsigned times, uint32_t gap, uint64_t now_ms)
 {
@@ -365,7 +373,7 @@ static bool probes_went_unanswered(
 
 /* Like probes_went_unanswered(), for a VIP that a legacy speaker has owned until now. The absence of replies
  * is the only signal to take over. If so many VIPs move at once that the rate limit is reached, take over
- * without that signal, because two replies are better than none. */
+ * without that signal, because it is better for two nodes to answer for a VIP than for none. */
 static bool legacy_owner_stopped(struct failover *d, size_t vip, uint64_t now_ms)
 {
         return probes_went_unanswered(d, vip, LEGACY_PROBES, LEGACY_GAP_MS, now_ms) || d->tokens == 0;
@@ -390,9 +398,10 @@ static void tick_defending(struct failover *d, size_t vip, uint64_t now_ms)
         struct failover_vip *p = &d->vips[vip];
 
         if (p->probes_sent > 0) {
-                /* The other node has stopped, so a further claim counts as a new conflict. */
-                /* The doubted host did not turn out to be foreign. It has stopped answering, but clients have
-                 * cached its MAC address. */
+                /* The probe went unanswered, so the other host has stopped, and a further claim counts as a
+                 * new conflict. */
+                /* If that host may have been a legacy speaker (see doubt()) and no foreign host was reported
+                 * recently, announce the VIP again, because clients have cached the host's MAC address. */
                 if (failover_vip_is_doubted(p, now_ms) &&
                         (p->warned_ms == 0 || now_ms - p->warned_ms >= 2 * DEFEND_MS))
                         d->conf.announce(d->conf.ctx, vip);
@@ -469,8 +478,8 @@ void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms)
 /* ---- received frames ---- */
 
 /* Announces this node's VIPs again because peer @n is back. While it was away, the peer may have announced
- * these VIPs or answered for them. Both nodes now discover that, and the node that keeps a VIP announces it
- * last. */
+ * these VIPs or answered for them. The announcements reveal any VIP that both nodes own, and the node that
+ * keeps a VIP announces it last. */
 void failover_announce_to(struct failover *d, const struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++)
@@ -535,7 +544,8 @@ static void on_peer_conflict(struct failover *d, size_t vip, struct failover_pee
                 d->dirty = true;
                 failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
                 failover_announce_to(d, by);
-        } else if (better) { /* The peer probably has a reason, which this node will learn shortly. */
+        } else if (better) {
+                /* The higher-ranked peer probably knows of a change that this node will learn shortly. */
                 failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
                 if (failover_best_candidate(d, vip, NULL) == d->self)
                         failover_vip_block(d, vip, by, mac, false, now_ms);
@@ -544,7 +554,7 @@ static void on_peer_conflict(struct failover *d, size_t vip, struct failover_pee
                         (now_ms - p->since_ms < FRESH_MS || wins_tie_break(d, vip, by, now_ms)))) {
                 p->peer_defended_ms = now_ms;
                 p->probes_sent = 0;
-                /* Then probe whether the peer has stopped answering. */
+                /* After this delay, tick_defending() probes whether the peer has stopped answering. */
                 failover_vip_wait(d, vip, now_ms + DEFEND_AGAIN_MS);
                 d->conf.announce(d->conf.ctx, vip);
                 if (by)
@@ -569,8 +579,8 @@ static void doubt(struct failover *d, size_t vip, uint64_t now_ms)
         failover_vip_wait(d, vip, now_ms + MOVE_MS);
 }
 
-/* True unless the VIP has been blocked for MOVE_MS. The API server and memberlist inform some nodes of a move
- * later than others. */
+/* True if the VIP is not blocked, or has been blocked for less than MOVE_MS. Within that time, the API server
+ * and memberlist may not yet have informed every node that the VIP has moved. */
 static bool is_new(const struct failover_vip *p, uint64_t now_ms)
 {
         return p->state != FAILOVER_BLOCKED || now_ms - p->blocked_since_ms < MOVE_MS;
@@ -596,11 +606,11 @@ static void found_taken(struct failover *d, size_t vip, struct failover_peer *by
 
         if (stalled && !by && memcmp(p->foreign_mac, mac, sizeof(p->foreign_mac)) == 0 &&
                 !failover_has_new_peer_without_macs(d, now_ms))
-                /* This node kept the VIP despite this foreign host before the stall. Any other unknown host
-                 * may be a new node. */
+                /* Ignore the foreign host against which this node kept the VIP before the stall. Any other
+                 * unknown host may be a new node, and is not ignored. */
                 return;
         if (d->set->vips[vip].probe_first) {
-                /* This node's set is outdated, so defer to the host that answers. */
+                /* This node's desired set is outdated (probe_first), so defer to the host that answers. */
                 failover_vip_block(d, vip, by, mac, true, now_ms);
                 return;
         }
@@ -680,7 +690,9 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
 
         if (p->state == FAILOVER_BACKUP && !p->owner_answers &&
                 (!p->owner || p->owner->phase == FAILOVER_LIVENESS_IDLE)) {
-                correct_owner(d, vip, mac); /* Otherwise the claim does not concern this node. */
+                /* This node is a backup and is not checking the owner, so the claim matters only if it shows
+                 * that another peer is the owner. */
+                correct_owner(d, vip, mac);
                 return;
         }
         by = failover_peer_by_mac(d, mac);
@@ -708,7 +720,8 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
         case FAILOVER_PROBING:
         case FAILOVER_RECHECKING: found_taken(d, vip, by, mac, now_ms); break;
         case FAILOVER_BLOCKED:
-                /* The blocker has not been classified yet. */
+                /* Decide again who the blocking host is, if it is a legacy speaker that is expected to stop,
+                 * or an unknown host that has not been reported yet. */
                 if (waits_for_legacy_owner(d, p) || (!by && !p->owner && !p->reported))
                         found_taken(d, vip, by, mac, now_ms);
                 else
@@ -720,9 +733,10 @@ void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[
         }
 }
 
-/* True if this node should let @n go first, when @n probes for a VIP that this node is about to take. A peer
- * that is known to be alive was skipped because of its own metadata, and will not take the VIP. Such a peer
- * probes for another reason, such as handing the VIP over, and may do so indefinitely. */
+/* True if this node should pause its own probes because @n probes for a VIP that this node is about to take.
+ * That is the case if @n ranks higher and seems dead. A higher-ranked peer that is known to be alive was not
+ * elected because of its own metadata, and will not take the VIP. Such a peer probes for another reason, such
+ * as handing the VIP over, and may do so indefinitely. */
 static bool may_go_first(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         return !failover_peer_is_up(d, n) && failover_rank(d, vip, n) < failover_rank(d, vip, d->self);
@@ -733,13 +747,13 @@ void failover_on_request(struct failover *d, size_t vip, const uint8_t mac[stati
 {
         struct failover_vip *p = &d->vips[vip];
         struct failover_peer *by, *h = p->owner;
-        /* The VIP is among those that this node would take over from the owner. */
+        /* True if the owner's liveness check is probing, and this node would take this VIP over. */
         bool checking_owner = h && h->phase == FAILOVER_LIVENESS_PROBING && concerns(d, vip, h);
 
         if (p->may_reply_to_successor &&
                 failover_peer_by_mac(d, mac) == failover_best_candidate(d, vip, NULL))
                 p->may_reply_to_successor = false;
-        /* In other states a request needs no action, whoever sent it. */
+        /* A request needs further action only while this node probes for the VIP or for its owner. */
         if (p->state != FAILOVER_PROBING && !checking_owner)
                 return;
         by = failover_peer_by_mac(d, mac);

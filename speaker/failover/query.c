@@ -22,7 +22,8 @@ bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t m
                 (d->vips[vip].may_reply_to_successor && strcmp(d->self->name, by->name) < 0);
 }
 
-/* Without memberlist, it is unknown whether a legacy speaker is alive. */
+/* True if a legacy speaker is alive, or died or left less than MOVE_MS ago. Always true without memberlist,
+ * because the answer is then unknown. */
 static bool legacy_speaker_may_be_alive(const struct failover *d, uint64_t now_ms)
 {
         if (!d->conf.use_memberlist)

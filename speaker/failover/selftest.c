@@ -11,17 +11,18 @@
 #define NEVER           UINT64_MAX
 #define PROBES_PER_TEST 3
 #define PROBE_GAP_MS    400 /* Interval between probes, and the time to wait for replies to the last probe. */
-/* Minimum interval between steps. With many VIPs, each step starts several tests. */
+/* Minimum interval between steps. A step starts the tests of the next VIPs in turn: one test, or several if
+ * there are many VIPs. */
 #define STEP_MS    100
 #define CONFIRM_MS 3000 /* Delay before the test that confirms a first failure. */
 #define RETEST_MS  15000 /* Delay between further tests of a failing VIP. */
 
 struct selftest_probe { /* One test in progress. */
         struct ip ip;
-        unsigned n_sent; /* Number of probes sent; 0 if the slot is free. */
+        unsigned n_sent; /* Number of probes sent; 0 if this entry is unused. */
         bool owner_replied;
         bool other_replied;
-        uint8_t mac[6]; /* MAC address of the other host that replied. */
+        uint8_t mac[6]; /* MAC address of a host other than the owner that replied. */
         char link[16];
         char node[254];
         uint64_t next_ms;
@@ -36,7 +37,7 @@ struct selftest_failure_slot { /* One VIP whose last test failed. */
 
 struct selftest {
         struct selftest_conf conf;
-        const struct desired *set; /* NULL until the first set arrives. */
+        const struct desired *set; /* NULL until the first desired set arrives. */
         size_t next_vip; /* Index of the next VIP to test. */
         uint64_t next_step_ms; /* Time of the next step. */
         struct selftest_probe tests[SELFTEST_IN_FLIGHT_MAX];
@@ -52,7 +53,7 @@ const char *selftest_result_name(enum selftest_result r)
         return results[r];
 }
 
-/* Returns the index of @ip in the set if this node should test the VIP, otherwise SIZE_MAX. */
+/* Returns the index of @ip in the desired set if this node should test the VIP, otherwise SIZE_MAX. */
 static size_t find_testable(const struct selftest *t, const struct ip *ip, const char **ret_node)
 {
         const struct desired_vip *v = t->set ? desired_find(t->set, ip) : NULL;
@@ -295,7 +296,7 @@ void selftest_set_desired(struct selftest *t, const struct desired *set, uint64_
         if (set->n == 0)
                 return;
         next = now_ms + rng_jitter(t->conf.rng, step_interval_ms(t), 25);
-        /* Never postpone the next step, or frequent sets would prevent testing. */
+        /* Never postpone the next step, or frequent desired sets would prevent testing. */
         if (t->next_step_ms == NEVER || t->next_step_ms > next)
                 t->next_step_ms = next;
 }

@@ -42,7 +42,7 @@ struct selftest_conf { /* Copied by selftest_new(). */
 struct selftest_failure {
         struct ip ip;
         enum selftest_result result; /* Never SELFTEST_OK. */
-        uint8_t mac[6]; /* The other host that replied; all zero for SELFTEST_NO_REPLY. */
+        uint8_t mac[6]; /* The host other than the owner that replied; all zero for SELFTEST_NO_REPLY. */
         char link[16]; /* The interface on which that reply arrived. */
         char node[254]; /* The VIP's owner. */
         uint64_t since_ms;
@@ -53,7 +53,7 @@ int selftest_new(struct selftest **ret, const struct selftest_conf *conf) MUST_C
 struct selftest *selftest_free(struct selftest *t);
 DEFINE_CLEANUP(struct selftest, selftest_free);
 
-/* @set is borrowed. */
+/* Replaces the desired set, whose VIPs are tested. @set is borrowed. */
 void selftest_set_desired(struct selftest *t, const struct desired *set, uint64_t now_ms);
 /* Reports that @mac claims @ip on interface @link. @from_owner is true if @mac may belong to the VIP's
  * owner. */

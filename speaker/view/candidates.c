@@ -43,10 +43,10 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
 
 void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_list *list)
 {
-        /* The desired set omits VIPs for which this node is no candidate. */
+        /* A new list changes the desired set only if the VIP is part of that set. */
         if (vip->published && list != vip->candidates)
                 view_mark_changed(v, vip);
-        if (list != vip->candidates) { /* The recorded owner may not be in the new list. */
+        if (list != vip->candidates) { /* Forget the owner from view_set_inactive(): it may not be listed. */
                 ifset_unref(&v->owner_names, vip->owner_name);
                 vip->owner_name = NULL;
         }
@@ -91,8 +91,8 @@ static int by_number(const void *a, const void *b)
         return (*x > *y) - (*x < *y);
 }
 
-/* Replaces the second half of the list with the most reachable of the remaining nodes, out of @n_all
- * candidates in total. The list stays in rank order. */
+/* Replaces the second half of the candidate list with those remaining nodes that can best reach the VIP's
+ * subnet, out of @n_all candidates in total. The list stays in rank order. */
 static int prefer_reachable(struct view *v, const struct view_vip *vip, const struct elect_input *in,
         size_t n_all, size_t *chosen, size_t n)
 {

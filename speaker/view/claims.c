@@ -71,8 +71,9 @@ static struct view_claim *take_claim(struct view_claim **list, const struct ip *
         return NULL;
 }
 
-/* Returns the Service's claim on @ip, unlinked from the Service's lists. Reuses a current or a recently
- * dropped claim, or else creates a claim. Returns NULL if allocation fails. */
+/* Returns the Service's claim on @ip (the record that @ip is in the Service's status), unlinked from the
+ * Service's lists of current and dropped claims. Reuses a current or a recently dropped claim, or else
+ * creates a claim. Returns NULL if allocation fails. */
 static struct view_claim *claim_for(struct view *v, struct view_service *s, const struct ip *ip)
 {
         struct view_claim *c = take_claim(&s->claims, ip);
@@ -80,7 +81,8 @@ static struct view_claim *claim_for(struct view *v, struct view_service *s, cons
 
         if (c || !vip)
                 return c;
-        /* Marking also ensures that the VIP is freed again if the claim cannot be allocated. */
+        /* Marking the VIP for step 2 (the election) also ensures that the VIP is freed again if the claim
+         * cannot be allocated. */
         view_mark_vip(v, vip);
         c = take_claim(&s->dropped, ip);
         if (!c) {

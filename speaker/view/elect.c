@@ -6,9 +6,10 @@
 
 #include "speaker/view/internal.h"
 
-/* Builds the election input from all claims on @vip, in the view's scratch buffers. MetalLB hashes a
- * Service's first IP address to elect a node for all of the Service's addresses. If several Services share
- * the VIP, every speaker uses the lowest of their first addresses as @key. */
+/* Builds the election input from all claims on @vip (one for each Service that has the VIP in its status), in
+ * the view's scratch buffers. MetalLB hashes a Service's first IP address to elect a node for all of the
+ * Service's addresses. If several Services share the VIP, every speaker uses the lowest of their first
+ * addresses as @key. */
 static int fill_input(struct view *v, const struct view_vip *vip, const struct cluster_pool *pool,
         struct elect_input *in, struct ip *key)
 {
@@ -112,7 +113,7 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
         struct ip key;
         int r;
 
-        /* Step 1 is complete, so every claim belongs to a Service that still exists. */
+        /* Step 1 (claims.c) is complete, so every claim belongs to a Service that still exists. */
         assert(!v->dirty && vip->claims);
         if (pool) {
                 r = fill_input(v, vip, pool, &in, &key);

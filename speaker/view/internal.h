@@ -33,7 +33,8 @@ struct view_claim { /* A claim: one IP address in the status of one Service. */
         struct view_service *s;
         struct view_vip *vip; /* NULL if the Service no longer has this address. */
         struct ip ip;
-        struct ifset *reported_interfaces; /* The interfaces last reported to on_change. */
+        /* The interfaces last reported to on_change, the callback of view_run(). */
+        struct ifset *reported_interfaces;
         enum view_state state; /* The state last reported to on_change. */
         enum elect_reason reason; /* The result of the election, or the reason why the claim was dropped. */
         /* The reason last reported to on_change, under which view_counts.reasons counts this claim. */
@@ -42,14 +43,17 @@ struct view_claim { /* A claim: one IP address in the status of one Service. */
         enum elect_node_status local_reason;
 };
 
-struct view_service { /* A Service, or a placeholder for a Service that only EndpointSlices refer to. */
+/* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. */
+struct view_service {
         UT_hash_handle hh; /* Keyed by "<ns>\0<name>". */
         const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
         struct view_endpointslice_ref *endpointslices;
         struct view_claim *claims;
-        struct view_claim *dropped; /* Claims that were dropped but have not been reported yet. */
+        /* Claims on addresses that the Service has lost, until the loss is reported. */
+        struct view_claim *dropped;
         struct view_service *next_dirty, *next_report, *next_in_grace;
-        bool dirty, needs_report, in_grace; /* The Service is on the corresponding list. */
+        /* The Service is on the list for step 1, for step 3, or of running grace periods, respectively. */
+        bool dirty, needs_report, in_grace;
         bool any_endpoint; /* Election input: the Service has a usable endpoint, or is in its grace period. */
         bool had_endpoint; /* The value of any_endpoint at the last evaluation. */
         uint64_t grace_until_ms; /* End of the endpoint grace period; 0 if no grace period is running. */
@@ -82,8 +86,9 @@ struct view_vip {
         struct view_vip *next_dirty;
         /* Index of the elected node; SIZE_MAX if there is none. Valid only while the VIP is not dirty. */
         size_t chosen;
-        enum elect_node_status local_reason; /* How this node fared in the election. */
-        size_t n_candidates; /* SIZE_MAX until the first election. */
+        /* Whether this node was a candidate in the election, and if not, why. */
+        enum elect_node_status local_reason;
+        size_t n_candidates; /* Number of eligible nodes; SIZE_MAX until the first election. */
         /* The owner reported by view_set_inactive(), stored as a set that contains only the node's name. */
         struct ifset *owner_name;
 };
@@ -96,7 +101,7 @@ struct view_scratch { /* A growable buffer that is reused between calls. */
 struct view {
         char *lb_class, *node;
         bool use_candidate_lists, desired_changed;
-        bool node_ineligible; /* See desired.node_ineligible. */
+        bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
         uint32_t grace_ms;
         struct cluster *cluster;
         struct elect *elect;
@@ -117,7 +122,8 @@ struct view {
         /* IP addresses of the VIPs that changed since the last view_next_desired(). */
         struct view_scratch changed;
         size_t n_changed;
-        /* Number of further changes before a full set is due. `changed` has room for that many. */
+        /* Number of further changes before a full desired set must be published instead of a partial one.
+         * `changed` has room for that many. */
         size_t changes_left;
         struct link_health link_health;
         /* Temporary arrays, kept here to avoid an allocation for each Service and each election. */

@@ -88,8 +88,9 @@ int link_health_set(
         struct link_health now = { .now_ms = now_ms };
         struct ip_prefix *subnet_buf;
 
-        /* Count inherited subnets once per interface: after lost netlink messages, several interfaces can
-         * briefly have the same name. */
+        /* Count the subnets to allocate. An interface may keep the subnets of its previous entry, which is
+         * found by name. Count these for each interface, because after lost netlink messages several
+         * interfaces can briefly have the same name. */
         for (size_t i = 0; i < n; i++) {
                 const struct link_health_entry *was = find_by_name(health, links[i].name);
 

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds the desired sets that are published to the dataplane thread. Pure: no I/O, clock or logging.
  *
- * Changes are normally published as partial sets, so that the cost of a change does not depend on the number
- * of VIPs. After a certain fraction of the VIPs has changed, a full set is published. That lets the dataplane
- * thread release memory, nodes and packet filter ranges that only removed VIPs needed. */
+ * Changes are normally published as partial sets, which hold only the changed VIPs, so that the cost of a
+ * change does not depend on the number of VIPs. After a certain fraction of the VIPs has changed, a full set
+ * is published. That lets the dataplane thread release memory, nodes and packet filter ranges that only
+ * removed VIPs needed. */
 #include <errno.h>
 
 #include "speaker/view/internal.h"

@@ -5,8 +5,8 @@
 
 #include "speaker/view/internal.h"
 
-/* True if a link failure should be reported for a VIP that this node is not active for. The dataplane thread
- * cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
+/* True if a link failure should be reported for a VIP that this node does not answer for. The dataplane
+ * thread cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
  * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
  * name. */
 static bool cannot_become_active(const struct view *v, const struct view_vip *vip, enum link_state link_state)
@@ -29,7 +29,7 @@ static void apply_link_state(const struct view_claim *c, enum link_state link_st
                 a->winner = c->vip->owner_name ? a->winner : NULL;
         } else if (link_state == LINK_STATE_USABLE || c->state == VIEW_ANNOUNCED) {
                 a->now = VIEW_ANNOUNCED;
-        } else { /* The link state is not known yet, so repeat the last report. */
+        } else { /* The link state is not known yet, so keep the state that was last reported. */
                 a->now = c->state;
                 a->reason = c->counted;
                 a->local_reason = c->local_reason;
@@ -99,7 +99,8 @@ int view_report_service(struct view *v, struct view_service *s,
         bool different = false, reasons = s->counted != s->reported_reason;
         size_t n = 0;
 
-        /* After a change, the tables may point to deleted objects until they are rebuilt. */
+        /* After a Node, pool or L2Advertisement has changed, the result of cluster_tables() may point to
+         * deleted objects until it is rebuilt. */
         assert(!cluster_is_changed(v->cluster));
         for (const struct view_claim *c = s->claims; c; c = c->next)
                 n++;

@@ -15,7 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEY_MAX 1024 /* Size of a namespace plus a name. The API server allows 63 and 253 characters. */
+/* Size of the buffer for a hash key: a namespace plus a name. The API server allows 63 and 253 characters. */
+#define KEY_MAX 1024
 
 /* ---- setup and teardown ---- */
 
@@ -92,8 +93,8 @@ struct view *view_free(struct view *v)
 
 /* ---- updates ---- */
 
-/* True if the name fits in a hash key. The API server rejects names that do not fit; the view would
- * ignore an object with such a name. */
+/* True if @ns and @name together fit in a hash key of KEY_MAX bytes. The API server rejects names that do not
+ * fit; the view would ignore an object with such a name. */
 static bool key_fits(const char *ns, const char *name)
 {
         return strlen(ns) + strlen(name) + 2 <= KEY_MAX;
@@ -206,7 +207,7 @@ void view_members_changed(struct view *v)
 }
 
 /* After a change of link state, marks for reporting the Services of all VIPs for which this node is elected
- * or active. */
+ * or answers. */
 static void mark_local_vips_for_report(struct view *v)
 {
         for (struct view_vip *vip = v->vips; vip; vip = vip->hh.next)
@@ -226,7 +227,7 @@ int view_update_links(struct view *v, const struct link_state_iface *links, size
 static void set_active(struct view *v, struct view_vip *vip, bool active)
 {
         vip->active = active;
-        if (!vip->claims) /* The entry may now be unused and due to be freed. */
+        if (!vip->claims) /* No Service claims the VIP, so step 2 frees its entry unless it is active. */
                 view_mark_vip(v, vip);
         for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 view_mark_report(v, c->s);
@@ -252,7 +253,8 @@ void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owne
                 return;
         view_clear_owner(v, vip);
         if (new_owner && ifset_get(&vip->owner_name, &v->owner_names, &new_owner, 1) < 0)
-                vip->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
+                /* If allocation failed, reports lack the owner's name but are otherwise complete. */
+                vip->owner_name = NULL;
         vip->foreign_owner = foreign;
         set_active(v, vip, false);
 }
@@ -295,10 +297,11 @@ static int run_vips(struct view *v, size_t budget)
                 spent += cost;
                 if (vip->claims && view_elect_vip(v, vip) < 0)
                         return -ENOMEM;
-                assert(v->dirty_vips == vip); /* An election marks no VIP. */
+                assert(v->dirty_vips == vip); /* An election adds no VIP to the list of step 2. */
                 v->dirty_vips = vip->next_dirty;
                 vip->dirty = false;
-                /* Keep an active VIP, so that the next Service to claim it is reported as announced. */
+                /* Keep a VIP that this node answers for, so that the next Service to claim it is reported as
+                 * announced. */
                 if (!vip->claims && vip->active)
                         view_clear_vip(v, vip);
                 else if (!vip->claims)

@@ -71,9 +71,9 @@ int view_update_links(
         struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Notifies the view that the results of view_conf.members have changed. */
 void view_members_changed(struct view *v);
-/* Records that this node now answers for @ip. The call may precede the Service that claims the address, and
- * the state persists while the address passes from one Service to another. Returns 0, or -ENOMEM if the state
- * was not recorded. */
+/* Records that this node now answers for @ip. The call may come before any Service claims the address (has it
+ * in its status), and the state persists while the address passes from one Service to another. Returns 0, or
+ * -ENOMEM if the state was not recorded. */
 int view_set_active(struct view *v, const struct ip *ip) MUST_CHECK;
 /* Records that this node does not answer for @ip. @new_owner is the node that does, or NULL if there is no
  * owner or the owner is unknown. @foreign is true if the owner is a host that is not a speaker. */
@@ -130,8 +130,8 @@ uint64_t view_deadline(const struct view *v);
 
 /* True if the result of view_desired() may have changed since the last call to this function. */
 bool view_desired_changed(struct view *v);
-/* Builds a new, sealed, full desired set for this node. VIPs whose interfaces do not exist are included,
- * because the interfaces may appear later. */
+/* Builds a new, sealed desired set (failover/desired.h) with all VIPs of this node. VIPs whose interfaces do
+ * not exist are included, because the interfaces may appear later. */
 int view_desired(const struct view *v, struct desired **ret) MUST_CHECK;
 /* Builds the next set to publish: either a full set, or a partial set with the changes since the previous
  * call. The dataplane thread must receive every set that this function returns. Returns 0 or -ENOMEM; no
@@ -144,8 +144,8 @@ struct view_active_vip { /* One VIP that this node answers for, and one Service 
         size_t n_interfaces;
         const char *ns, *name;
 };
-/* Calls @fn for each active VIP and each of its Services. The Services of one VIP are consecutive. @fn must
- * not update the view. */
+/* Calls @fn for each VIP that this node answers for, and each of its Services. The Services of one VIP are
+ * consecutive. @fn must not update the view. */
 void view_each_active_vip(
         const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *active), void *ctx);
 /* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
@@ -163,7 +163,8 @@ void view_each_service_of(struct view *v, const struct ip *ip,
         void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx);
 
 struct view_counts {
-        /* Number of Service addresses for each reason. A Service without an address counts once. */
+        /* Number of Service addresses for each enum elect_reason. A Service without an address counts
+         * once. */
         size_t reasons[ELECT_N_REASONS];
         size_t candidates[4]; /* Number of addresses with 0, 1, 2, and 3 or more eligible nodes. */
         size_t services, nodes, addresses, announced;
