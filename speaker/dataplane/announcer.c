@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the announcement schedule (net/announce.h): keeps its list of interfaces up to date, and sends the
- * announcements that are due. Also tracks which interfaces share a LAN, because a change requires new
- * announcements. */
+/* Runs the announcement schedule (net/announce.h): keeps the schedule's list of interfaces up to date, and
+ * sends the announcements that are due. Also tracks which interfaces share a LAN, because a change requires
+ * new announcements. */
 #include <errno.h>
 
 #include "speaker/dataplane/internal.h"
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
 
-#define ANNOUNCE_BATCH 32 /* Number of announcements sent before the loop polls the sockets again. */
+#define ANNOUNCE_BATCH 32 /* Maximum number of announcements sent before the loop polls the sockets again. */
 #define FRAME_MAX      MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
 
 static void on_announce_timer(uv_timer_t *t);
@@ -82,8 +82,9 @@ bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
                 engine_can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
 }
 
-/* True if interface @index can receive the address family of @sender. An interface has sockets only for the
- * families of the VIPs that it may announce. */
+/* True if interface @index can receive frames of the address family of @sender, which is the struct
+ * engine_iface_family that sent an announcement. An interface has sockets only for the families of the VIPs
+ * that it may announce. */
 static bool can_receive(const void *sender, unsigned index)
 {
         const struct engine_iface_family *fam = sender;
@@ -102,8 +103,8 @@ static bool engine_send_announcement(struct engine *e, const struct announce_ite
         int r = 0;
 
         assert(iface && iface->family[v6].socket); /* engine_should_announce() has just accepted this item. */
-        /* Wait for the new filter. The old filter would drop the requests that the announcement may
-         * trigger. */
+        /* Retry when the current packet filter has been attached to this socket. The outdated filter would
+         * drop the requests that the announcement may trigger. */
         if (iface->family[v6].filter_gen != e->filter_gen[v6])
                 return false;
         /* engine_should_announce() has just found both the VIP and the interface. */

@@ -22,7 +22,7 @@ struct damping_link {
 };
 
 struct damping { /* Initialize with first_delay_ms set and all else zero. */
-        uint32_t first_delay_ms; /* The delay after a link's first failure. */
+        uint32_t first_delay_ms; /* How long a link stays dampened after its first failure. */
         struct damping_link links[DAMPING_LINKS_MAX];
 };
 
@@ -32,6 +32,6 @@ void damping_detect_removed(
 /* Records the link's current state. Returns how long the link stays dampened, or 0 if it is down or not
  * dampened. */
 uint64_t damping_update(struct damping *t, const struct link_state_iface *l, uint64_t now_ms);
-/* Returns true if the delay of some link has ended since the last call. Sets *ret_wait_ms to the time until
- * the next delay ends, or to UINT64_MAX if no delay is running. */
+/* Returns true if the damping delay of some link has ended since the last call. Sets *ret_wait_ms to the time
+ * until the next delay ends, or to UINT64_MAX if no delay is running. */
 bool damping_expire(struct damping *t, uint64_t now_ms, uint64_t *ret_wait_ms);

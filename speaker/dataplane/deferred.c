@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs deferred work from a timer: the next batch of filter updates, and the retry, one second later, of an
- * operation that failed for lack of memory. */
+/* Runs deferred work from a timer: attaching the packet filters to the next batch of sockets, and the retry,
+ * one second later, of an operation that failed for lack of memory. */
 #include "speaker/dataplane/internal.h"
 
 #define RETRY_MS 1000

@@ -10,7 +10,8 @@
 #include "speaker/dataplane/internal.h"
 
 #define HOUSEKEEPING_MS 10000
-/* Stall threshold with memberlist: other nodes take over after about this long. */
+/* With memberlist, the event loop counts as stalled if it does not run for this long. Other nodes take over
+ * this node's VIPs after about the same time. */
 #define STALL_MS 250
 /* Stall threshold without memberlist, where other nodes learn of a failure much later, from the API
  * server. */
@@ -32,8 +33,8 @@ static void on_housekeeping_timer(uv_timer_t *t)
                 engine_sync_groups(e);
         }
         if (e->ranges_stale || (!e->pass_all_requests && e->n_requests_pass > e->n_owned)) {
-                /* Rebuild the filters, so that they stop passing requests for VIPs that were removed or
-                 * handed over. */
+                /* Rebuild the packet filters, so that they stop passing requests for VIPs that were removed
+                 * or handed over. */
                 engine_rebuild_filters(e);
                 engine_attach_filters(e);
         }
@@ -160,7 +161,9 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         (void)uv_timer_init(loop, &e->selftest_timer);
         (void)uv_prepare_init(loop, &e->prepare);
         (void)uv_check_init(loop, &e->check);
-        e->n_open = 9; /* The seven handles above, the link monitor and the multicast groups. */
+        /* Objects that must close before the engine is freed: the seven handles above, the link monitor and
+         * the multicast groups. */
+        e->n_open = 9;
         /* Starting a handle fails only if the handle is closing. */
         (void)uv_timer_start(&e->housekeeping_timer, on_housekeeping_timer, HOUSEKEEPING_MS, HOUSEKEEPING_MS);
         (void)uv_prepare_start(&e->prepare, on_prepare);

@@ -9,9 +9,9 @@
  * names it. An interface has a packet socket for an address family while the desired set allows a VIP of that
  * family on the interface.
  *
- * If several interfaces are on the same LAN (see net/segment.h), only one of them replies. Among the allowed
- * and running interfaces, the engine prefers an interface whose subnet contains the VIP, and then the lowest
- * interface index. */
+ * If several interfaces are on the same LAN (see net/segment.h), only one of them replies. Among the running
+ * interfaces on which the VIP is allowed, the engine prefers an interface whose subnet contains the VIP, and
+ * then the lowest interface index. */
 #include <uv.h>
 
 #include "common/base/err.h"
@@ -36,7 +36,7 @@ struct engine_conf { /* Copied by engine_new(). */
         enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
-        uint32_t selftest_ms; /* Self-test interval; 0 disables the self-test. */
+        uint32_t selftest_ms; /* Interval of the self-test (failover/selftest.h); 0 disables the self-test. */
         bool require_subnet;
         /* Memberlist settings, which are copied; NULL disables memberlist. */
         const struct memberlist_conf *gossip;
@@ -48,7 +48,7 @@ struct engine_conf { /* Copied by engine_new(). */
         void *ctx;
 };
 
-/* A snapshot of the interfaces in use, in a single allocation. */
+/* A snapshot of the interfaces that the engine uses, in a single allocation. */
 struct engine_link_list {
         size_t n;
         /* n plus the number of bond members appended to v, which are listed only for their MAC addresses; see
@@ -66,21 +66,21 @@ int engine_new(
 void engine_adopt(struct engine *e);
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 
-/* Takes ownership of @d. The first set must be a full set. */
+/* Takes ownership of @d. The first desired set must be full, not partial (see failover/desired.h). */
 void engine_set_desired(struct engine *e, struct desired *d);
 /* Memberlist operations. The following three functions do nothing if memberlist is disabled. */
 void engine_join(struct engine *e); /* See dataplane_join(). */
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n);
 void engine_set_keys(struct engine *e, const struct keyring *keys);
 void engine_leave(struct engine *e); /* Hands all VIPs over to other nodes, then calls on_left. */
-/* Returns the members in a single allocation, which the caller frees with free(). Returns NULL if allocation
- * fails or memberlist is disabled. */
+/* Returns the memberlist members in a single allocation, which the caller frees with free(). Returns NULL if
+ * allocation fails or memberlist is disabled. */
 struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n) MUST_CHECK;
 /* Returns this node's status in a single allocation, which the caller frees with free(). Returns NULL if
  * allocation fails. */
 struct dataplane_node_status *engine_get_node_status(const struct engine *e) MUST_CHECK;
 /* Takes ownership of @x. NULL excludes no interface. */
 void engine_set_exclude(struct engine *e, struct exclude *x);
-/* Returns a snapshot of the interfaces, which the caller frees with free(). Returns NULL if allocation
- * fails. */
+/* Returns a snapshot of the interfaces that the engine uses, which the caller frees with free(). Returns NULL
+ * if allocation fails. */
 struct engine_link_list *engine_get_links(const struct engine *e) MUST_CHECK;

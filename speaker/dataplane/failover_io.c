@@ -9,8 +9,8 @@
 
 /* ---- callbacks from the failover state machine ---- */
 
-/* Adds a VIP to the announcement schedule. Doing so immediately keeps the cost for one VIP independent of the
- * number of VIPs. */
+/* Adds a VIP to the announcement schedule. Each VIP is added when this node starts to answer for it, so that
+ * the cost for one VIP is independent of the number of VIPs. */
 static void start_announcing(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
@@ -36,8 +36,8 @@ static void on_set_answering(void *ctx, size_t vip, bool answers)
         e->owned_changed = true;
         if (answers && !v->requests_pass)
                 engine_add_to_ranges(e, vip);
-        /* A VIP for which this node is not among the top two candidates has not joined its multicast group in
-         * advance. */
+        /* Only the top two candidates join an IPv6 VIP's multicast group in advance. Any other node must
+         * update its groups when it starts or stops answering. */
         e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->in_top_two;
         if (answers)
                 start_announcing(e, vip);
@@ -62,7 +62,7 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
         return engine_send_probe(e, &e->desired->vips[vip], mac, true);
 }
 
-/* Reports the probe result for a VIP that was published with probe_first. */
+/* Reports whether another host answered the probes for a VIP that has desired_vip.probe_first set. */
 static void notify_probe_result(struct engine *e, const struct failover_event *ev)
 {
         const struct desired_vip *v = desired_find(e->desired, &ev->ip);
@@ -72,7 +72,7 @@ static void notify_probe_result(struct engine *e, const struct failover_event *e
         if (!v || !v->probe_first || !e->conf.on_probe_results || ev->type == FAILOVER_EVENT_LOST ||
                 ev->type == FAILOVER_EVENT_REASSIGNED)
                 return;
-        /* This node keeps answering, so the result has not changed. */
+        /* This node keeps answering for the VIP despite the event, so the probe result has not changed. */
         if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
                 return;
         memcpy(result.mac, ev->mac, sizeof(result.mac));
@@ -91,7 +91,8 @@ static void on_event(void *ctx, const struct failover_event *ev)
                 e->conf.on_failover(e->conf.ctx, &copy);
 }
 
-/* Does the work that is needed only once for a whole batch of ownership changes. */
+/* Updates the packet filters and multicast groups, and sends the announcements that are due. One call covers
+ * all ownership changes since the previous call. */
 static void apply_ownership_changes(struct engine *e)
 {
         bool retry = e->schedule_failed;
@@ -175,7 +176,8 @@ int engine_failover_set_desired(struct engine *e, const struct desired *d)
         int r = failover_set_desired(e->failover, d, uv_now(e->loop));
 
         if (r == 0)
-                /* Join with any first set, including a warm start set from the state file. */
+                /* Join the memberlist cluster on the first desired set, even if that set was restored from
+                 * the state file. */
                 engine_join(e);
         return r;
 }

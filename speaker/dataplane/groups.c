@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Determines which IPv6 solicited-node multicast groups each interface must join, and reports failed joins.
- * net/mcast.h makes the changes. */
+ * net/mcast.h joins and leaves the groups. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

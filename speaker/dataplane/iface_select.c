@@ -20,7 +20,7 @@ struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
         return NULL;
 }
 
-/* Orders interfaces for replying. The interface with the lowest rank replies. */
+/* Returns a sort key. Of several interfaces on one LAN, the interface with the lowest key replies for @ip. */
 static uint64_t iface_rank(const struct engine_iface *iface, const struct ip *ip)
 {
         return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Manages the interfaces that the engine uses, and their packet sockets. The logic is level-triggered:
- * whatever the trigger, engine_sync_ifaces() compares the desired state with the actual state and corrects
- * the difference. */
+ * whatever the trigger, engine_sync_ifaces() compares the engine's interfaces and sockets with what the link
+ * table and the desired set require, and corrects the difference. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,8 +42,8 @@ static void on_socket_state(void *ctx, bool open, const char *message)
         engine_send_announcements(e);
 }
 
-/* Returns the capture buffer size for a new socket. The total is limited: with few interfaces each socket
- * gets enough room for a flood, and with hundreds each gets little. */
+/* Returns the capture buffer size for a new socket. The total over all sockets is limited: with few
+ * interfaces each socket gets enough room for a flood, and with hundreds each gets little. */
 static uint32_t ring_buffer_bytes(const struct engine *e)
 {
         return e->n_ifaces <= 8 ? 128 << 10 : e->n_ifaces <= 32 ? 64 << 10 : 16 << 10;
@@ -190,7 +190,7 @@ static bool is_usable(struct engine *e, const struct linktab_link *l)
                 !is_excluded(e, l);
 }
 
-/* Creates an entry for each usable link in @tab, and removes all other entries. */
+/* Creates a struct engine_iface for each usable link in @tab, and removes those of all other links. */
 static void match_ifaces(struct engine *e, const struct linktab *tab)
 {
         for (size_t i = 0; i < e->n_ifaces; i++)
@@ -239,8 +239,8 @@ void engine_sync_ifaces(struct engine *e)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
                         struct engine_iface_family *fam = &e->ifaces[i]->family[f];
 
-                        /* No frames arrive without a carrier, so a new socket waits for the carrier. An
-                         * existing socket stays open. */
+                        /* No frames arrive without a carrier, so a socket is opened only when the link has a
+                         * carrier. An existing socket stays open. */
                         set_socket_wanted(fam, f,
                                 (fam->socket || fam->iface->running) && needs_socket(e, fam->iface, f));
                 }

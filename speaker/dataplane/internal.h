@@ -49,7 +49,9 @@ struct engine_iface_family { /* The state of one interface for one address famil
         struct packet_socket *socket;
         bool scheduled; /* The interface is in the announcement schedule. */
         bool failed; /* The required packet socket currently cannot be opened. */
-        unsigned filter_gen; /* Generation of the filter that is attached to the socket. */
+        /* Value of engine.filter_gen when the socket's filter was attached; differs if that filter is
+         * outdated. */
+        unsigned filter_gen;
 };
 
 struct engine_iface {
@@ -59,15 +61,15 @@ struct engine_iface {
         char name[LINKTAB_NAME_MAX];
         uint8_t mac[6];
         bool in_vrf, running;
-        /* Last seen value of linktab_link.notify_seq. A change means that the LAN may have forgotten this
-         * node, so all VIPs are announced again. */
+        /* Last seen value of linktab_link.notify_seq. A change means that the LAN may have lost track of this
+         * interface's MAC address, so all VIPs are announced again. */
         unsigned reannounce_gen;
         unsigned mtu;
         unsigned groups_gen; /* Incremented to make the interface join its multicast groups again. */
         bool has_vip; /* A VIP is configured as an address of the interface itself. */
         bool shared; /* Another of this node's interfaces is on the same LAN. */
         bool reannounce; /* All VIPs must be announced again on this interface. */
-        bool seen; /* During a sync: the interface was found in the link table. */
+        bool seen; /* During engine_sync_ifaces(): the interface was found in the link table. */
         struct engine_iface_family family[ENGINE_N_FAMILIES];
 };
 
@@ -103,7 +105,8 @@ struct engine {
         struct selftest *selftest; /* NULL if the self-test is disabled. */
         struct membership *membership; /* NULL if memberlist is disabled. */
         bool leaving, cluster_left;
-        bool selftest_changed; /* The self-test's failures have changed and have not been reported yet. */
+        /* The self-test's failures have changed since the last call of on_node_status. */
+        bool selftest_changed;
         struct {
                 uint64_t failback_until_ms;
                 bool joined, leaving;
@@ -119,7 +122,7 @@ struct engine {
         struct dataplane_metrics metrics;
         struct engine_conf conf;
         uv_thread_t thread; /* The only thread that may use the engine. */
-        /* Queue of sets that could not be applied yet for lack of memory; NULL if empty. */
+        /* Queue of desired sets that could not be applied yet for lack of memory; NULL if empty. */
         struct desired *pending;
         struct exclude *exclude;
         struct packet_socket_batcher batcher;
@@ -128,31 +131,34 @@ struct engine {
         size_t groups_failed;
         uint64_t groups_failed_ms; /* Time since which multicast joins have been failing. */
         struct bpf_ranges vip_ranges[ENGINE_N_FAMILIES], request_ranges[ENGINE_N_FAMILIES];
-        bool ranges_changed; /* The address ranges may have changed since the filters were compiled. */
-        bool ranges_stale; /* The ranges contain addresses that are no longer in the desired set. */
+        /* vip_ranges or request_ranges may have changed since the filters were compiled. */
+        bool ranges_changed;
+        /* vip_ranges or request_ranges contain addresses that are no longer in the desired set. */
+        bool ranges_stale;
         struct bpf_socket_filter filter[ENGINE_N_FAMILIES];
         unsigned filter_gen[ENGINE_N_FAMILIES];
         size_t filter_cursor; /* Index of the socket at which the next batch of filter updates starts. */
-        /* There are too many sockets to update in one batch, so the filters pass requests for every VIP in
-         * the set. */
+        /* There are too many sockets to attach a new filter to all of them in one batch, so the filters pass
+         * requests for every VIP in the desired set, whichever node owns it. */
         bool pass_all_requests;
         /* Indexed by the interface index modulo the array size. */
         struct engine_exclude_cache_entry exclude_cache[512];
         struct rng rng;
         struct engine_link_list *reported_links; /* The interface list that was last reported. */
-        char *last_warning; /* The reason given in the last warning. */
+        /* The text of the last warning from its first colon on, used to suppress repeats. */
+        char *last_warning;
         uint64_t warned_ms;
         bool warned_idle; /* The warning that no interface is usable has been issued. */
         uv_timer_t announce_timer; /* Fires at the announcement schedule's next deadline. */
-        /* Runs deferred work: attaching filters, or retrying a sync that ran out of memory. */
+        /* Runs deferred work: attaching filters, or retrying an operation that ran out of memory. */
         uv_timer_t deferred_timer;
         uv_timer_t housekeeping_timer; /* Runs periodic work, such as polling the sockets' drop counters. */
         uv_timer_t failover_timer; /* Fires at the failover state machine's next deadline. */
         uv_timer_t selftest_timer; /* Fires at the self-test's next deadline. */
         /* Last time at which packet sockets were found to be opening, or a desired set was applied. */
         uint64_t opening_ms;
-        /* A pause of this length counts as a stall. An idle loop wakes up twice within this time, so that
-         * idling is not mistaken for a stall. */
+        /* The loop counts as stalled if it does not run for this long. An idle loop wakes up twice within
+         * this time, so that idling is not mistaken for a stall. */
         uint64_t stall_ms;
         uint64_t alive_ms; /* Time at which the loop last went to sleep, from engine_boottime_ms(). */
         uint64_t last_stall_ms; /* Time at which a stall was last detected, from uv_now(). */
@@ -206,7 +212,8 @@ void engine_failover_tick_soon(struct engine *e);
 
 /* ---- state.c ---- */
 extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
-/* Reports a warning. Consecutive warnings with the same reason are reported at most once a minute. */
+/* Reports a warning. Consecutive warnings with the same reason (the text after the interface name) are
+ * reported at most once a minute. */
 void engine_warn(struct engine *e, const char *message);
 struct engine *engine_free(struct engine *e); /* The engine must have no open handles. */
 DEFINE_CLEANUP(struct engine, engine_free);
@@ -221,23 +228,27 @@ bool engine_can_announce_on(const struct desired_vip *v, const struct engine_ifa
 /* True if @iface is the interface that replies for @v, among this node's interfaces on the same LAN. */
 bool engine_is_preferred_iface(
         const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
-/* Returns the index of the usable interface that is closest to the VIP's clients, preferring an interface on
- * the VIP's subnet. Returns 0 if no interface is usable. */
+/* Returns the index of the interface on which the VIP's clients are expected. Among the interfaces that can
+ * announce the VIP, prefers one on the VIP's subnet, and then the lowest index. Returns 0 if no interface can
+ * announce the VIP. */
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip);
-/* True if frames on interface @iface are relevant to the VIP. If any allowed interface is on the VIP's subnet,
- * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
- * that LAN may still answer on another LAN, such as a management network. */
+/* True if frames on interface @iface are relevant to the VIP. If the VIP is allowed on a running interface on
+ * its own subnet, only interfaces on that subnet are relevant, because clients send their requests there. A
+ * node that is cut off from that LAN may still answer on another LAN, such as a management network. */
 bool engine_is_client_facing(
         const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
 
 /* ---- filters.c ---- */
 /* True if more interfaces have sockets than engine_attach_filters() updates in one batch. */
 bool engine_has_many_sockets(const struct engine *e);
-/* Adds the VIP to the filter ranges that its current state requires. */
+/* Adds the VIP to vip_ranges, the addresses whose claims and probes pass the packet filters. Also adds it to
+ * request_ranges, the addresses whose requests pass, if this node answers for the VIP or is its first
+ * candidate, or if pass_all_requests is set. */
 void engine_add_to_ranges(struct engine *e, size_t vip);
-/* Compiles the ranges into BPF programs. engine_attach_filters() attaches the programs to the sockets. */
+/* Compiles vip_ranges and request_ranges into BPF programs. engine_attach_filters() attaches the programs to
+ * the sockets. */
 void engine_compile_filters(struct engine *e);
-/* Rebuilds the ranges and programs from scratch, which drops obsolete addresses. */
+/* Rebuilds the address ranges and the BPF programs from scratch, which drops obsolete addresses. */
 void engine_rebuild_filters(struct engine *e);
 /* Attaches the current filters to sockets with an outdated filter, one batch at a time. */
 void engine_attach_filters(struct engine *e);
@@ -250,7 +261,8 @@ void engine_on_groups_result(void *engine, size_t n_failed, int code); /* The ca
 /* ---- link_report.c ---- */
 /* Passes the current result of engine_get_links() to memberlist. */
 void engine_advertise_links(struct engine *e);
-/* Notifies memberlist and the on_links callback if the interfaces differ from the last report. */
+/* Notifies memberlist and the on_links callback if the result of engine_get_links() differs from the last
+ * report. */
 void engine_report_links_if_changed(struct engine *e);
 
 /* ---- node_status.c ---- */
@@ -259,8 +271,8 @@ void engine_notify_node_status(struct engine *e);
 
 /* ---- probe_io.c ---- */
 /* Sends a probe for the VIP to @mac, or to all hosts if @mac is NULL, and returns the number of frames sent.
- * If @use_dad is false, avoids IPv6 duplicate address detection probes, which signal that this node is about
- * to use the address. */
+ * IPv6 duplicate address detection probes signal that this node is about to use the address. If @use_dad is
+ * false, they are sent only on interfaces without a link-local address. */
 unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad);
 /* True if a running interface has a packet socket that is neither open nor known to have failed. */
 bool engine_any_socket_opening(const struct engine *e);
@@ -288,20 +300,20 @@ void engine_send_announcements(struct engine *e); /* Sends the announcements tha
 
 /* ---- selftest_io.c ---- */
 int engine_selftest_new(struct engine *e) MUST_CHECK;
-void engine_selftest_on_applied(struct engine *e); /* Called after sets have taken effect. */
+void engine_selftest_on_applied(struct engine *e); /* Called after desired sets have been applied. */
 void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const struct frame_info *info);
 
 /* ---- membership_io.c ---- */
 int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, struct err *err) MUST_CHECK;
 /* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
- * on_left is called shortly after the handover time has run out. */
+ * on_left is called shortly after the one second allowed for a handover. */
 void engine_check_left(struct engine *e);
 
 /* ---- failover_io.c ---- */
 int engine_failover_new(struct engine *e) MUST_CHECK;
-/* Called before a full set takes effect. */
+/* Passes a full desired set to the failover state machine, before the engine applies it. */
 int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
-void engine_failover_on_applied(struct engine *e); /* Called after sets have taken effect. */
+void engine_failover_on_applied(struct engine *e); /* Called after desired sets have been applied. */
 /* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
 void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info);
 void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info);

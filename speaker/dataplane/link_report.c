@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes snapshots of the interfaces in use, and reports changes to the engine's owner and to memberlist. */
+/* Takes snapshots of the interfaces that the engine uses, and reports changes to the on_links callback and to
+ * memberlist. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -13,23 +13,25 @@
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
-#define FAST_PING_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
-/* Maximum number of successors that are told of a change directly. Other members learn of the change through
- * gossip. */
+#define FAST_PING_MAX        1024 /* Maximum number of VIP owners that this node sends fast pings to. */
+/* Maximum number of successors that are sent a change of this node's metadata directly. Other members learn
+ * of the change through gossip. */
 #define SUCCESSORS_MAX   256
 #define LEAVE_TIMEOUT_MS 1000
 #define HANDOVER_MS      150 /* Longest wait for the handover of VIPs before the leave message is sent. */
-#define JOIN_TIMEOUT_MS  5000 /* Longest time for which decisions wait for peers that do not answer a join. */
-#define SUSPECT_POLL_MS  500
+/* The join counts as complete after this time even if no peer has answered, so that failover can proceed. */
+#define JOIN_TIMEOUT_MS 5000
+#define SUSPECT_POLL_MS 500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
- * packets to that speaker. */
+ * packets to that speaker, so the kernel has resolved its MAC address. */
 #define NEIGH_FIRST_MS 200
 
 struct membership {
         uv_loop_t *loop;
         struct membership_conf conf;
         struct memberlist *gossip;
-        uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
+        /* Checks whether the join is complete, ends flap damping delays, and calls on_members. */
+        uv_timer_t timer;
         struct damping damping;
         struct node_meta_link links[DAMPING_LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
@@ -37,7 +39,7 @@ struct membership {
         struct failover_flags flags;
         uint64_t leave_ms; /* Deadline for sending the leave message; 0 if no leave is pending. */
         bool joined, members_reported, members_changed;
-        size_t n_suspects; /* Number of suspect members at the last notification. */
+        size_t n_suspects; /* Number of suspect members that poll_suspects() last counted. */
         /* Time of the next MAC address lookup for legacy speakers; 0 if there are no legacy speakers. */
         uint64_t neigh_ms;
         bool join_started;
@@ -126,7 +128,7 @@ static void on_swim(void *ctx, const struct swim_event *ev)
                 failover_on_ping_answered(ms->conf.failover, ev->member->name, now);
                 break;
         case SWIM_SUSPECTED:
-                /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
+                /* Failover relies on fast pings rather than suspicion, so a suspicion is only reported to the
                  * control loop. */
                 ms->members_changed = true;
                 schedule(ms, 0);

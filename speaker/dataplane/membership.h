@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* membership - connects memberlist (speaker/memberlist) to the failover state machine. Member liveness is
- * passed to the state machine. In the other direction, the list of peers to ping at a high rate and this
+ * passed to the state machine. In the other direction, the list of peers to send fast pings to and this
  * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop.
- * on_failover_input and on_warning may be invoked from within a call; on_members and on_damping_expired
- * never are.
+ * on_failover_input and on_warning may be invoked from within a call; on_members and on_damping_expired never
+ * are.
  *
- * The links in the metadata are subject to flap damping (damping.h), starting with the failback delay. */
+ * The links in the metadata are subject to flap damping (damping.h), whose first delay equals the failback
+ * delay. */
 #include <uv.h>
 
 #include "speaker/dataplane/thread.h"
@@ -42,12 +43,12 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
 void membership_set_keys(struct membership *ms, const struct keyring *keys);
 /* Sets this node's links. Call after every change. */
 void membership_set_links(struct membership *ms, const struct link_state_iface *links, size_t n);
-/* Call after failover_tick(). Updates the peers to ping at a high rate, and this node's metadata. */
+/* Call after failover_tick(). Updates the list of peers to send fast pings to, and this node's metadata. */
 void membership_after_tick(struct membership *ms);
 /* Leaves the cluster; call after failover_leave(). First tells the successors that they may take over this
  * node's VIPs. Then broadcasts the leave message, once the handover is complete or after a short timeout.
  * Calls @done when the leave message has gone out, or after one second. The failover state machine keeps
- * running until then, and until it hears a successor. */
+ * running until then, and until it hears from a successor. */
 void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx);
 
 /* True once the cluster's membership is known; see memberlist_initial_join_done(). */

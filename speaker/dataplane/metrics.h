@@ -12,7 +12,8 @@ enum dataplane_drop_reason {
         DATAPLANE_DROP_BAD_SENDER = FRAME_BAD_SENDER,
         DATAPLANE_DROP_NOT_FOR_US = FRAME_OTHER_HOST,
         DATAPLANE_DROP_IRRELEVANT = FRAME_IRRELEVANT,
-        /* This node does not own the address. The kernel filter is coarser than the desired set. */
+        /* This node does not own the address. The kernel's packet filter lets some requests for such
+         * addresses through. */
         DATAPLANE_DROP_UNOWNED = FRAME_N_RESULTS,
         DATAPLANE_DROP_INTERFACE, /* The L2Advertisement does not allow this interface. */
         DATAPLANE_DROP_KERNEL, /* The address is configured on the interface itself, so the kernel replies. */
@@ -22,7 +23,8 @@ enum dataplane_drop_reason {
         /* Never counted: requests for a VIP that is being probed count as DATAPLANE_DROP_UNOWNED. */
         DATAPLANE_DROP_PROBING,
         DATAPLANE_DROP_STALE, /* The frame arrived while the thread was stalled. */
-        /* The sender exceeded the rate limit. From this value on, the request still counts as received. */
+        /* The sender exceeded the rate limit. A request dropped for this or a later reason still counts as
+         * received. */
         DATAPLANE_DROP_RATE,
         DATAPLANE_DROP_SEND, /* The reply could not be sent. */
         DATAPLANE_N_DROP_REASONS

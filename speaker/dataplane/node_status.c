@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes snapshots of this node's status (struct dataplane_node_status), and reports changes to the engine's
- * owner. */
+/* Takes snapshots of this node's status (struct dataplane_node_status), and reports changes to the
+ * on_node_status callback. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/dataplane/internal.h"
 
-#define BLOCKED_MAX 256 /* Maximum number of blocked VIPs in a status report. */
+/* Maximum number of blocked VIPs in a snapshot. A VIP is blocked if this node would own it, but another host
+ * answers for it. */
+#define BLOCKED_MAX 256
 
 void engine_notify_node_status(struct engine *e)
 {

@@ -50,8 +50,8 @@ static void learn_shared_lan(struct engine_iface *iface, const struct frame_info
                 engine_segments_changed(e);
 }
 
-/* Handles a frame in which the sender claims an IP address. Returns true if the address is a VIP that
- * concerns this interface; such a frame gets no reply. */
+/* Handles a frame in which the sender claims an IP address. Returns true if the address is a VIP, and either
+ * the VIP is allowed on @iface or this node sent the frame; such a frame gets no reply. */
 static bool handle_claim(struct engine_iface *iface, unsigned family, const struct frame_info *info)
 {
         struct engine *e = iface->engine;
@@ -63,7 +63,7 @@ static bool handle_claim(struct engine_iface *iface, unsigned family, const stru
                 return false;
         if (linktab_by_mac(netlink_monitor_table(e->links), info->sender_mac)) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_OWN_FRAME);
-                /* Learn the topology even on interfaces where the VIP is not allowed. */
+                /* Learn which interfaces share a LAN even on interfaces where the VIP is not allowed. */
                 learn_shared_lan(iface, info);
                 return true;
         }

@@ -23,8 +23,8 @@ bool engine_check_stall(struct engine *e)
         e->last_stall_ms = uv_now(e->loop);
         failover_on_stall(e->failover, e->last_stall_ms);
         for (size_t i = 0; i < e->desired->n; i++)
-                /* No other node can own this VIP, but a resumed machine may be attached elsewhere in the
-                 * network. */
+                /* A VIP that this node still answers for after failover_on_stall() can have no other owner.
+                 * Announce it again, because a resumed machine may be attached elsewhere in the network. */
                 if (e->vips[i].answering)
                         announce_restart(e->announce, &e->desired->vips[i].ip);
         engine_failover_tick_soon(e);

@@ -6,7 +6,8 @@
 
 #include "speaker/dataplane/internal.h"
 
-#define WARN_REPEAT_MS 60000 /* A warning with the same reason is not repeated within this time. */
+/* A warning with the same reason (the text after the interface name) is not repeated within this time. */
+#define WARN_REPEAT_MS 60000
 
 const enum ip_family engine_families[ENGINE_N_FAMILIES] = { IP_V4, IP_V6 };
 

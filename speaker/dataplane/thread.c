@@ -14,8 +14,9 @@
 /* Interval at which the thread pool checks the exclusion file for changes. */
 #define EXCLUDE_POLL_MS      2000
 #define DEFAULT_HEARTBEAT_MS 5000
-/* Number of consecutive missed heartbeats after which the thread counts as hung. While links change on a busy
- * node, the kernel may block the thread for seconds. */
+/* Number of consecutive missed heartbeats after which the dataplane thread counts as hung. A heartbeat is
+ * missed if the thread has not woken up since the previous one. While links change on a busy node, the kernel
+ * may block the thread for seconds. */
 #define MISSED_HEARTBEATS_MAX 6
 
 /* The events that the control loop takes from the dataplane thread under one lock. */
@@ -65,7 +66,8 @@ static void on_handle_closed(uv_handle_t *h)
 static void finish(struct dataplane *dp)
 {
         assert(dp->closing);
-        /* Returns at once, because notifying this loop was the thread's last action. */
+        /* Joining the dataplane thread does not block, because notifying the control loop was its last
+         * action. */
         (void)uv_thread_join(&dp->thread);
         dp->events.data = dp->exclude_poll.data = dp->heartbeat.data = dp;
         uv_close((uv_handle_t *)&dp->events, on_handle_closed);
@@ -308,7 +310,7 @@ void dataplane_publish(struct dataplane *dp, struct desired *d)
 void dataplane_join(struct dataplane *dp)
 {
         assert(dataplane_on_control_thread(dp));
-        assert(!dp->closing); /* The wake handle may already be closed. */
+        assert(!dp->closing); /* The handle that wakes the dataplane thread may be closed. */
         atomic_store(&dp->join, true);
         (void)uv_async_send(&dp->wake);
 }
@@ -318,7 +320,7 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n)
         struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
 
         assert(dataplane_on_control_thread(dp));
-        assert(!dp->closing); /* The wake handle may already be closed. */
+        assert(!dp->closing); /* The handle that wakes the dataplane thread may be closed. */
         if (!p)
                 return -ENOMEM;
         p->n = n;
@@ -334,7 +336,7 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
         struct keyring *copy = malloc(sizeof(*copy)), *old;
 
         assert(dataplane_on_control_thread(dp));
-        assert(!dp->closing); /* The wake handle may already be closed. */
+        assert(!dp->closing); /* The handle that wakes the dataplane thread may be closed. */
         if (!copy)
                 return -ENOMEM;
         *copy = *keys;

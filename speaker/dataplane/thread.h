@@ -22,7 +22,7 @@
 struct dataplane;
 
 enum dataplane_event_type {
-        DATAPLANE_LINKS, /* The interfaces changed. Sets links and n_links. */
+        DATAPLANE_LINKS, /* The interfaces that the dataplane uses changed. Sets links and n_links. */
         /* Probes for VIPs with probe_first finished. Sets probe_results and n_probe_results. */
         DATAPLANE_PROBE_RESULTS,
         /* The failover state machine emitted an event. Sets failover. All such events are delivered, in
@@ -61,7 +61,9 @@ struct dataplane_node_status {
         /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
          * uv_hrtime(); 0 if no delay is running. */
         uint64_t failback_until_ms;
-        const struct failover_blocked_vip *blocked; /* At most 256 blocked VIPs. Unknown node names are "". */
+        /* At most 256 VIPs that this node would own, but for which another host answers. Unknown node names
+         * are "". */
+        const struct failover_blocked_vip *blocked;
         size_t n_blocked;
         /* Self-test failures for VIPs of other nodes. */
         struct selftest_failure failures[SELFTEST_FAILURES_MAX];
@@ -100,7 +102,8 @@ struct dataplane_conf {
         enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
-        /* Interval at which each VIP of another node is tested; 0 disables the self-test. */
+        /* Interval at which the self-test (failover/selftest.h) probes each VIP of another node; 0 disables
+         * the self-test. */
         uint32_t selftest_ms;
         uint32_t heartbeat_ms; /* Interval between checks that the thread is responsive [5000]. */
         /* Called on the control loop's thread. The pointers in @ev are valid only during the call. */
@@ -112,8 +115,8 @@ struct dataplane_conf {
  * @e. */
 int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf,
         struct err *e) MUST_CHECK;
-/* Publishes the next desired set, and takes ownership of @d. Never blocks. A full set may replace earlier
- * sets before the thread has applied them. */
+/* Publishes the next desired set, and takes ownership of @d. Never blocks. A set is full or partial (see
+ * failover/desired.h). A full set replaces earlier sets that the thread has not applied yet. */
 void dataplane_publish(struct dataplane *dp, struct desired *d);
 /* Allows the thread to join the memberlist cluster. Call when all objects that determine this node's VIPs are
  * known. The thread joins at the latest when it gets the first desired set. See membership_join(). */
@@ -126,9 +129,9 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CH
 /* Hands all VIPs over to other nodes. DATAPLANE_LEFT is delivered when the other nodes have taken over, or
  * after about one second. */
 void dataplane_leave(struct dataplane *dp);
-/* False if the thread has missed six heartbeats in a row. The control loop counts the heartbeats, so time in
- * which both threads were stalled does not count, as when the process was stopped or the machine was
- * suspended or overloaded. */
+/* False if the thread has missed six heartbeats (the checks made every heartbeat_ms) in a row. The control
+ * loop counts the heartbeats, so time in which both threads were stalled does not count, as when the process
+ * was stopped or the machine was suspended or overloaded. */
 bool dataplane_is_alive(const struct dataplane *dp);
 /* Withdraws all VIPs and stops the thread. Asynchronous: calls @closed on the control loop when done. */
 void dataplane_close(struct dataplane *dp, void (*closed)(void *ctx), void *ctx);

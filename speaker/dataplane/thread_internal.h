@@ -5,8 +5,9 @@
  * header.
  *
  * Desired sets, the exclusion list, peers and keys go to the thread through single-slot mailboxes, each an
- * atomically exchanged pointer. Partial sets are chained in their mailbox. Events and the latest snapshots
- * come back under a mutex that is held only briefly; the queue of warnings is bounded.
+ * atomically exchanged pointer. Partial desired sets are appended to the set in their mailbox instead of
+ * replacing it. Events and the latest snapshots of the links, members and node status come back under a mutex
+ * that is held only briefly; the queue of warnings is bounded.
  *
  * To close, the control loop sets `stop`. The thread closes the engine, lets its loop finish, and sets `done`
  * as its last action. The control loop then joins the thread, which returns immediately, and closes its own

@@ -51,7 +51,8 @@ static void on_links(void *ctx)
         notify(dp);
 }
 
-/* Appends an item to an outbox. Every item matters, so only the number of VIPs limits the size. */
+/* Appends an item to an outbox. Every item must reach the control loop, so the outbox has no fixed limit; its
+ * size depends on the number of VIPs. */
 static void outbox_add(struct dataplane *dp, struct dataplane_outbox *o, const void *item, size_t size)
 {
         size_t cap;
@@ -90,7 +91,7 @@ static void on_failover(void *ctx, const struct failover_event *ev)
         struct dataplane *dp = ctx;
 
         if (ev->node)
-                (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* Any valid Node name fits. */
+                (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* No valid Node name is truncated. */
         outbox_add(dp, &dp->failover_events, &t, sizeof(t));
 }
 
@@ -231,7 +232,7 @@ static void thread_main(void *arg)
         struct dataplane *dp = arg;
         int r;
 
-        uv_mutex_lock(&dp->lock); /* Wait until start() has finished the setup. */
+        uv_mutex_lock(&dp->lock); /* Wait until start() in thread.c has finished the setup. */
         uv_mutex_unlock(&dp->lock);
         (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
         request_short_timeslice();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies full and partial desired sets from the control loop. A set that cannot be applied for lack of
- * memory stays queued, as do all later sets. */
+/* Applies desired sets from the control loop. A full set lists all VIPs; a partial set lists only changes. A
+ * set that cannot be applied for lack of memory stays queued, as do all later sets. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +32,8 @@ static bool lost_shared_interface(
         return false;
 }
 
-/* True if this node is among the first @n candidates, and so may have to answer at any moment. */
+/* True if this node is among the first @n candidates, and so may have to answer at any moment. Also true if
+ * the VIP has no candidate list. */
 static bool is_in_top(const struct engine *e, const struct desired_vip *v, size_t n)
 {
         for (size_t i = 0; i < candidate_list_count(v->candidates) && i < n; i++)
@@ -97,8 +98,8 @@ static void drop_vip(struct engine *e, const struct ip *ip)
 
 /* ---- applying sets ---- */
 
-/* Merges a partial set into the current set. After a failure some changes may already be applied, which is
- * harmless because the whole partial set is retried. */
+/* Merges a partial set into the current desired set. After a failure some changes may already be applied,
+ * which is harmless because the whole partial set is retried. */
 static int apply_partial_set(struct engine *e, struct desired *d)
 {
         struct engine_vip *vips = realloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
@@ -125,7 +126,7 @@ static int apply_partial_set(struct engine *e, struct desired *d)
         return 0;
 }
 
-/* Replaces the current set. All steps that can fail come first, so a failure changes nothing. */
+/* Replaces the current desired set. All steps that can fail come first, so a failure changes nothing. */
 static int apply_full_set(struct engine *e, struct desired *d)
 {
         CLEANUP(freep) struct engine_vip *vips = calloc(d->n + 1, sizeof(*vips));

@@ -15,7 +15,8 @@ static void ctx_freep(EVP_CIPHER_CTX **ctx)
         EVP_CIPHER_CTX_free(*ctx);
 }
 
-struct aes_key { /* The bytes of one of a keyring key's two variants; borrowed from the keyring. */
+/* The bytes of one of a keyring key's two variants (see keyring_derive()); borrowed from the keyring. */
+struct aes_key {
         const uint8_t *bytes;
         size_t n;
 };

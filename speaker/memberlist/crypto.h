@@ -13,7 +13,7 @@
 #define MEMBERLIST_CRYPTO_OVERHEAD (1 + MEMBERLIST_NONCE_LEN + MEMBERLIST_TAG_LEN)
 
 /* Additional authenticated data, which the tag covers but the ciphertext does not contain: the stream header,
- * then the label. */
+ * then the cluster's label (see packet.h). */
 struct memberlist_aad {
         const void *head;
         size_t n_head;
@@ -21,8 +21,9 @@ struct memberlist_aad {
         size_t n_label;
 };
 
-/* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key is used if
- * the key has one. Returns 0, -ENOMEM, -EIO, or -EINVAL if @plain is empty or too long. */
+/* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key (see
+ * keyring_derive()) is used if the key has one. Returns 0, -ENOMEM, -EIO, or -EINVAL if @plain is empty or
+ * too long. */
 int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256,
         const struct memberlist_aad *aad, const uint8_t nonce[static MEMBERLIST_NONCE_LEN],
         const uint8_t *plain, size_t n) MUST_CHECK;

@@ -3,10 +3,10 @@
 /* join - decides which peer addresses to dial for a memberlist join, and when. Pure: no I/O, clock or
  * logging.
  *
- * Every listed address that no live member has is dialed. An unreachable peer is retried forever at a
- * constant interval, so that the cluster merges as soon as a network partition heals, even after hours. A
- * peer that accepts the connection but does not become a member (because it has another key, for example) is
- * retried with exponential backoff. */
+ * The caller lists the peers' addresses. Each one that does not belong to a live member is dialed. An
+ * unreachable peer is retried forever at a constant interval, so that the cluster merges as soon as a network
+ * partition heals, even after hours. A peer that accepts the connection but does not become a member (because
+ * it has another key, for example) is retried with exponential backoff. */
 #include "common/base/rng.h"
 #include "speaker/memberlist/swim.h"
 
@@ -20,7 +20,7 @@
 struct join_list {
         struct join_peer *peers; /* sorted by address */
         size_t n, n_dialing;
-        size_t scan_index; /* Index at which the scan resumes, so that no peer is starved. */
+        size_t scan_index; /* Index in `peers` at which join_next() resumes, so that no peer is starved. */
         bool has_list; /* join_set_peers() has been called */
         bool first_pass_done; /* see join_first_pass_done() */
         struct rng rng;

@@ -34,7 +34,8 @@ void key_hints_record(struct key_hints *hints, const struct ip *from, unsigned v
         if (i == PROBE_LEN)
                 for (i = 0; i < PROBE_LEN - 1 && hints->peers[slot(from, i)].ip.family != IP_NONE;)
                         i++;
-        /* If no slot was free, this overwrites the last one and evicts another peer. */
+        /* If no slot was free, this overwrites the last of the address's PROBE_LEN slots and evicts another
+         * peer. */
         hints->peers[slot(from, i)].ip = variant == 0 ? (struct ip){ .family = IP_NONE } : *from;
         hints->peers[slot(from, i)].variant = variant;
 }

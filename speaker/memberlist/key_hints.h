@@ -2,9 +2,9 @@
 #pragma once
 /* key_hints - remembers which key variant each peer last encrypted with. Pure: no I/O, clock or logging.
  *
- * A peer may know only the next key, or only the SHA-256 variant of a key (see keyring.h), so messages to it
- * use the variant that it last sent. The table has a fixed size. A peer that was evicted is sent the default
- * variant until it sends again. */
+ * A peer may know only the key that is staged to become the primary key, or only the SHA-256 variant of a key
+ * (see keyring.h), so messages to it use the variant that it last sent. The table has a fixed size. A peer
+ * that was evicted is sent the default variant until it sends again. */
 #include "common/base/ip.h"
 
 #define KEY_HINTS_SLOTS 2048

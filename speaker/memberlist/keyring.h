@@ -20,7 +20,8 @@ struct keyring_key {
 struct keyring {
         struct keyring_key keys[KEYRING_MAX]; /* keys[0] is the primary key */
         size_t n;
-        /* keys[1] is staged to become the primary key. A speaker that starts now knows only that key. */
+        /* keys[1] is staged to become the primary key. A speaker that starts during the key rotation knows
+         * only that key. */
         bool has_next;
 };
 

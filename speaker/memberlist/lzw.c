@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the LZW encoder and decoder. Both track "hi", the highest defined code, and widen the codes when
- * hi no longer fits. The encoder starts a new table when all 12-bit codes are used. The decoder also accepts
- * input from encoders that continue with the full table. */
+ * hi no longer fits in the current code width. The encoder starts a new table when all 12-bit codes are used.
+ * The decoder also accepts input from encoders that continue with the full table. */
 #include "speaker/memberlist/lzw.h"
 
 #include <errno.h>
@@ -86,7 +86,7 @@ int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
         }
         if (n > 0) {
                 put_code(&e, code);
-                /* Called only to update the width for the end code; no entry is added. */
+                /* Called only to update the code width for the end code; no entry is added. */
                 (void)advance_table(&e);
                 put_code(&e, END);
         } else {

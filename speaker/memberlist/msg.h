@@ -5,8 +5,9 @@
  * Source: hashicorp/memberlist 0.5. A message is a type byte followed by a body, which is usually a msgpack
  * map in the old spec (raw types only). The encoder writes exactly the bytes that a Go member writes. The
  * decoder accepts what a Go member accepts (any integer encoding, str8 and bin, unknown keys, structs as
- * arrays), with three exceptions. A version vector must have six bytes. Byte strings encoded as arrays of
- * numbers are rejected, and so are structs with more than about 1,000 values; no implementation sends either.
+ * arrays), with three exceptions. A version vector (a member's protocol and delegate versions) must have six
+ * bytes. Byte strings encoded as arrays of numbers are rejected, and so are structs with more than about
+ * 1,000 values; no implementation sends either.
  *
  * Decoding neither copies nor allocates: the pointers in a decoded message point into the input. Every length
  * is checked before use. Metadata, names and addresses may have any length here; the SWIM state machine

@@ -222,7 +222,8 @@ static int walk_compound(struct message_walker *w, const uint8_t *bytes, size_t 
                 const uint8_t *field = bytes + 1 + i * COMPOUND_LEN_SIZE;
                 size_t len = (size_t)field[0] << 8 | field[1];
 
-                if (len > n - at) { /* The part is truncated, so it and all later parts are dropped. */
+                /* The part of the compound message is truncated, so it and all later parts are dropped. */
+                if (len > n - at) {
                         ++*w->n_malformed;
                         return 0;
                 }

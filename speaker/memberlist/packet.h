@@ -4,9 +4,9 @@
  * no I/O, clock or logging. OpenSSL is used for computation only, and nonces are passed in.
  *
  * A datagram has these layers, outermost first: label header, encryption, CRC header, compress message, and
- * then a single or compound message. A stream starts with the label header (sent only by the side that
- * connects), followed by either a plain message or the byte 0x0A, a length and the encrypted message. Source:
- * hashicorp/memberlist 0.5. */
+ * then a single or compound message. The label is a configured string that must match between sender and
+ * receiver. A stream starts with the label header (sent only by the side that connects), followed by either a
+ * plain message or the byte 0x0A, a length and the encrypted message. Source: hashicorp/memberlist 0.5. */
 #include "speaker/memberlist/keyring.h"
 #include "speaker/memberlist/msg.h"
 

@@ -3,7 +3,8 @@
  * I/O, clock or logging.
  *
  * If this process stalls, a ping or suspicion timeout can fire late while the peer's response is still unread
- * in the socket. Such a timeout is extended once, so that the peer is not blamed for the stall. */
+ * in the socket. Such a timeout is extended, but only one time, so that the peer is not blamed for the
+ * stall. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -49,7 +49,8 @@ enum swim_event_type {
          * Emitted at most once per second. */
         SWIM_CONFLICT,
         SWIM_SUSPECTED, /* An alive member became suspect. It still counts as a member. */
-        SWIM_REFUTED, /* The local member refuted a claim about itself. */
+        /* The local member refuted a message about itself, such as a suspect or dead message. */
+        SWIM_REFUTED,
         SWIM_FAST_PING_MISSED, /* A fast ping timed out. n_missed is the number of consecutive misses. */
         SWIM_FAST_PING_RECOVERED, /* After a miss, a fast ping was acked again, directly or through another member. */
 };
@@ -157,8 +158,8 @@ int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, u
 /* ---- Queries ---- */
 
 size_t swim_member_count(const struct swim *s);
-/* Gets the member at index @i. The order is arbitrary, and dead members are included until they are
- * reaped. */
+/* Gets the member at index @i. The order is arbitrary, and dead members are included until they are reaped
+ * (removed from the member table). */
 bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);
 bool swim_find_member(const struct swim *s, const char *name, struct swim_member *ret);
 void swim_get_stats(const struct swim *s, struct swim_stats *ret);

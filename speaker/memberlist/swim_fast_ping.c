@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fast ping: frequent ordinary pings to a few chosen members, called targets. Pure: no I/O, clock or logging.
  *
- * The pings to a target are numbered in rounds. A ping is missed if its timeout expires before it or any
- * later ping is acked. A miss triggers indirect pings and an immediate regular probe, and the next few pings
- * are sent sooner, until a single lost packet is ruled out. If a target is reachable only through other
- * members, indirect pings accompany every ping, so that a broken path between two members does not repeatedly
- * look like a failure.
+ * The pings to a target are numbered consecutively; that number is called the round. A ping is missed if its
+ * timeout expires before it or any later ping is acked. A miss triggers indirect pings and an immediate
+ * regular probe, and the next few pings are sent sooner, until a single lost packet is ruled out. If a target
+ * is reachable only through other members, indirect pings accompany every ping, so that a broken path between
+ * two members does not repeatedly look like a failure.
  *
  * Dead targets are still pinged. An ack shows that the target is alive, but the cluster accepts that only
  * from an alive message with a higher incarnation, which the target itself must send. The next ping therefore
- * carries a suspect message for the target to refute. A push/pull with the target makes both sides of a
- * healed partition do the same for all their members. */
+ * carries a suspect message for the target to refute. A push/pull with the target lets all other members on
+ * both sides of a healed partition refute in the same way. */
 #include "speaker/memberlist/swim_internal.h"
 
 #define VSN_PMAX 1
 #define PMAX_CRC 5
 /* Delay from an ack by a dead target to the next ping, which prompts the target's refutation. */
-#define HEAL_PING_DELAY_MS          20
-#define HEAL_QUICK_PINGS            3 /* maximum consecutive pings that are sent early in this way */
+#define HEAL_PING_DELAY_MS 20
+/* maximum consecutive pings that are sent early after acks by a dead target */
+#define HEAL_QUICK_PINGS            3
 #define HEAL_PER_TARGET_INTERVAL_MS 1000 /* minimum time between push/pulls with the same dead target */
 #define HEAL_GLOBAL_INTERVAL_MS     100 /* minimum time between push/pulls with any dead targets */
 #define IN_FLIGHT_MAX               4096
@@ -82,8 +83,8 @@ void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
         s->stats.fast_pings++;
         ping = swim_ping_msg(s, p->seq, name);
         suspect = swim_suspect_msg(s, name, target->node ? target->node->incarnation : target->incarnation);
-        /* The dead target has acked before. Put the suspect message first, so that the ack carries the
-         * refutation. */
+        /* If the target has acked while it is considered dead, put the suspect message first, so that the ack
+         * carries the refutation. */
         if (swim_target_is_dead(target) && target->n_acks_while_dead > 0)
                 swim_send_pair(s, &target->addr, &suspect, &ping,
                         target->node && target->node->vsn[VSN_PMAX] >= PMAX_CRC);

@@ -41,12 +41,12 @@ static void on_ping(struct swim *s, const struct swim_addr *from, const struct m
         struct memberlist_msg ack = { .type = MEMBERLIST_MSG_ACK, .seq = m->seq };
 
         if (m->node.n > 0 && !is_local_name(s, m->node)) {
-                /* The ping is meant for an earlier member at this address. */
+                /* The ping names another member, such as an earlier member at this address. */
                 s->stats.ignored++;
                 return;
         }
         if (m->source_addr.n > 0 && m->source_port != 0)
-                /* If the source address is invalid, reply to the datagram's sender. */
+                /* If the source address in the message is invalid, reply to the datagram's sender. */
                 (void)swim_addr_of(&to, m->source_addr, m->source_port);
         swim_send(s, &to, &ack, true);
         notify_if_dead_or_left(s, &to, m->source_node);
@@ -191,7 +191,8 @@ static void merge_entry(struct swim *s, const struct memberlist_entry *e)
                 swim_handle_dead(s, &m);
                 break;
         case MEMBERLIST_STATE_DEAD:
-                /* A dead entry only makes the member suspect, which gives it a chance to refute. */
+                /* An entry in state dead makes the member suspect instead of dead, which gives the member a
+                 * chance to refute. */
         case MEMBERLIST_STATE_SUSPECT:
                 m.type = MEMBERLIST_MSG_SUSPECT;
                 swim_handle_suspect(s, &m);

@@ -32,8 +32,8 @@
 #define SWIM_TOMBSTONES         64
 #define SWIM_COMPOUND_PARTS_MAX 255 /* a compound message stores its part count in one byte */
 
-/* If more targets than this are unresponsive, the local link is the likely cause, and extra pings are limited
- * to avoid a packet storm. */
+/* If more fast ping targets than this are unresponsive, the local link is the likely cause, and extra pings
+ * are limited to avoid a packet storm. */
 #define UNRESPONSIVE_FEW 8
 
 enum swim_timer_kind {
@@ -41,8 +41,8 @@ enum swim_timer_kind {
         SWIM_TIMER_GOSSIP,
         SWIM_TIMER_PUSH_PULL,
         SWIM_TIMER_FAST_PING, /* the next fast ping to one target */
-        /* Kinds from this value on are timeouts that count against another member. They are extended once
-         * after a stall. */
+        /* Kinds from this value on are timeouts that count against another member. One that fires late
+         * because this process stalled is extended, but only one time. */
         SWIM_TIMER_FIRST_TIMEOUT,
         SWIM_TIMER_PING = SWIM_TIMER_FIRST_TIMEOUT,
         SWIM_TIMER_SUSPICION,
@@ -52,7 +52,7 @@ struct swim_timer {
         struct tree_node node;
         uint64_t due_ms, seq; /* seq orders timers that are due at the same time */
         uint8_t kind;
-        bool armed, extended; /* extended: the timer fired late once and was given more time */
+        bool armed, extended; /* extended: the timer has had its one extension after a stall */
 };
 
 struct swim_node {
@@ -68,7 +68,9 @@ struct swim_node {
         uint64_t notified_ms;
         size_t index; /* position in swim.nodes[] */
         uint32_t incarnation, n_meta;
-        uint32_t refs; /* Probes in flight to this member. The member is not reaped while this is nonzero. */
+        /* Probes in flight to this member. The member is not reaped (removed from the table) while this is
+         * nonzero. */
+        uint32_t refs;
         uint16_t port;
         uint8_t n_addr, addr[16], vsn[MEMBERLIST_VSN_LEN], state; /* state is an enum swim_status. */
         char name[];
@@ -102,7 +104,7 @@ struct swim_ping { /* A ping in flight. It exists until it is acked or times out
         struct swim_node *node; /* probe only: the probed member */
         struct swim_fast_ping_target *target; /* fast ping only */
         uint64_t sent_ms, ends_ms; /* ends_ms, probe only: when the probe fails */
-        uint64_t round; /* fast ping only: the target's round number */
+        uint64_t round; /* fast ping only: the ping's number among the pings to its target */
         struct swim_addr requester; /* relay only: the member that sent the indirect ping */
         uint32_t requester_seq;
         bool nack_requested;
@@ -116,14 +118,16 @@ struct swim_fast_ping_target {
         bool has_addr;
         bool unresponsive; /* A ping was missed, and none has been acked since. */
         bool indirect_only; /* The last ack came through another member. */
-        /* Used while the list is replaced: the target is in the new list; it was not in the old list. */
+        /* Used while swim_fast_ping_set() replaces the target list. listed: the target is in the new list.
+         * is_new: it was not in the old list. */
         bool listed, is_new;
         uint32_t incarnation; /* last known incarnation */
         unsigned n_missed, n_acks_while_dead;
         uint32_t rtt_scaled; /* smoothed round-trip time, in eighths of a millisecond */
         /* Round numbers of the last ping sent, the last ping acked, and the last ping acked directly. */
         uint64_t round, acked_round, direct_acked_round;
-        /* When a miss last started a probe, and when an ack while dead last started a push/pull. */
+        /* When a missed fast ping last started a probe, and when an ack from the target, while it was
+         * considered dead, last started a push/pull. */
         uint64_t probed_ms, heal_push_pull_ms;
         char name[];
 };
@@ -209,7 +213,7 @@ void swim_ping_drop(struct swim *s, struct swim_ping *p);
 struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq);
 
 /* swim_send.c */
-/* Sends one message. With @piggyback, as many queued broadcasts as fit are added to the datagram. */
+/* Sends one message. With @piggyback, as many queued broadcasts are added as the datagram has room for. */
 void swim_send(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *m, bool piggyback);
 void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *a,
         const struct memberlist_msg *b, bool crc);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The SWIM member table: a hash table by name, an array in probe order, and a list of dead and left members
- * by age. Also keeps the tombstones of removed members, and emits events about members. Pure: no I/O, clock
- * or logging.
+ * by age. Also keeps tombstones (the addresses of dead members that were reaped, that is, removed from the
+ * table), and emits events about members. Pure: no I/O, clock or logging.
  *
  * Names are hashed with a random seed, so that an attacker cannot choose colliding names. */
 #include <errno.h>
@@ -124,7 +124,8 @@ void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status s
         assert(state != n->state);
         assert(!was_listed || state == SWIM_ALIVE); /* Only an alive message ends the dead and left states. */
         assert((state == SWIM_SUSPECT) == (n->suspect != NULL));
-        assert(n != s->self || state == SWIM_ALIVE || s->leaving); /* The local member refutes instead. */
+        /* Unless it is leaving, the local member stays alive and refutes suspect and dead messages. */
+        assert(n != s->self || state == SWIM_ALIVE || s->leaving);
         if (was_listed)
                 dead_list_remove(s, n);
         n->state = (uint8_t)state;
@@ -227,8 +228,8 @@ struct swim_tombstone *swim_tombstone_find(struct swim *s, uint64_t hash)
         return NULL;
 }
 
-/* Saves the address of a reaped member, so that it can still become a target. A member that left gets no
- * tombstone and is not pinged again. */
+/* Saves the address of a reaped member, so that it can still become a fast ping target. A member that left
+ * gets no tombstone and is not pinged again. */
 static void save_tombstone(struct swim *s, const struct swim_node *n)
 {
         struct swim_tombstone tombstone = { .hash = swim_hash(s, n->name, n->hh.keylen),
@@ -295,8 +296,8 @@ void swim_nodes_shuffle(struct swim *s)
                 swap_nodes(s, i - 1, rng_below(&s->rng, i));
 }
 
-/* Up to this many members, picking scans the whole table, because random draws would miss eligible members
- * too often. */
+/* Up to this many members, swim_nodes_pick() scans the whole table, because random draws would miss eligible
+ * members too often. */
 #define PICK_SCAN_MAX 64
 #define PICK_DRAWS    300
 

@@ -6,7 +6,7 @@
 #include "speaker/memberlist/swim_internal.h"
 
 #define VSN_PMAX    1
-#define PMAX_STREAM 3 /* lowest maximum protocol version that supports TCP pings */
+#define PMAX_STREAM 3 /* A member supports TCP pings if its maximum protocol version is at least this. */
 #define PMAX_CRC    5
 
 /* ---- Probes ---- */
@@ -108,8 +108,8 @@ void swim_probe_timeout(struct swim *s, struct swim_ping *p)
                 return;
         }
         s->stats.probe_failures++;
-        /* Suspect the member. Each missing nack also worsens the local health score, because it suggests a
-         * local problem. */
+        /* Suspect the member. Each missing nack also worsens the local health score (see swim_stats.health),
+         * because it suggests a local problem. */
         swim_handle_suspect(s,
                 &(struct memberlist_msg){ .type = MEMBERLIST_MSG_SUSPECT,
                         .incarnation = n->incarnation,
@@ -133,7 +133,7 @@ void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, con
                 return;
         }
         if (m->source_addr.n > 0 && m->source_port != 0)
-                /* If the source address is invalid, reply to the datagram's sender. */
+                /* If the source address in the message is invalid, reply to the datagram's sender. */
                 (void)swim_addr_of(&requester, m->source_addr, m->source_port);
         p = swim_ping_new(s, SWIM_PING_RELAY, s->now_ms + s->tuning->probe_timeout);
         if (!p)

@@ -103,7 +103,8 @@ size_t swim_queue_take(
                         break;
                 i = item_of(node);
                 if (i->n > key.n) {
-                        /* Nothing more fits from the previous tier, so search the tier of this item. */
+                        /* No remaining item of the previous rank fits into the budget, so search among the
+                         * items with this item's rank. */
                         key.rank = i->rank;
                         continue;
                 }
@@ -120,7 +121,8 @@ void swim_queue_mark_sent(struct swim_queue *q, struct swim_queue_item **items, 
         for (size_t k = 0; k < n; k++) {
                 struct swim_queue_item *i = items[k];
 
-                assert(*i->slot == i); /* An item must not be replaced between take and mark_sent. */
+                /* An item must not be replaced between swim_queue_take() and swim_queue_mark_sent(). */
+                assert(*i->slot == i);
                 i->rank++;
                 if (i->rank % RANK_NORMAL >= MIN(limit, RANK_NORMAL - 1)) {
                         *i->slot = NULL;

@@ -4,9 +4,9 @@
  * or logging.
  *
  * The queue holds one message per member; a newer message replaces the older one. A packet is filled starting
- * with the tier of least transmitted messages. Within a tier the longest message that fits is taken first,
- * and the newest among equals. A message is dropped after @limit transmissions. Source: memberlist's
- * TransmitLimitedQueue.
+ * with the least transmitted messages. Among messages with the same transmit count, the longest that fits
+ * into the packet is taken first, and the newest among equals. A message is dropped after @limit
+ * transmissions. Source: memberlist's TransmitLimitedQueue.
  *
  * There are two extensions. Urgent messages (those about the local member) are sent first and never evicted,
  * because a late refutation causes a false failure. The queue also has a size limit, at which the most
@@ -16,7 +16,8 @@
 
 struct swim_queue_item {
         struct tree_node node;
-        /* The owner's pointer to this item. It is set to NULL when the item is freed. */
+        /* The caller's pointer to this item, as passed to swim_queue_add(). It is set to NULL when the item
+         * is freed. */
         struct swim_queue_item **slot;
         uint64_t id; /* higher ids are newer */
         uint32_t rank; /* Transmit count, offset so that urgent items sort before all others. */

@@ -155,8 +155,8 @@ void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
 }
 
 /* Arms the timer for the end of the suspicion or the next ping to the suspect, whichever comes first. A
- * confirmation can move the end into the past, which would leave the suspect no time to refute, so at least
- * one probe timeout is allowed after a confirmation. */
+ * confirmation (another member's suspect message) can move the end into the past, which would leave the
+ * suspect no time to refute, so at least one probe timeout is allowed after a confirmation. */
 static void suspicion_arm(struct swim *s, struct swim_suspect_state *suspect, bool confirmed)
 {
         uint64_t ends = swim_suspicion_deadline(&suspect->suspicion);
@@ -199,8 +199,8 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
                 &suspect->suspicion, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
         n->suspect = suspect;
         suspect->ping_interval_ms = s->tuning->probe_interval;
-        /* For another member's suspicion, ping the suspect after a random delay, so that not all members ping
-         * it at once. */
+        /* If another member raised the suspicion, ping the suspect after a random delay, so that not all
+         * members ping it at once. */
         if (!bytes_equal(m->from, s->self->name, s->self->hh.keylen))
                 suspect->ping_interval_ms =
                         suspect->suspicion.min_ms / 4 + rng_below(&s->rng, suspect->suspicion.min_ms / 2 + 1);

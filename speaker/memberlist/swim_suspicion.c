@@ -15,7 +15,7 @@ void swim_suspicion_init(
         uint64_t max = min * t->suspicion_max_mult;
         unsigned expected = t->suspicion_mult > 2 ? t->suspicion_mult - 2 : 0;
 
-        /* There are too few other members to provide that many confirmations. */
+        /* There are too few other members to provide the expected number of confirmations. */
         if (members < (size_t)expected + 2)
                 expected = 0;
         *ret = (struct swim_suspicion){

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of fast ping targets, and the interval at which each target is pinged. Pure: no I/O, clock or logging.
  *
- * A target is kept by name, so it can exist before its member is known and after its member was reaped.
- * swim_fast_ping.c sends the pings. */
+ * A target is kept by name, so it can exist before its member is known and after its member was reaped
+ * (removed from the member table). swim_fast_ping.c sends the pings. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,8 +51,8 @@ void swim_target_drop_ping(struct swim *s, struct swim_ping *p)
 
 /* ---- The target list ---- */
 
-/* Schedules the next ping within one period. This also moves up a ping that was scheduled at the longer
- * interval for dead targets. */
+/* Schedules the next ping no later than swim_target_period() from now. This also brings forward a ping that
+ * was scheduled at the longer interval for dead targets. */
 static void schedule_ping(struct swim *s, struct swim_fast_ping_target *target)
 {
         uint32_t period = swim_target_period(s, target);
@@ -109,7 +109,8 @@ static void target_drop(struct swim *s, struct swim_fast_ping_target *target)
         free(target);
 }
 
-/* Removes all targets that are not marked as listed, together with their in-flight pings. */
+/* Removes all targets that are not in the new list (`listed` is false), together with their in-flight
+ * pings. */
 static void drop_unlisted_targets(struct swim *s)
 {
         struct swim_fast_ping_target *target, *next;

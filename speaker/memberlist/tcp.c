@@ -174,7 +174,8 @@ static void on_written(uv_write_t *w, int status)
 /* Accounts for @n more bytes buffered for @c. Returns false if that would exceed MEMBERLIST_BUFFERED_MAX. */
 static bool reserve_buffer(struct memberlist_conn *c, size_t n)
 {
-        assert(!c->closing); /* conn_close() has already given back the share of a closing connection. */
+        /* conn_close() has already subtracted a closing connection's bytes from memberlist.buffered. */
+        assert(!c->closing);
         if (c->ml->buffered + n > MEMBERLIST_BUFFERED_MAX)
                 return false;
         c->ml->buffered += n;
@@ -304,7 +305,7 @@ static void reject_stream(struct memberlist_conn *c, const char *message)
 }
 
 /* The peer could not decrypt our request, and its error reply revealed which key variant it uses. Retries the
- * push/pull once with that variant. */
+ * push/pull one time with that variant. */
 static void redial_with_peer_key(struct memberlist_conn *c)
 {
         uint64_t timeout = c->ml->conf.tuning.tcp_timeout;
@@ -432,7 +433,9 @@ static void on_connection(uv_stream_t *s, int status)
         struct memberlist *ml = s->data;
 
         if (ml->closing || status < 0)
-                return; /* For example, no file descriptors are left. The peer will retry. */
+                /* A negative status means, for example, that no file descriptors are left. The peer will
+                 * retry. */
+                return;
         memberlist_tcp_accept(ml);
         memberlist_finish_callback(ml);
 }

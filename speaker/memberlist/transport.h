@@ -31,7 +31,7 @@ struct memberlist_conf { /* memberlist_new() copies this struct. */
         /* Address advertised to other members, of the same family as bind. IP_NONE: use bind. */
         struct ip advertise;
         uint16_t port; /* 0: MEMBERLIST_PORT */
-        const char *label; /* NULL: no label */
+        const char *label; /* the cluster's label (see packet.h); NULL: none */
         uint8_t delegate_vsn[3]; /* see struct swim_conf; speakers use 0 */
         bool paused; /* Bind the ports, but neither respond nor dial until memberlist_start(). */
         struct tuning tuning;
@@ -59,9 +59,9 @@ void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ct
 /* Replaces the list of addresses to join. These are the addresses of the speaker Pods and may include the
  * local one. Port 0 stands for the configured port.
  *
- * Addresses that no live member has are dialed at once and in parallel, each with a timeout of a fifth of
- * tcp_timeout. They are retried every 1 to 10 s until they are members. Returns 0, or -E2BIG or -ENOMEM and
- * keeps the previous list. */
+ * Addresses that do not belong to a live member are dialed at once and in parallel, each with a timeout of a
+ * fifth of tcp_timeout. They are retried every 1 to 10 s until they are members. Returns 0, or -E2BIG or
+ * -ENOMEM and keeps the previous list. */
 int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n) MUST_CHECK;
 /* True once a peer list was set and either every peer in it was tried or one push/pull succeeded. */
 bool memberlist_initial_join_done(const struct memberlist *ml);

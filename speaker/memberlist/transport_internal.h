@@ -22,7 +22,8 @@
 enum memberlist_join_result { MEMBERLIST_JOIN_OK, MEMBERLIST_JOIN_FAILED, MEMBERLIST_N_JOIN_RESULTS };
 
 enum memberlist_warning {
-        MEMBERLIST_WARN_PEER, /* A peer cannot take part, most likely because it has another key. */
+        /* A peer cannot take part in the cluster, most likely because it has another key. */
+        MEMBERLIST_WARN_PEER,
         MEMBERLIST_WARN_VERSION,
         MEMBERLIST_WARN_CONFLICT,
         MEMBERLIST_WARN_ADDRESS,
@@ -49,7 +50,7 @@ struct memberlist_metrics {
 
 struct memberlist {
         uv_loop_t *loop;
-        struct memberlist_conf conf; /* its strings point to name and label below */
+        struct memberlist_conf conf; /* conf.name and conf.label point to name and label below */
         char *name, *label;
         struct packet_conf packet_conf; /* its keys field points to conf.keys */
         struct key_hints key_hints;

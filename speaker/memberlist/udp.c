@@ -69,8 +69,9 @@ static void on_recv(uv_udp_t *u, ssize_t n, const uv_buf_t *b, const struct sock
         struct memberlist *ml = u->data;
         struct swim_addr from;
 
+        /* n == 0 means no more data for now, or an empty datagram. */
         if (ml->closing || n == 0 || ml->conf.paused)
-                return; /* n == 0 means no more data for now, or an empty datagram. */
+                return;
         if (n < 0 || !sa)
                 /* An ICMP error for an earlier datagram. The missing response is detected by its timeout
                  * anyway. */

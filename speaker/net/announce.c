@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the announcement scheduler. Pure: no socket, clock or logging.
  *
- * A VIP's job iterates over the interfaces of its family, and an interface's job iterates over the VIPs of
- * its family. Each job keeps a cursor, so it can pause at the rate limit and resume later, even if VIPs and
+ * A pair is one VIP on one interface. A job sends the announcements of one VIP or of one interface. A VIP's
+ * job iterates over the interfaces of its family, and an interface's job iterates over the VIPs of its
+ * family. Each job keeps a cursor, so it can pause at the rate limit and resume later, even if VIPs and
  * interfaces were added or removed meanwhile.
  *
  * Every VIP and every interface has two adjacent jobs. The primary job covers the pairs on a VIP's primary
  * interface, so that these never wait for other pairs. The secondary job covers the remaining pairs, and the
  * refreshes of all pairs.
  *
- * A burst runs in phases. Phase 0 sends the first form and phase 1 the second form on primary interfaces; the
- * secondary job starts at phase 1 and sends both forms. Each later phase is one repeat. A job waits in a heap
- * until it is due, and then in the ready queue of its priority. */
+ * A burst (see announce.h) runs in phases. The first form is an ARP request or a neighbor advertisement; the
+ * second form, for IPv4 only, is an ARP reply. Phase 0 sends the first form and phase 1 the second form on
+ * primary interfaces; the secondary job starts at phase 1 and sends both forms. Each later phase is one
+ * repeat. A job waits in a heap until it is due, and then in the ready queue of its priority. */
 #include "speaker/net/announce.h"
 
 #include <errno.h>
@@ -21,7 +23,7 @@
 #define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
 /* When rate-limited, wait for this many milliseconds' worth of tokens instead of waking for every frame. */
 #define STEP_MS         10
-#define ITEM_TOKENS_MAX 2000 /* cost of the largest item (two frames), in thousandths of a frame */
+#define ITEM_TOKENS_MAX 2000 /* cost of the largest announce_item (two frames), in thousandths of a frame */
 #define RETRY_MS        10 /* initial delay before a failed send is retried */
 #define RETRY_DOUBLINGS 4u /* how many times the retry delay doubles */
 #define RETRIES_MAX     6 /* After this many retries, a VIP moves on to its other interfaces. */
@@ -483,7 +485,7 @@ static bool next_pair(
 }
 
 /* Returns the refresh interval. It is stretched so that all refreshes use at most a fifth of the rate,
- * assuming that every VIP has as many interfaces as this one. */
+ * assuming that every VIP has as many interfaces as the VIP of @j. */
 static uint64_t refresh_ms(const struct announce *a, const struct announce_job *j)
 {
         return MAX(a->conf.refresh_ms, (uint64_t)j->frames * a->vips.n * 5000 / a->conf.rate_s);

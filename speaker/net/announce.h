@@ -5,9 +5,10 @@
  * announce_pop() returns.
  *
  * Bursts. A VIP that is added (or regained) and an interface that is added (or regains carrier, or changes
- * its MAC) start a burst for all their VIP/interface pairs. The first round is sent at once, followed by
- * ANNOUNCE_ROUNDS - 1 repeats, ANNOUNCE_GAP_MS apart. If both the VIP and the interface are in a burst, the
- * pair belongs to the later burst, so that it is not sent twice.
+ * its MAC) start a burst for all their VIP/interface pairs. A round announces each of these pairs one time.
+ * The first round is sent at once, followed by ANNOUNCE_ROUNDS - 1 repeats, ANNOUNCE_GAP_MS apart. If both
+ * the VIP and the interface are in a burst, the pair belongs to the later burst, so that it is not sent
+ * twice.
  *
  * Refreshes. After its burst, a VIP is announced every refresh_ms (with 10% jitter) for hosts that missed the
  * burst. The interval is stretched so that refreshes use at most a fifth of rate_s, because every host on the
@@ -16,7 +17,7 @@
  * Priority. A VIP's primary interface is the one on which its clients' requests arrive. Frames are sent in
  * this order, so other interfaces never delay the primary interface:
  * - one frame for each new VIP on its primary interface;
- * - the same for the VIPs of a new interface;
+ * - one frame for each VIP whose primary interface is new;
  * - the rest of the first round, then the repeats, on primary interfaces;
  * - first rounds, then repeats, on all other interfaces;
  * - refreshes.

@@ -4,7 +4,8 @@
  * Pure: it generates instructions and does not attach them.
  *
  * The filter accepts:
- * - claims of any VIP: ARP frames with that sender protocol address, and neighbor advertisements for it;
+ * - claims of any VIP: ARP frames with the VIP as sender protocol address, and neighbor advertisements for
+ *   it;
  * - ARP and duplicate address detection probes for any VIP, because the sender is about to claim it;
  * - other requests and solicitations only for VIPs that this node answers for, so that they wake only the
  *   owner.
@@ -48,6 +49,6 @@ void bpf_ranges_add(struct bpf_ranges *r, const struct ip *ip);
  * accepts nothing. */
 void bpf_build_filter(struct bpf_socket_filter *ret, enum ip_family family, const struct bpf_ranges *vips,
         const struct bpf_ranges *active);
-/* Builds a short filter for a kernel that rejects the full one. It accepts all ARP frames, or all neighbor
- * solicitations and advertisements. */
+/* Builds a short filter for a kernel that rejects the result of bpf_build_filter(). It accepts all ARP
+ * frames, or all neighbor solicitations and advertisements. */
 void bpf_build_fallback(struct bpf_socket_filter *ret, enum ip_family family);

@@ -323,10 +323,10 @@ static void clear_addrs(struct linktab_link *l)
         l->n_addrs = 0;
 }
 
-/* After a notify event on a bridge member, such as a bond failover, switches may still forward the bridge's
- * MAC to the old port. The kernel reports the event for the member and the interfaces stacked on it, but not
- * for the bridge or the interfaces stacked on the bridge. This marks the bridge for
- * linktab_propagate_notify(). */
+/* After a notify event (see linktab_link.notify_seq) on a bridge member, such as a bond failover, switches
+ * may still forward the bridge's MAC to the old port. The kernel reports the event for the member and the
+ * interfaces stacked on it, but not for the bridge or the interfaces stacked on the bridge. This marks the
+ * bridge for linktab_propagate_notify(). */
 static void mark_master_pending(struct linktab *t, const struct linktab_link *member)
 {
         struct linktab_link *master = member->notify_seq ? find(t, member->master) : NULL;
@@ -386,7 +386,7 @@ static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct link
         updated->n_addrs = old->n_addrs;
         if (!linktab_link_can_announce(updated))
                 clear_addrs(updated);
-        /* The addresses of this interface were not stored until now. */
+        /* The interface could not announce before, so its addresses were not stored and must be dumped. */
         else if (!linktab_link_can_announce(old))
                 result->needs_dump = true;
         free(old->addrs);
@@ -511,7 +511,8 @@ static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         if (!old)
                 return;
         if (l->n_addrs == LINKTAB_ADDRS_MAX)
-                result->needs_dump = true; /* An address that was ignored at the limit fits now. */
+                /* There is now room for an address that was ignored because of LINKTAB_ADDRS_MAX. */
+                result->needs_dump = true;
         *old = l->addrs[--l->n_addrs];
         result->changed = true;
 }

@@ -35,7 +35,8 @@ struct linktab_link {
         /* Changes whenever the LAN may have lost track of this interface's MAC, even if no other field
          * changes. The causes are a brief carrier loss, a bond failover and a virtual machine migration. */
         unsigned notify_seq;
-        /* A member of this master had a notify event that linktab_propagate_notify() has yet to apply. */
+        /* A member of this master had a notify event (one that changes notify_seq) that
+         * linktab_propagate_notify() has yet to apply. */
         bool notify_pending;
         unsigned vlan; /* VLAN ID of a VLAN interface; 0: frames are untagged */
         struct linktab_addr *addrs; /* stored only if linktab_link_can_announce() */

@@ -2,7 +2,8 @@
 /* Applies multicast memberships in libuv's thread pool.
  *
  * The worker state in struct mcast belongs to the worker thread while `busy` is set, and to the loop
- * otherwise. A desired set that arrives meanwhile waits in `next`, where a newer set replaces it. */
+ * otherwise. A membership list that mcast_sync() receives meanwhile waits in `next`, where a newer list
+ * replaces it. */
 #include "speaker/net/mcast.h"
 
 #include <errno.h>
@@ -151,8 +152,8 @@ static struct mcast_entry reconcile_membership(
         return j;
 }
 
-/* Sorts @v, and drops duplicates (from addresses with the same low 24 bits) and entries beyond the limit.
- * Returns the new length. */
+/* Sorts @v, and drops duplicates (from addresses with the same low 24 bits) and entries beyond
+ * MCAST_MEMBERSHIPS_MAX. Returns the new length. */
 static size_t sort_and_trim(struct mcast *g, struct mcast_membership *v, size_t n)
 {
         size_t out = 0;

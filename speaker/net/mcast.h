@@ -8,7 +8,8 @@
  *
  * One socket can hold only a limited number of memberships (net.core.optmem_max), so several sockets are
  * used. Each change takes a kernel lock that other processes may hold for long (such as CNI plugins creating
- * interfaces), so changes run in libuv's thread pool. Only the latest desired set is applied. */
+ * interfaces), so changes run in libuv's thread pool. Only the latest membership list passed to mcast_sync()
+ * is applied. */
 #include <uv.h>
 
 #include "common/base/ip.h"
@@ -26,9 +27,9 @@ struct mcast_membership {
         struct ip group;
 };
 
-/* @on_done is called when the latest desired set has been applied, except for @n_failed memberships. @code is
- * the error of one of those. Failed memberships are retried on the next mcast_sync(). Returns 0 or
- * -ENOMEM. */
+/* @on_done is called when the latest list passed to mcast_sync() has been applied, except for @n_failed
+ * memberships. @code is the error of one of those. Failed memberships are retried on the next mcast_sync().
+ * Returns 0 or -ENOMEM. */
 int mcast_new(struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
         void *ctx) MUST_CHECK;
 /* Frees an instance on which mcast_sync() was never called. Accepts NULL and returns NULL. */

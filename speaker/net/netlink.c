@@ -2,8 +2,8 @@
 /* Implements the rtnetlink interface monitor and the lookup of local addresses.
  *
  * A dump consists of two requests, for interfaces and then for addresses. They use the socket that also
- * receives the notifications, so no change is missed. Old entries stay usable during a dump and are swept at
- * its end. A failed or interrupted dump is repeated after a delay.
+ * receives the notifications, so no change is missed. Old entries stay usable during a dump and are removed
+ * at its end if the dump did not contain them. A failed or interrupted dump is repeated after a delay.
  *
  * If messages were lost because the socket was read too slowly (ENOBUFS), the interfaces are dumped again
  * before returning to the loop, so that no frame is sent with an outdated MAC. */
@@ -19,7 +19,7 @@
 #define RETRY_MS 100
 /* Datagrams read before returning to the loop. This is more than the socket buffer holds. */
 #define BATCH 500
-/* The same limit during an address dump. kube-ipvs0 may have thousands of addresses, none of them
+/* Replaces BATCH during an address dump. kube-ipvs0 may have thousands of addresses, none of them
  * relevant. */
 #define BATCH_ADDRS       16
 #define BATCH_TIME_MAX_MS 20 /* Time limit of one batch, because the kernel may delay each read. */

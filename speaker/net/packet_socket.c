@@ -26,9 +26,11 @@
 #define FRAMES_PER_READ   64 /* frames read before returning to the loop */
 #define BATCH_MAX         32 /* sockets opened or closed in parallel in one batch */
 #define THREAD_STACK_SIZE (256 << 10) /* stack size of each thread in a batch */
-/* Maximum reads to discard unfiltered frames. One is enough except during a flood. */
-#define DRAIN_MAX      16
-#define RECOVERIES_MAX 5 /* A socket that needs more recoveries than this in one second is reopened. */
+/* Maximum reads to discard the frames that arrived before the filter was attached. One is enough except
+ * during a flood. */
+#define DRAIN_MAX 16
+/* A socket that needs more recoveries (see try_recover()) than this in one second is reopened. */
+#define RECOVERIES_MAX 5
 #define BACKOFF_MIN_MS 1000 /* initial delay before a failed socket is retried; doubles each time */
 #define BACKOFF_MAX_MS 30000
 #define SNAP_ARP       64
@@ -59,7 +61,7 @@ struct packet_socket {
         uint32_t buffer_bytes;
         const struct bpf_socket_filter *filter;
         uint64_t backoff_ms;
-        uint64_t recovery_window_ms; /* start of the one-second window that recoveries counts in */
+        uint64_t recovery_window_ms; /* start of the one-second window in which `recoveries` is counted */
         unsigned recoveries, last_drops;
         struct err error; /* The last failure. Owned by the thread pool in state OPENING. */
         void (*closed)(void *ctx);
@@ -135,7 +137,7 @@ static void *open_one(void *arg)
                 (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, text);
                 return NULL;
         }
-        /* The setters fail only after activation. */
+        /* The pcap_set_*() functions fail only after activation. */
         (void)pcap_set_snaplen(p, ps->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
         (void)pcap_set_promisc(p, 0);
         (void)pcap_set_immediate_mode(p, 1);
@@ -384,7 +386,7 @@ static void after_close(uv_work_t *w, int status)
         }
 }
 
-/* Moves as many sockets from @waiting into the batch as fit. */
+/* Moves as many sockets from @waiting into the batch as BATCH_MAX allows. */
 static void fill_batch(
         struct packet_socket_batch *b, struct packet_socket_batcher *batcher, struct packet_socket **waiting)
 {

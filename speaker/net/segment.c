@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements LAN segment tracking. A node has only a few LAN interfaces, so an array of pairs and linear
- * scans are enough. Pure: no I/O, clock or logging. */
+/* Implements LAN segment tracking. A node has only a few LAN interfaces, so an array of interface pairs and
+ * linear scans are enough. Pure: no I/O, clock or logging. */
 #include "speaker/net/segment.h"
 
 #include <errno.h>

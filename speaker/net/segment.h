@@ -8,10 +8,10 @@
  * sent from one interface arrives on the other. Until then both answer, so that a VIP is never silenced by a
  * guess.
  *
- * A learned pair is removed when either interface changes. It is also removed when SEGMENT_MISSES consecutive
- * announcements, spanning at least SEGMENT_GRACE_MS, were not received, for example after a cable or switch
- * VLAN was changed. An interface stacked on another (macvlan) always shares its LAN. Sharing is
- * transitive. */
+ * Two interfaces known to share a LAN are stored as a pair. A learned pair is removed when either interface
+ * changes. It is also removed when SEGMENT_MISSES consecutive announcements, spanning at least
+ * SEGMENT_GRACE_MS, were not received, for example after a cable or switch VLAN was changed. An interface
+ * stacked on another (macvlan) always shares its LAN. Sharing is transitive. */
 #include "common/base/base.h"
 
 #define SEGMENT_MISSES   3
