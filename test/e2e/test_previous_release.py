@@ -68,6 +68,7 @@ def running(release: Path) -> Iterator[Lab]:
     """Yields a lab with the previous release, installed as its README says, and announced Services."""
     with Lab(manifests=None) as lab:
         lab.kubectl("apply", "-f", str(release / "manifests"))
+        lab.kubectl("delete", "validatingwebhookconfigurations", "--all")  # this lab's API server has no route to Services
         lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
         lab.prepare_programs()
         for p in lab.programs():
