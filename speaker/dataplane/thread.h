@@ -35,7 +35,7 @@ enum dataplane_event_type {
         DATAPLANE_WARNING,
 };
 
-/* The probe result for a VIP that was published with desired_vip.probe_first. */
+/* The probe result for a VIP that was restored from the state file (desired_vip.probe_first). */
 struct dataplane_probe_result {
         struct ip ip;
         /* If true, another host has the address and this node does not answer. If false, this node now
@@ -61,8 +61,8 @@ struct dataplane_node_status {
         /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
          * uv_hrtime(); 0 if no delay is running. */
         uint64_t failback_until_ms;
-        /* At most 256 VIPs that this node would own, but for which another host answers. Unknown node names
-         * are "". */
+        /* At most 256 VIPs that this node would own, but for which another host answers. An entry's node is
+         * "" if that host is not a known speaker. */
         const struct failover_blocked_vip *blocked;
         size_t n_blocked;
         /* Self-test failures for VIPs of other nodes. */
@@ -118,8 +118,8 @@ int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct datap
 /* Publishes the next desired set, and takes ownership of @d. Never blocks. A set is full or partial (see
  * failover/desired.h). A full set replaces earlier sets that the thread has not applied yet. */
 void dataplane_publish(struct dataplane *dp, struct desired *d);
-/* Allows the thread to join the memberlist cluster. Call when all objects that determine this node's VIPs are
- * known. The thread joins at the latest when it gets the first desired set. See membership_join(). */
+/* Starts joining the memberlist cluster. Call when the first lists are complete; membership_join() explains
+ * why. The first desired set, even one restored from the state file, also starts the join. */
 void dataplane_join(struct dataplane *dp);
 /* Sets the IP addresses of the other speakers' Pods; @peers is copied. Has no effect if memberlist is
  * disabled. Returns 0 or -ENOMEM. */

@@ -8,8 +8,8 @@ enum link_state { /* Whether an interface can send announcements. Ordered from w
         LINK_STATE_DOWN, /* The interface does not exist or is down. */
         LINK_STATE_NO_CARRIER,
         LINK_STATE_NO_SOCKET, /* A required packet socket cannot be opened. */
-        /* The packet socket is not open yet, or a failure is too recent to count. The state that was last
-         * reported stays valid. */
+        /* Neither usable nor failed: no packet socket is open yet, none is needed, or a failure is too recent
+         * to count. The state that was last reported stays valid. */
         LINK_STATE_UNKNOWN,
         LINK_STATE_USABLE,
 };

@@ -6,14 +6,14 @@
  * family. Each job keeps a cursor, so it can pause at the rate limit and resume later, even if VIPs and
  * interfaces were added or removed meanwhile.
  *
- * Every VIP and every interface has two adjacent jobs. The primary job covers the pairs on a VIP's primary
- * interface, so that these never wait for other pairs. The secondary job covers the remaining pairs, and the
- * refreshes of all pairs.
+ * A VIP's primary interface is the one that receives its clients' requests. Every VIP and every interface has
+ * an array of two jobs. The primary job covers the pairs on a VIP's primary interface, so that these never
+ * wait for other pairs. The secondary job covers the remaining pairs, and the refreshes of all pairs.
  *
- * A burst (see announce.h) runs in phases. The first form is an ARP request or a neighbor advertisement; the
- * second form, for IPv4 only, is an ARP reply. Phase 0 sends the first form and phase 1 the second form on
- * primary interfaces; the secondary job starts at phase 1 and sends both forms. Each later phase is one
- * repeat. A job waits in a heap until it is due, and then in the ready queue of its priority. */
+ * A burst (see announce.h) runs in phases. In phase 0 the primary job sends an ARP request or a neighbor
+ * advertisement, called the first form. In phase 1 it sends an ARP reply (IPv4 only), called the second form.
+ * The secondary job starts at phase 1 and sends both forms. Each later phase repeats both forms. A job waits
+ * in a heap until it is due, and then in the ready queue of its priority. */
 #include "speaker/net/announce.h"
 
 #include <errno.h>
@@ -90,7 +90,8 @@ struct announce {
         struct announce_job **heap; /* min-heap by due time, with capacity for every job */
         size_t n_heap, heap_cap;
         uint64_t seq;
-        /* Each frame takes tokens from total, and from either first_rounds or repeats. */
+        /* Each frame is charged to total, and also to first_rounds (phases 0 and 1) or to repeats (later
+         * phases and refreshes). */
         struct announce_bucket total, first_rounds, repeats;
         uint64_t refilled_ms; /* when the buckets were last refilled */
         struct announce_job *last_job; /* the job that produced the last item */
@@ -394,7 +395,8 @@ static struct announce_bucket *bucket_of(struct announce *a, const struct announ
         return j->phase <= 1 ? &a->first_rounds : &a->repeats;
 }
 
-/* Returns whether the interface's burst covers the pair. A pair belongs to the burst that started later. */
+/* Returns whether the interface's job, rather than the VIP's, announces their pair. The pair belongs to the
+ * burst that started later. */
 static bool iface_owns_pair(const struct announce_job *iface, const struct announce_job *vip)
 {
         return iface->phase < N_PHASES && iface->seq > vip->seq;
@@ -496,9 +498,10 @@ static void finish_phase(struct announce *a, struct announce_job *j, uint64_t no
         unschedule(a, j);
         j->phase_started = false;
         if (j->phase < N_PHASES && ++j->phase == N_PHASES && j->secondary)
-                /* Refreshes cover all pairs, so add the frames of the primary job. */
+                /* The refresh interval depends on the frame count of all pairs, so add the count of the
+                 * primary job, which precedes this job in the array. */
                 j->frames += (j - 1)->frames;
-        /* If the first form was not sent anywhere, skip the second form. */
+        /* If phase 0 sent nothing, skip phase 1 (the ARP replies). */
         if (j->phase == 1 && j->frames == 0)
                 j->phase++;
         if (j->phase == 1)

@@ -167,8 +167,8 @@ START_TEST(staging_replaces_secondary_keys)
 }
 END_TEST
 
-/* During a key rotation, members with the old primary key and members with the new one can decrypt each
- * other's messages. */
+/* A key rotation has three stages: old key only, new key accepted (staged), and new key primary. Members can
+ * decrypt each other's messages, except that the first stage cannot decrypt the third. */
 START_TEST(old_and_new_keys_interoperate)
 {
         struct keyring_key old = key_of('o'), new = key_of('n');
@@ -192,8 +192,8 @@ START_TEST(old_and_new_keys_interoperate)
 }
 END_TEST
 
-/* A peer that encrypts with the staged key may know no other key. Once that key is primary, the previous key
- * is no longer used for any peer. */
+/* A peer that started during a rotation knows only the new key, so replies to that peer use the new key even
+ * before it is primary. After the new key becomes primary, replies must not switch to the old key. */
 START_TEST(replies_with_staged_key_until_it_is_primary)
 {
         struct keyring local = { .n = 0 }, remote = { .n = 0 };
@@ -289,7 +289,7 @@ START_TEST(key_hints_remember_last_variant)
         }
         ck_assert_uint_ge(known, 990);
         for (unsigned i = 0; i < 100000; i++) {
-                /* When the table overflows, the latest entry is still found. */
+                /* With more peers than the key_hints table holds, the newest entry is still found. */
                 memcpy(ip.b, &i, sizeof(i));
                 key_hints_record(&d, &ip, KEYRING_VARIANT_SHA256);
                 ck_assert(key_hints_lookup(&d, &ip));
