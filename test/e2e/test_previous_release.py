@@ -130,6 +130,9 @@ def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> Non
     lab.client.wait_owner(lab.wait_address("new"), tails=lab.tails)
     assert persistent_state(lab) == before
     assert conditions_before - conditions(lab) == set()
+    lab.service("gone", lab.web)  # as before the upgrade: a counter of withdrawals appears only after the first one
+    lab.client.wait_owner(lab.wait_address("gone"), tails=lab.tails)
+    lab.delete_service("gone")
     lab.wait_for("all previous metrics are still exported",
                  lambda: not (lost := series_before - series(lab, lab.programs())) or NotYet(lost))
     lab.wait_for("each Service has one status", lambda: (names := sorted(
