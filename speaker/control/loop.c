@@ -577,6 +577,7 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
                 failover_events_report_selftest(
                         &c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures);
                 break;
+        case DATAPLANE_CHECK_API:
         case DATAPLANE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
         case DATAPLANE_PROBE_RESULTS:
                 warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results);

@@ -113,6 +113,9 @@ static void deliver_batch(struct dataplane *dp, const struct dataplane_event_bat
                 .n_probe_results = b->probe_results.n };
         if (b->probe_results.n > 0 && !dp->closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
+        ev = (struct dataplane_event){ .type = DATAPLANE_CHECK_API };
+        if (atomic_exchange(&dp->check_api, false) && !dp->closing)
+                dp->conf.on_event(dp->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_LEFT };
         if (b->has_left && !dp->closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
@@ -346,6 +349,15 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
         free(old);
         (void)uv_async_send(&dp->wake);
         return 0;
+}
+
+void dataplane_report_api(struct dataplane *dp, bool reachable)
+{
+        assert(dataplane_on_control_thread(dp));
+        if (dp->closing)
+                return;
+        atomic_store(&dp->api_result, reachable ? 1 : -1);
+        (void)uv_async_send(&dp->wake);
 }
 
 void dataplane_leave(struct dataplane *dp)

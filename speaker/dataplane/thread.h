@@ -33,6 +33,9 @@ enum dataplane_event_type {
         DATAPLANE_LEFT, /* The handover started by dataplane_leave() has finished. */
         /* A problem that the operator should see, such as a socket that cannot be opened. Sets message. */
         DATAPLANE_WARNING,
+        /* Failover must know whether the API server is reachable. The control loop sends one request and calls
+         * dataplane_report_api() within about a second. */
+        DATAPLANE_CHECK_API,
 };
 
 /* The probe result for a VIP that was restored from the state file (desired_vip.probe_first). */
@@ -48,6 +51,9 @@ struct dataplane_member { /* One member of the memberlist cluster. */
         const char *name; /* The Node's name. */
         struct ip ip;
         bool alive; /* Also true for a suspect member. */
+        /* The member is not alive, but it owns a VIP and its speaker is expected back. It must stay in the
+         * candidate lists for as long as the API allows. */
+        bool awaited;
         bool self;
         bool suspect, left; /* A member that is neither alive nor has left is dead. */
         bool native; /* The member runs metallb-c rather than MetalLB's Go speaker. */
@@ -55,11 +61,13 @@ struct dataplane_member { /* One member of the memberlist cluster. */
         size_t n_meta;
 };
 
+#define DATAPLANE_STATUS_MAX 64 /* Longer lists in the node status are truncated. */
+
 struct dataplane_node_status {
         bool joined; /* The membership is known: another speaker was reached, or every speaker was tried. */
         bool leaving;
         /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
-         * uv_hrtime(); 0 if no delay is running. */
+         * uv_hrtime(); 0 if no delay is running, UINT64_MAX with --failback-delay=never. */
         uint64_t failback_until_ms;
         /* At most 256 VIPs that this node would own, but for which another host answers. An entry's node is
          * "" if that host is not a known speaker. */
@@ -68,6 +76,12 @@ struct dataplane_node_status {
         /* Self-test failures for VIPs of other nodes. */
         struct selftest_failure failures[SELFTEST_FAILURES_MAX];
         size_t n_failures;
+        /* VIPs for which this node is a candidate but is not fit. */
+        struct failover_fitness_entry unfit[DATAPLANE_STATUS_MAX];
+        size_t n_unfit;
+        /* VIPs whose owner this node checks, but which have never answered a SYN of the forwarding check. */
+        struct ip unchecked[DATAPLANE_STATUS_MAX];
+        size_t n_unchecked;
 };
 
 struct dataplane_event {
@@ -102,6 +116,9 @@ struct dataplane_conf {
         enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
+        uint32_t failover_ms; /* --failover-time-ms [FAILOVER_TIME_MS] */
+        uint32_t restart_grace_ms; /* --restart-grace; 0 hands VIPs over when the speaker stops. */
+        enum failover_forwarding_mode forwarding;
         /* Interval at which the self-test (failover/selftest.h) probes each VIP of another node; 0 disables
          * the self-test. */
         uint32_t selftest_ms;
@@ -126,6 +143,8 @@ void dataplane_join(struct dataplane *dp);
 int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n) MUST_CHECK;
 /* Replaces the memberlist encryption keys. Returns 0 or -ENOMEM. */
 int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CHECK;
+/* Reports the result of the check that DATAPLANE_CHECK_API asked for. */
+void dataplane_report_api(struct dataplane *dp, bool reachable);
 /* Hands all VIPs over to other nodes. DATAPLANE_LEFT is delivered when the other nodes have taken over, or
  * after about one second. */
 void dataplane_leave(struct dataplane *dp);

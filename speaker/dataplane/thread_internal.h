@@ -67,6 +67,8 @@ struct dataplane {
         _Atomic(struct dataplane_peer_list *) next_peers;
         _Atomic(struct keyring *) next_keys;
         atomic_bool stop, leave, join;
+        atomic_int api_result; /* 1: the API server is reachable; -1: it is not; 0: no new result. */
+        atomic_bool check_api; /* DATAPLANE_CHECK_API is waiting for the control loop. */
         atomic_bool alive; /* The thread has woken up since the last heartbeat. */
         uv_mutex_t lock; /* Protects all fields below. */
         struct queued_warning warnings[WARNINGS_MAX];

@@ -64,7 +64,7 @@ static struct interned_list *list_new(const struct candidate_list_entry *entries
         l->key_len = key_len;
         for (size_t i = 0; i < n; i++) {
                 l->pub.entries[i] = (struct candidate_list_entry){ append_string(&at, entries[i].node), names,
-                        entries[i].n_interfaces };
+                        entries[i].n_interfaces, entries[i].score };
                 for (size_t k = 0; k < entries[i].n_interfaces; k++)
                         *names++ = append_string(&at, entries[i].interfaces[k]);
                 (void)append_string(&at, "");

@@ -16,6 +16,7 @@ struct candidate_list_entry { /* One node that may announce the VIP. */
         /* Sorted interface names without duplicates; n_interfaces == 0 means all interfaces. */
         const char *const *interfaces;
         size_t n_interfaces;
+        int64_t score; /* The node's score from preferredNodeSelectors. */
 };
 
 struct candidate_list { /* An empty list is represented by a NULL pointer. */

@@ -16,6 +16,8 @@ struct desired_vip {
          * called. */
         bool probe_first;
         bool removed; /* In a partial set: remove this VIP. */
+        /* A TCP port of a Service that has the VIP, for the forwarding check; 0 if there is none. */
+        uint16_t tcp_port;
         uint32_t n_interfaces; /* 0 means all interfaces. */
         /* Names of the interfaces that this node may use, sorted and without duplicates. */
         const char *const *interfaces;
@@ -30,6 +32,12 @@ struct desired {
         size_t n;
         bool is_partial;
         bool node_ineligible; /* This node may not announce any VIP. Also valid in a partial set. */
+        /* This node is cordoned or is shutting down, so a speaker that stops is not expected back. Also valid
+         * in a partial set. */
+        bool node_draining;
+        /* The set may lack VIPs, because it comes from the state file or because the first elections have not
+         * all run. Also valid in a partial set. */
+        bool incomplete;
         struct desired *next; /* The next set in a queue; owned. See desired_queue(). */
 };
 

@@ -41,6 +41,7 @@
  * All times are monotonic milliseconds. Callbacks run inside the call that causes them, and must not call
  * into this module. */
 #include "speaker/failover/desired.h"
+#include "speaker/failover/event.h"
 #include "speaker/failover/node_meta.h"
 
 /* Number of unanswered probes after which an owner counts as absent from the LAN. */
@@ -123,11 +124,17 @@ enum failover_event_type {
         FAILOVER_EVENT_CONFLICT,
         /* The VIP is no longer blocked, because it now belongs to `node` (NULL if to no node). */
         FAILOVER_EVENT_REASSIGNED,
+        /* `mac` answers for the VIP, but only through proxy ARP or from a stale entry of the network. This
+         * node announces the VIP all the same. */
+        FAILOVER_EVENT_PROXY_ARP,
+        /* `node` has failed the forwarding check for the VIP. Also emitted with --forwarding-check=warn. */
+        FAILOVER_EVENT_NOT_FORWARDING,
 };
 
 struct failover_event {
         enum failover_event_type type;
         enum failover_cause cause;
+        enum failover_move move; /* For FAILOVER_EVENT_ACQUIRED: why the VIP moved here from `node`. */
         struct ip ip;
         const char *node;
         uint8_t mac[6];
@@ -147,6 +154,15 @@ enum failover_policy {
         FAILOVER_POLICY_YIELD,
         FAILOVER_POLICY_WARN
 }; /* The values of --conflict-policy. */
+
+enum failover_forwarding_mode {
+        FAILOVER_FORWARDING_ACT,
+        FAILOVER_FORWARDING_WARN,
+        FAILOVER_FORWARDING_OFF
+}; /* The values of --forwarding-check. */
+
+#define FAILOVER_TIME_MS     800 /* The default of --failover-time-ms. */
+#define FAILOVER_NO_FAILBACK UINT32_MAX /* The failback delay for --failback-delay=never. */
 
 struct failover_conf { /* Copied by failover_new(). */
         const char *node;

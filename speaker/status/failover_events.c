@@ -140,6 +140,8 @@ void failover_events_report(struct failover_events *fe, struct view *view, const
         case FAILOVER_EVENT_BLOCKED: report_blocked(fe, view, ev); break;
         case FAILOVER_EVENT_HANDOVER_DELAYED: report_handover_stalled(fe, view, ev); break;
         case FAILOVER_EVENT_CONFLICT: report_conflict(fe, view, ev); break;
+        case FAILOVER_EVENT_PROXY_ARP:
+        case FAILOVER_EVENT_NOT_FORWARDING:
         case FAILOVER_EVENT_REASSIGNED:
                 break; /* The blocked takeover was reported earlier; its end needs no report. */
         }

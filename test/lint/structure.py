@@ -45,7 +45,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "speaker/status": (*CORE, "common/kube", "speaker/view", "speaker/failover", "speaker/net", DATAPLANE_API),
     "speaker/view": (*CORE, "common/election", "speaker/failover"),
     "speaker/dataplane": (*CORE, "speaker/failover", "speaker/net", "speaker/memberlist"),
-    "speaker/failover": CORE,
+    "speaker/failover": (*CORE, "common/election/fitness.h"),
     "speaker/net": CORE,
     "speaker/memberlist": CORE,
 }

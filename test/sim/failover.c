@@ -81,7 +81,8 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
-        static const char *const types[] = { "takes", "loses", "holds", "keeps", "conflict about", "passes" };
+        static const char *const types[] = { "takes", "loses", "holds", "keeps", "conflict about", "passes",
+                "proxy ARP for", "sees no forwarding for" };
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;

@@ -29,6 +29,7 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
                 break;
         case DATAPLANE_MEMBERS: b->n_members = ev->n_members; break;
         case DATAPLANE_NODE_STATUS:
+        case DATAPLANE_CHECK_API:
         case DATAPLANE_LEFT: break;
         case DATAPLANE_LINKS:
                 b->n_links = MIN(ev->n_links, ARRAY_LEN(b->links));

@@ -120,6 +120,8 @@ static void on_event(void *ctx, const struct failover_event *ev)
                 n->conflicts++;
                 n->conflicts_while_active += failover_state_answers(ev->state);
                 break;
+        case FAILOVER_EVENT_PROXY_ARP:
+        case FAILOVER_EVENT_NOT_FORWARDING: break;
         case FAILOVER_EVENT_REASSIGNED: n->reassigned++; break;
         }
 }
