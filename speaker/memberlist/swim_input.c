@@ -91,7 +91,7 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
                 break;
         case MEMBERLIST_MSG_SUSPECT:
         case MEMBERLIST_MSG_DEAD: on_suspect_or_dead(s, rx->from, &m); break;
-        default: s->stats.ignored++; break; /* for example user messages, which speakers do not use */
+        default: s->stats.ignored++; break; /* for example a message that belongs on a stream */
         }
 }
 

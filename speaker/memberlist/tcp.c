@@ -256,7 +256,7 @@ static int handle_request(struct memberlist_conn *c, struct memberlist_bytes pla
                 return send_msg(c, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_ACK, .seq = m.seq });
         }
         if (plain.p[0] != MEMBERLIST_MSG_PUSH_PULL)
-                return -ENOTSUP; /* This includes user messages, which speakers do not use. */
+                return -ENOTSUP; /* This includes user messages, which speakers send only in datagrams. */
         if (memberlist_push_pull_decode(&head, &reader) < 0)
                 return -EBADMSG;
         r = send_local_state(c, head.join); /* send the local state from before the merge */

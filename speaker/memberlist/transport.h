@@ -42,6 +42,9 @@ struct memberlist_conf { /* memberlist_new() copies this struct. */
         void (*event)(void *ctx, const struct swim_event *ev); /* may be NULL */
         /* Called at most once per minute for each kind of warning. May be NULL. */
         void (*warning)(void *ctx, const char *message);
+        /* Called for each user message in an accepted datagram. It runs outside the SWIM state machine, so it
+         * may call any function in this header. @bytes is valid only during the call. May be NULL. */
+        void (*user)(void *ctx, const struct swim_addr *from, const uint8_t *bytes, size_t n);
         void *ctx;
 };
 
@@ -79,5 +82,17 @@ void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys);
  * the member is closed first. Pings are answered until memberlist_close(). Only the first call has an
  * effect. */
 void memberlist_leave(struct memberlist *ml, uint32_t timeout_ms, void (*done)(void *ctx), void *ctx);
+
+/* Sends a user message in one datagram, like SendBestEffort in Go's memberlist. The datagram is encrypted like
+ * all others, but not compressed. Nothing is sent while the member is paused or closing. */
+void memberlist_send_user(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n);
+/* Appends an encrypted user message to @out, for a carrier other than UDP. It always encrypts with the primary
+ * key, regardless of GossipVerifyOutgoing. Returns 0, -ENOKEY if there is no key or the member is paused, -ENOMEM
+ * or -EIO. */
+int memberlist_seal(struct memberlist *ml, const uint8_t *bytes, size_t n, struct buf *out) MUST_CHECK;
+/* Decrypts the result of memberlist_seal() with any key of the keyring. It never accepts plaintext. *ret is valid
+ * until the next call. Returns 0, -ENOKEY as above, or -EBADMSG. */
+int memberlist_unseal(
+        struct memberlist *ml, const uint8_t *bytes, size_t n, struct memberlist_bytes *ret) MUST_CHECK;
 
 const struct swim *memberlist_swim(const struct memberlist *ml); /* Returns the state machine, for queries. */

@@ -7,7 +7,7 @@
  *
  * - socket.c, metrics.c: socket helpers; metrics and warnings.
  * - transport_loop.c, tcp.c: the event queue and the timer; connections.
- * - udp.c: datagrams.
+ * - udp.c: datagrams and user messages.
  * - transport.c: lifecycle and commands.
  *
  * transport_loop.c and tcp.c call each other, because the timer opens connections (joins and accept retries)
@@ -76,6 +76,9 @@ struct memberlist {
 
         char *udp_in; /* receive buffer for several datagrams of maximum size */
         struct buf scratch, udp_out; /* buffers reused for every datagram */
+        /* The plaintext of an outgoing user message, and the result of memberlist_unseal(). They are separate
+         * from scratch, which is in use while the user callback runs. */
+        struct buf user_out, unsealed;
         struct memberlist_conn *conns;
         size_t n_inbound, n_outbound;
         size_t buffered; /* total bytes in the connections' buffers */

@@ -217,6 +217,8 @@ void memberlist_destroy(struct memberlist *ml)
         join_list_fini(&ml->joins);
         buf_fini(&ml->scratch);
         buf_fini(&ml->udp_out);
+        buf_fini(&ml->user_out);
+        buf_fini(&ml->unsealed);
         keyring_wipe(&ml->conf.keys);
         free(ml->udp_in);
         free(ml->tcp_in);

@@ -25,9 +25,15 @@ struct udp_receive_ctx {
 static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 {
         struct udp_receive_ctx *rx = ctx;
+        struct memberlist *ml = rx->ml;
 
-        memberlist_metrics_count_message(rx->ml, 0, bytes, n);
-        swim_handle_packet(rx->ml->swim, rx->from, bytes, n, uv_now(rx->ml->loop));
+        if (ml->closing) /* The user callback closed the member earlier in this datagram. */
+                return;
+        memberlist_metrics_count_message(ml, 0, bytes, n);
+        if (bytes[0] != MEMBERLIST_MSG_USER)
+                swim_handle_packet(ml->swim, rx->from, bytes, n, uv_now(ml->loop));
+        else if (ml->conf.user)
+                ml->conf.user(ml->conf.ctx, rx->from, bytes + 1, n - 1);
 }
 
 static void handle_datagram(
@@ -132,6 +138,9 @@ void memberlist_udp_send(
 
         if (ml->closing || to->ip.family != ml->conf.bind.family)
                 return;
+        if (n > 0 && bytes[0] == MEMBERLIST_MSG_USER)
+                layers.compress =
+                        false; /* User messages are small and frequent, so it is not worth the CPU time. */
         buf_reset(&ml->udp_out);
         if (RAND_bytes(nonce, sizeof(nonce)) == 1)
                 r = packet_encode(&ml->udp_out, &layers, bytes, n, crc, nonce);
@@ -147,4 +156,67 @@ void memberlist_udp_send(
         series_add(ml->metrics.bytes[1][0], (double)ml->udp_out.len);
         if (packet_for_each_message(bytes, n, count_message, ml, &n_malformed) < 0)
                 return;
+}
+
+/* ---- User messages ---- */
+
+/* Builds the message in ml->user_out. Returns false if out of memory. */
+static bool build_user_message(struct memberlist *ml, const uint8_t *bytes, size_t n)
+{
+        buf_reset(&ml->user_out);
+        buf_addc(&ml->user_out, MEMBERLIST_MSG_USER);
+        if (n > 0)
+                buf_add(&ml->user_out, bytes, n);
+        return buf_ok(&ml->user_out);
+}
+
+void memberlist_send_user(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n)
+{
+        if (ml->closing || ml->conf.paused)
+                return;
+        if (build_user_message(ml, bytes, n))
+                memberlist_udp_send(ml, to, (const uint8_t *)ml->user_out.p, ml->user_out.len, false);
+        else
+                series_add(ml->metrics.unsent, 1);
+}
+
+static bool can_seal(const struct memberlist *ml)
+{
+        return ml->conf.keys.n > 0 && !ml->conf.paused;
+}
+
+static struct packet_conf sealed_layers(const struct memberlist *ml)
+{
+        return (struct packet_conf){
+                .label = ml->label, .keys = &ml->conf.keys, .verify_incoming = true, .verify_outgoing = true
+        };
+}
+
+int memberlist_seal(struct memberlist *ml, const uint8_t *bytes, size_t n, struct buf *out)
+{
+        const struct packet_conf layers = sealed_layers(ml);
+        uint8_t nonce[PACKET_NONCE_LEN];
+
+        if (!can_seal(ml))
+                return -ENOKEY;
+        if (!build_user_message(ml, bytes, n))
+                return -ENOMEM;
+        if (RAND_bytes(nonce, sizeof(nonce)) != 1)
+                return -EIO;
+        return packet_encode(out, &layers, (const uint8_t *)ml->user_out.p, ml->user_out.len, false, nonce);
+}
+
+int memberlist_unseal(struct memberlist *ml, const uint8_t *bytes, size_t n, struct memberlist_bytes *ret)
+{
+        const struct packet_conf layers = sealed_layers(ml);
+        enum packet_drop_reason reason;
+        struct memberlist_bytes plain;
+
+        if (!can_seal(ml))
+                return -ENOKEY;
+        if (packet_decode(&plain, &layers, bytes, n, &ml->unsealed, &reason) < 0 ||
+                plain.p[0] != MEMBERLIST_MSG_USER)
+                return -EBADMSG;
+        *ret = (struct memberlist_bytes){ plain.p + 1, plain.n - 1 };
+        return 0;
 }
