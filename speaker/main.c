@@ -4,8 +4,8 @@
  * The dataplane thread starts first, so that an invalid interface exclusion file aborts the startup. The API
  * client, the telemetry server and the control loop follow.
  *
- * On SIGTERM the dataplane thread first hands its VIPs (the IP addresses that this node announces) over to
- * other nodes, if memberlist is enabled, and pending Kubernetes events are written. Then all components close
+ * On SIGTERM, if memberlist is enabled, the dataplane thread first asks other nodes to answer for its VIPs (the
+ * IP addresses that this node announces) during a restart, or hands the VIPs over. Next, pending Kubernetes events are written. Then all components close
  * concurrently, and the API client closes last. No libuv handle may remain open after that. A second signal
  * exits the process immediately. */
 #include <errno.h>
@@ -126,13 +126,13 @@ static void on_leave_timer(uv_timer_t *t)
         struct speaker *s = container_of(t, struct speaker, leave_timer);
 
         if (!s->left)
-                log_warn("handing over takes too long, ending");
+                log_warn("the other speakers did not confirm the shutdown in time, exiting anyway");
         drain_events(s);
 }
 
 static void on_left(struct speaker *s)
 {
-        log_info("left memberlist cluster", F_STR("op", "shutdown"));
+        log_info("this speaker has stopped answering ARP and NDP requests", F_STR("op", "shutdown"));
         drain_events(s);
 }
 
@@ -153,7 +153,7 @@ static void on_stop(void *ctx, int number)
                 drain_events(s);
                 return;
         }
-        log_info("leaving memberlist cluster", F_STR("op", "shutdown"));
+        log_info("notifying the other speakers of the shutdown", F_STR("op", "shutdown"));
         /* Starting the timer fails only for a closing handle. */
         (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0);
         dataplane_leave(s->dataplane);
@@ -228,10 +228,10 @@ static bool is_ready(void *ctx, struct buf *why)
  * its VIPs with other nodes. The delay grows when the speaker restarts repeatedly. */
 static uint32_t initial_failback_ms(const struct speaker *s)
 {
-        uint32_t configured_ms = (uint32_t)s->opt.failback_s * 1000, ms;
+        uint32_t configured_ms = speaker_options_failback_ms(&s->opt), ms;
         unsigned starts;
 
-        if (!s->use_memberlist || configured_ms == 0)
+        if (!s->use_memberlist || configured_ms == 0 || configured_ms == FAILOVER_NO_FAILBACK)
                 return configured_ms;
         starts = restart_count_record(s->opt.state_file, (uint64_t)time(NULL));
         ms = restart_count_delay(starts, configured_ms);
@@ -256,8 +256,11 @@ static int open_dataplane(struct speaker *s, struct err *e)
                                                                        : FAILOVER_POLICY_DEFEND,
                 .probes = strcmp(s->opt.conflict_probe, "off") == 0 ? 0 : FAILOVER_CONFLICT_PROBES,
                 .probe_gap_ms = full ? FAILOVER_RFC5227_GAP_MS : FAILOVER_PROBE_GAP_MS,
-                .failback_ms = (uint32_t)s->opt.failback_s * 1000,
+                .failback_ms = speaker_options_failback_ms(&s->opt),
                 .initial_failback_ms = initial_failback_ms(s),
+                .failover_ms = (uint32_t)s->opt.failover_ms,
+                .restart_grace_ms = (uint32_t)s->opt.restart_grace_s * 1000,
+                .forwarding = speaker_options_forwarding(&s->opt),
                 .selftest_ms = (uint32_t)s->opt.selftest_s * 1000,
                 .on_event = on_dataplane_event,
                 .ctx = s };

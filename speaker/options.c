@@ -33,7 +33,14 @@ static const struct flag_def defs[] = {
         FLAG_STRING("announced-file", struct speaker_options, state_file, "/var/lib/metallb/announced", NULL,
                 "where to keep what is announced, for a restart without the API server; empty: nowhere"),
         FLAG_INT("failback-delay", struct speaker_options, failback_s, "30", NULL, 0, 3600,
-                "seconds that a node which comes (back) leaves addresses to those that announce them; 0: none"),
+                "seconds that a new or recovered node waits before it takes IPs from other nodes; 0: no delay; "
+                "never: it takes no IP back"),
+        FLAG_INT("failover-time-ms", struct speaker_options, failover_ms, "800", NULL, 50, 30000,
+                "milliseconds that a node must be silent before another node takes over its IPs; 50 to 30000"),
+        FLAG_INT("restart-grace", struct speaker_options, restart_grace_s, "60", NULL, 0, 3600,
+                "seconds for which IPs stay on a running node while its speaker is down; 0: move them at once"),
+        FLAG_STRING("forwarding-check", struct speaker_options, forwarding_check, "act", NULL,
+                "what to do if a node stops forwarding traffic for an IP: act (move the IP), warn or off"),
         FLAG_STRING("conflict-policy", struct speaker_options, conflict_policy, "defend", NULL,
                 "what to do about a stranger at an announced address: defend, yield or warn"),
         FLAG_STRING("conflict-probe", struct speaker_options, conflict_probe, "quick", NULL,
@@ -63,6 +70,29 @@ static const struct flag_def defs[] = {
 
 const struct flag_set speaker_flags = { .defs = defs, .n_defs = ARRAY_LEN(defs) };
 
+/* Replaces each "never" that is a value of --failback-delay with "0", so that the flag can be parsed as an
+ * integer. Returns true if the last value of the flag was "never". */
+static bool replace_never(int argc, char **argv)
+{
+        static char zero[] = "0", flag_with_zero[] = "--failback-delay=0";
+        bool never = false;
+
+        for (int i = 1; i < argc; i++) {
+                const char *name = argv[i] + strspn(argv[i], "-");
+
+                if (name == argv[i] || name > argv[i] + 2)
+                        continue;
+                if (strcmp(name, "failback-delay") == 0 && i + 1 < argc) {
+                        never = strcmp(argv[++i], "never") == 0;
+                        argv[i] = never ? zero : argv[i];
+                } else if (strncmp(name, "failback-delay=", strlen("failback-delay=")) == 0) {
+                        never = strcmp(name, "failback-delay=never") == 0;
+                        argv[i] = never ? flag_with_zero : argv[i];
+                }
+        }
+        return never;
+}
+
 int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e)
 {
@@ -70,10 +100,18 @@ int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_
         struct speaker_options o = { .port = 0 };
         const char *bgp = env ? env("METALLB_BGP_TYPE") : NULL, *host = env ? env("METALLB_HOST") : NULL;
         struct flags_result found;
-        int r = progflags_parse(&found, &o, &set, argc, argv, e);
+        CLEANUP(freep) char **args = calloc((size_t)argc + 1, sizeof(*args));
+        bool never;
+        int r;
 
+        if (!args)
+                return err_set(e, -ENOMEM, "out of memory");
+        memcpy(args, argv, (size_t)argc * sizeof(*args));
+        never = replace_never(argc, args);
+        r = progflags_parse(&found, &o, &set, argc, args, e);
         if (r < 0)
                 return r;
+        o.no_failback = never && o.failback_s == 0; /* The parser ignores flags after "--". */
         o.bgp_type = bgp ? bgp : "";
         o.host = host ? host : "";
         if (o.legacy_refresh_s > 0)
@@ -81,6 +119,18 @@ int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_
         *ret = o;
         *ret_found = found;
         return 0;
+}
+
+uint32_t speaker_options_failback_ms(const struct speaker_options *o)
+{
+        return o->no_failback ? FAILOVER_NO_FAILBACK : (uint32_t)o->failback_s * 1000;
+}
+
+enum failover_forwarding_mode speaker_options_forwarding(const struct speaker_options *o)
+{
+        if (strcmp(o->forwarding_check, "off") == 0)
+                return FAILOVER_FORWARDING_OFF;
+        return strcmp(o->forwarding_check, "warn") == 0 ? FAILOVER_FORWARDING_WARN : FAILOVER_FORWARDING_ACT;
 }
 
 int speaker_options_memberlist_addrs(
@@ -118,13 +168,16 @@ static int check_choices(const struct speaker_options *o, struct err *e)
 {
         static const char *const policies[] = { "defend", "yield", "warn", NULL },
                                  *const probes[] = { "quick", "full", "off", NULL },
-                                 *const subnets[] = { "auto", "off", NULL };
+                                 *const subnets[] = { "auto", "off", NULL },
+                                 *const checks[] = { "act", "warn", "off", NULL };
         int r = check_choice("conflict-policy", o->conflict_policy, policies, e);
 
         if (r == 0)
                 r = check_choice("conflict-probe", o->conflict_probe, probes, e);
         if (r == 0)
                 r = check_choice("require-subnet", o->require_subnet, subnets, e);
+        if (r == 0)
+                r = check_choice("forwarding-check", o->forwarding_check, checks, e);
         return r;
 }
 

@@ -4,6 +4,7 @@
  * plus a few that only metallb-c has. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 #include "common/base/ip.h"
+#include "speaker/failover/failover.h"
 
 struct speaker_options { /* The strings point into argv and the environment, and are never NULL. */
         /* Options shared with MetalLB. */
@@ -34,6 +35,10 @@ struct speaker_options { /* The strings point into argv and the environment, and
         int selftest_s; /* Self-test interval in seconds; 0 disables the self-test. */
         /* Failback delay in seconds (see failover_conf); 0 fails back at once, as MetalLB does. */
         int failback_s;
+        bool no_failback; /* --failback-delay=never; failback_s is then 0. */
+        int failover_ms; /* --failover-time-ms */
+        int restart_grace_s; /* --restart-grace; 0 hands VIPs over when the speaker stops. */
+        const char *forwarding_check; /* "act", "warn" or "off" */
         const char *conflict_policy; /* "defend", "yield" or "warn" */
         const char *conflict_probe; /* "quick", "full" or "off" */
         const char *require_subnet; /* "auto" or "off" */
@@ -41,7 +46,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
 
 extern const struct flag_set speaker_flags;
 
-/* Parses flags and environment variables. Returns 0, or -EINVAL with a message in @e; the caller then prints
+/* Parses flags and environment variables. Returns 0, or -EINVAL or -ENOMEM with a message in @e; the caller then prints
  * the message and the usage text, and exits with status 2. */
 int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e) MUST_CHECK;
@@ -50,6 +55,10 @@ static inline bool speaker_options_use_memberlist(const struct speaker_options *
 {
         return o->ml_bind_addr[0] != '\0' && o->ml_labels[0] != '\0';
 }
+/* Returns the configured failback delay in milliseconds, or FAILOVER_NO_FAILBACK. */
+uint32_t speaker_options_failback_ms(const struct speaker_options *o);
+/* Returns the value of --forwarding-check. Requires that speaker_options_check() has succeeded. */
+enum failover_forwarding_mode speaker_options_forwarding(const struct speaker_options *o);
 /* Returns the address that memberlist listens on and the address that memberlist advertises to other members.
  * With a wildcard bind address, the node's address (METALLB_HOST) is advertised. Returns 0, or -EINVAL with a
  * message in @e. */

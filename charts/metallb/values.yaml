@@ -258,6 +258,14 @@ speaker:
   refreshInterval: null
   # The same under MetalLB's name; it counts if both are given, unless it is 0, the default there.
   gratuitousARPInterval: null
+  # Milliseconds that a node must be silent before another node takes over its IPs, 50 to 30000. Null: 800.
+  failoverTimeMs: null
+  # Seconds for which IPs stay on a running node while its speaker is down, up to 3600. 0 moves them at once. Null: 60.
+  restartGrace: null
+  # What to do if a node stops forwarding traffic for an IP: act (move the IP), warn or "off". Null: act.
+  forwardingCheck: null
+  # Seconds that a new or recovered node waits before it takes IPs from other nodes, up to 3600. With never, it takes no IP back. Null: 30.
+  failbackDelay: null
   extraArgs: []
   # True: user 0 instead of 65534, for container runtimes that do not honour file capabilities. The only capability is
   # NET_RAW either way.

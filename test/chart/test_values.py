@@ -564,6 +564,29 @@ def test_intervals_of_announcements(refresh: int | None, gratuitous: int | None,
     assert [a for a in args(found, "DaemonSet") if "interval" in a] == flags
 
 
+@pytest.mark.parametrize(("key", "value", "flag"), [
+    ("failoverTimeMs", 100, "--failover-time-ms=100"),
+    ("restartGrace", 0, "--restart-grace=0"),
+    ("restartGrace", 3600, "--restart-grace=3600"),
+    ("forwardingCheck", "warn", "--forwarding-check=warn"),
+    ("forwardingCheck", "off", "--forwarding-check=off"),
+    ("forwardingCheck", False, "--forwarding-check=off"),  # YAML reads an unquoted off as false
+    ("failbackDelay", 0, "--failback-delay=0"),
+    ("failbackDelay", "never", "--failback-delay=never"),
+])
+def test_failover_values(key: str, value: Any, flag: str) -> None:
+    """The defaults render none of these flags, because older images reject flags that they do not know."""
+    default = args(render(), "DaemonSet")
+    assert not [a for a in default if a.startswith(flag.split("=")[0])]
+    assert [a for a in args(render({"speaker": {key: value}}), "DaemonSet") if a not in default] == [flag]
+
+
+@pytest.mark.parametrize(("key", "value"), [("failoverTimeMs", 49), ("failoverTimeMs", 30001), ("restartGrace", -1),
+                                            ("forwardingCheck", True), ("failbackDelay", 3601), ("failbackDelay", "always")])
+def test_invalid_failover_values(key: str, value: Any) -> None:
+    assert key in render_error({"speaker": {key: value}})
+
+
 def test_types_that_other_charts_take() -> None:
     found = render(['controller.command=["/x", "y"]', "tls.curvePreferences=29", "frrk8s.namespace=null",
                     'networkpolicies={"enabled": true, "apiPort": "443"}', 'speaker.livenessProbe.port="1234"'])

@@ -103,6 +103,22 @@ spec:
             {{- with dig "gratuitousARPInterval" nil .Values.speaker }}
             - --gratuitous-arp-interval={{ int . }}
             {{- end }}
+            {{- with dig "failoverTimeMs" nil .Values.speaker }}
+            - --failover-time-ms={{ int . }}
+            {{- end }}
+            {{- $grace := dig "restartGrace" nil .Values.speaker }}
+            {{- if not (kindIs "invalid" $grace) }}
+            - --restart-grace={{ int $grace }}
+            {{- end }}
+            {{- /* YAML reads an unquoted off as false. */}}
+            {{- $check := dig "forwardingCheck" nil .Values.speaker }}
+            {{- if not (kindIs "invalid" $check) }}
+            - --forwarding-check={{ default "off" $check }}
+            {{- end }}
+            {{- $failback := dig "failbackDelay" nil .Values.speaker }}
+            {{- if not (kindIs "invalid" $failback) }}
+            - --failback-delay={{ kindIs "string" $failback | ternary $failback (int $failback) }}
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "speaker") | trim }}
             {{- . | nindent 12 }}
             {{- end }}

@@ -119,6 +119,13 @@ static const struct {
         { "speaker --ml-bindport=99999999999999999999", 0, -EINVAL, 9120, "" },
         { "speaker --ml-bindport=-1", 0, -EINVAL, 9120, "" },
         { "speaker --node-name=", 0, -EINVAL, 9120, "" },
+        { "speaker --failover-time-ms=50 --restart-grace=0", 0, 0, 9120, "" },
+        { "speaker --failover-time-ms=30000 --restart-grace=3600", 0, 0, 9120, "" },
+        { "speaker --failover-time-ms=49", -EINVAL, 0, 0, "" },
+        { "speaker --failover-time-ms=30001", -EINVAL, 0, 0, "" },
+        { "speaker --restart-grace=-1", -EINVAL, 0, 0, "" },
+        { "speaker --restart-grace=3601", -EINVAL, 0, 0, "" },
+        { "speaker --forwarding-check=on", 0, -EINVAL, 9120, "" },
         { "speaker --nonsense", -EINVAL, 0, 0, "" },
         { "speaker --port=65536", -EINVAL, 0, 0, "" },
         { "speaker --api-hold-ms=60001", -EINVAL, 0, 0, "" },
@@ -157,6 +164,58 @@ START_TEST(refresh_interval_accepts_both_flag_names)
         ck_assert_int_eq(parse(&o, &found, store, refresh_cases[_i].line, node_env, &e), refresh_cases[_i].r);
         if (refresh_cases[_i].r == 0)
                 ck_assert_int_eq(o.refresh_s, refresh_cases[_i].refresh_s);
+}
+END_TEST
+
+static const struct {
+        const char *line, *error;
+        uint32_t ms;
+} failback_cases[] = {
+        { "speaker", "", 30000 },
+        { "speaker --failback-delay=0", "", 0 },
+        { "speaker --failback-delay 0x10", "", 16000 },
+        { "speaker --failback-delay=never", "", FAILOVER_NO_FAILBACK },
+        { "speaker -failback-delay never --port=7472", "", FAILOVER_NO_FAILBACK },
+        { "speaker --failback-delay=5 --failback-delay=never", "", FAILOVER_NO_FAILBACK },
+        { "speaker --failback-delay=never --failback-delay=0", "", 0 },
+        { "speaker -- --failback-delay=never", "", 30000 },
+        { "speaker --failback-delay", "flag needs an argument: -failback-delay", 0 },
+        { "speaker --failback-delay=-1", "invalid value \"-1\" for flag -failback-delay: must be 0 to 3600",
+                0 },
+        { "speaker --failback-delay=x --failback-delay=never",
+                "invalid value \"x\" for flag -failback-delay: not an integer", 0 },
+};
+
+START_TEST(failback_delay_is_a_number_or_never)
+{
+        struct speaker_options o;
+        struct flags_result found;
+        struct err e = { "" };
+        char store[2000];
+        int r = parse(&o, &found, store, failback_cases[_i].line, node_env, &e);
+
+        ck_assert_str_eq(e.text, failback_cases[_i].error);
+        ck_assert_int_eq(r, e.text[0] ? -EINVAL : 0);
+        if (r == 0)
+                ck_assert_uint_eq(speaker_options_failback_ms(&o), failback_cases[_i].ms);
+}
+END_TEST
+
+START_TEST(failover_flags_have_defaults)
+{
+        static const char *const lines[] = { [FAILOVER_FORWARDING_ACT] = "speaker",
+                [FAILOVER_FORWARDING_WARN] = "speaker --forwarding-check=warn",
+                [FAILOVER_FORWARDING_OFF] = "speaker --forwarding-check=off" };
+        struct speaker_options o;
+        struct flags_result found;
+        struct err e = { "" };
+        char store[2000];
+
+        ck_assert_int_eq(parse(&o, &found, store, lines[_i], node_env, &e), 0);
+        ck_assert_int_eq(speaker_options_check(&o, &e), 0);
+        ck_assert_int_eq(speaker_options_forwarding(&o), _i);
+        ck_assert_int_eq(o.failover_ms, FAILOVER_TIME_MS);
+        ck_assert_int_eq(o.restart_grace_s, 60);
 }
 END_TEST
 
@@ -241,6 +300,8 @@ int main(void)
         tcase_add_loop_test(tc, command_lines_are_parsed_and_validated, 0, (int)ARRAY_LEN(command_lines));
         tcase_add_loop_test(tc, refresh_interval_accepts_both_flag_names, 0, (int)ARRAY_LEN(refresh_cases));
         tcase_add_loop_test(tc, memberlist_bind_and_advertise_addresses, 0, (int)ARRAY_LEN(memberlist_cases));
+        tcase_add_loop_test(tc, failback_delay_is_a_number_or_never, 0, (int)ARRAY_LEN(failback_cases));
+        tcase_add_loop_test(tc, failover_flags_have_defaults, 0, 3);
         tcase_add_test(tc, usage_names_every_flag);
         suite_add_tcase(s, tc);
         return unit_main(s);
