@@ -56,6 +56,7 @@ static int fill_node(struct object *o, const cJSON *json)
                                 n->unready = !(n->ready = is_true(item));
                 }
         }
+        n->unschedulable = cJSON_IsTrue(json_at(json, "spec.unschedulable"));
         n->excluded = kv_get(&o->labels, NODE_EXCLUDE_LABEL) != NULL;
         fill_addresses(n, json_at(json, "status.addresses"));
         fill_pod_cidrs(n, json_at(json, "spec.podCIDRs"));

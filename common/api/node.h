@@ -13,6 +13,7 @@ struct node {
         bool network_unavailable; /* The NetworkUnavailable condition is "True". */
         bool ready; /* The Ready condition is "True". */
         bool unready; /* The Ready condition is present but not "True". */
+        bool unschedulable; /* spec.unschedulable: the node is cordoned. */
         bool excluded; /* The node has NODE_EXCLUDE_LABEL. */
         struct ip *addresses; /* The valid InternalIP and ExternalIP entries of status.addresses. */
         size_t n_addresses;

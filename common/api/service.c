@@ -108,12 +108,31 @@ static int fill_ingress(struct service *s, const cJSON *json)
         return 0;
 }
 
-static void fill_type_and_class(struct service *s, const cJSON *spec)
+static uint16_t lowest_tcp_port(const cJSON *spec)
+{
+        const cJSON *list = NULL, *item;
+        uint16_t lowest = 0;
+
+        (void)json_arr(spec, "ports", &list);
+        cJSON_ArrayForEach (item, list) {
+                int64_t port = 0;
+
+                (void)json_int(item, "port", &port);
+                if (port > 0 && port <= UINT16_MAX && (lowest == 0 || port < lowest) &&
+                        strcmp(json_str_at(item, "protocol", "TCP"), "TCP") == 0)
+                        lowest = (uint16_t)port;
+        }
+        return lowest;
+}
+
+/* Fills the fields of the spec that every level of detail has. */
+static void fill_basic_spec(struct service *s, const cJSON *spec)
 {
         const char *text;
 
         s->is_load_balancer = member_equals(spec, "type", "LoadBalancer");
         s->local_policy = member_equals(spec, "externalTrafficPolicy", "Local");
+        s->tcp_port = lowest_tcp_port(spec);
         if (json_str(spec, "loadBalancerClass", &text) == 0)
                 s->lb_class = arena_dup(s->meta.arena, text);
 }
@@ -123,7 +142,7 @@ static int fill_announced(struct object *o, const cJSON *json)
         const cJSON *list = json_at(json, "status.loadBalancer.ingress"), *item;
         struct service *s = (struct service *)o;
 
-        fill_type_and_class(s, json_at(json, "spec"));
+        fill_basic_spec(s, json_at(json, "spec"));
         s->lb_ip = "";
         if (!cJSON_IsArray(list))
                 return 0;
@@ -142,7 +161,7 @@ static int fill_brief(struct object *o, const cJSON *json)
         struct service *s = (struct service *)o;
         const cJSON *spec = json_at(json, "spec"), *families = NULL, *first;
 
-        fill_type_and_class(s, spec);
+        fill_basic_spec(s, spec);
         (void)json_bool(spec, "publishNotReadyAddresses", &s->publish_not_ready);
         s->lb_ip = object_text(o->arena, spec, "loadBalancerIP");
         s->cluster_ips = decode_cluster_ips(o->arena, spec);

@@ -25,6 +25,7 @@ struct service {
         bool publish_not_ready; /* spec.publishNotReadyAddresses. */
         bool ipv6_first; /* spec.ipFamilies[0] is IPv6. */
         enum service_ip_policy ip_policy;
+        uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
         const char *lb_ip; /* spec.loadBalancerIP; "" if absent. */
         /* spec.externalIPs, terminated by an entry of family IP_NONE; NULL if absent. */
@@ -40,7 +41,7 @@ struct service {
 };
 
 int service_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-/* Decodes only the fields needed to announce a Service: type, class, traffic policy and the ingress IPs.
+/* Decodes only the fields needed to announce a Service: type, class, traffic policy, tcp_port and the ingress IPs.
  * Saves memory in a program that caches every Service. */
 int service_decode_announced(struct object **ret, const cJSON *json) MUST_CHECK;
 /* Like service_decode(), but without conditions, external_ips and ingress_manager. For programs that cache

@@ -302,47 +302,36 @@ static int by_score_and_digest(const void *a, const void *b)
         return memcmp(x->digest, y->digest, sizeof(x->digest));
 }
 
-/* Finds the best candidate that is not yet in @list, or SIZE_MAX if none is left. Digests break ties between
- * equal scores. */
-static int next_candidate(struct elect *e, const struct elect_input *in,
-        struct elect_node_result *node_results, const size_t *list, size_t n_list, size_t *ret)
+static bool ranks_before(struct elect_node_result *a, struct elect_node_result *b)
 {
-        size_t best = SIZE_MAX;
-
-        for (size_t i = 0; i < in->n_nodes; i++) {
-                bool skip =
-                        node_results[i].status != ELECT_ELIGIBLE && node_results[i].status != ELECT_CHOSEN;
-                int r;
-
-                for (size_t k = 0; k < n_list; k++)
-                        skip |= list[k] == i;
-                if (skip || (best != SIZE_MAX && node_results[i].score < node_results[best].score))
-                        continue;
-                r = hash_node(e, in, i, &node_results[i]);
-                if (r < 0)
-                        return r;
-                if (best == SIZE_MAX || node_results[i].score > node_results[best].score ||
-                        memcmp(node_results[i].digest, node_results[best].digest,
-                                sizeof(node_results[i].digest)) < 0)
-                        best = i;
-        }
-        *ret = best;
-        return 0;
+        return by_score_and_digest(&a, &b) < 0;
 }
 
 int elect_candidate_list(struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results, size_t max, size_t *ret_list, size_t *ret_n)
 {
-        size_t n = 0, next;
-        int r;
+        size_t n = 0;
 
-        while (n < MIN(max, (size_t)ELECT_CANDIDATES_MAX)) {
-                r = next_candidate(e, in, node_results, ret_list, n, &next);
+        max = MIN(max, (size_t)ELECT_CANDIDATES_MAX);
+        /* An insertion sort that keeps only the best @max nodes. */
+        for (size_t i = 0; i < in->n_nodes && max > 0; i++) {
+                struct elect_node_result *p = &node_results[i];
+                size_t at = n;
+                int r;
+
+                if (p->status != ELECT_ELIGIBLE && p->status != ELECT_CHOSEN)
+                        continue;
+                if (n == max && p->score < node_results[ret_list[n - 1]].score)
+                        continue;
+                r = hash_node(e, in, i, p);
                 if (r < 0)
                         return r;
-                if (next == SIZE_MAX)
-                        break;
-                ret_list[n++] = next;
+                for (; at > 0 && ranks_before(p, &node_results[ret_list[at - 1]]); at--)
+                        if (at < max)
+                                ret_list[at] = ret_list[at - 1];
+                if (at < max)
+                        ret_list[at] = i;
+                n += n < max;
         }
         *ret_n = n;
         return 0;

@@ -151,7 +151,7 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
 /* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
 int elect_rank(
         struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
-#define ELECT_CANDIDATES_MAX 8
+#define ELECT_CANDIDATES_MAX 12
 /* Writes the node indexes of the first @max candidates to @ret_list, in rank order,
  * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
  * returns 0 or -ENOMEM. */

@@ -222,6 +222,7 @@ static void publish_desired(struct control *c)
                 c->next_publish_ms = c->retry_ms;
                 return;
         }
+        d->incomplete = !c->converged;
         c->publish_needed = false;
         c->next_publish_ms = now + next_publish_gap(c, now);
         digest = d->is_partial ? 0 : desired_digest(d);
@@ -341,6 +342,9 @@ static void on_converged(struct control *c)
         if (c->converged)
                 return;
         c->converged = true;
+        /* Every set so far was marked as incomplete. Publish a complete set at once, even if no VIP has changed. */
+        c->publish_needed = true;
+        c->next_publish_ms = uv_now(c->loop);
         warm_start_on_converged(c->warm_start, c->view);
         log_info("synced with the API server",
                 F_UINT("services", informer_count(c->informers[SERVICES].informer)),
@@ -462,8 +466,7 @@ static void start_if_synced(struct control *c)
         c->synced = true;
         warm_start_on_synced(c->warm_start);
         c->config_dirty = true;
-        /* Publish even an empty desired set, which tells the dataplane thread that all decisions have been
-         * made. */
+        /* Publish after the first batch, even if the desired set is empty. */
         c->publish_needed = true;
         arm_timer(c);
 }

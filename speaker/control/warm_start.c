@@ -90,6 +90,7 @@ static int build_desired(const struct state_file *s, struct desired **ret)
                 return r;
         for (size_t i = 0; i < d->n; i++)
                 d->vips[i].probe_first = true;
+        d->incomplete = true;
         desired_seal(d);
         *ret = TAKE(d);
         return 0;

@@ -203,6 +203,7 @@ int desired_put(struct desired *d, const struct desired_vip *v)
                 d->vips[at] = fresh;
         }
         d->vips[at].probe_first = v->probe_first;
+        d->vips[at].tcp_port = v->tcp_port;
         desired_set_candidates(d, &v->ip, candidate_list_ref(v->candidates));
         return (int)at;
 }
@@ -269,12 +270,14 @@ uint64_t desired_digest(const struct desired *d)
 {
         uint64_t h = fnv_byte(FNV_BASIS, d->node_ineligible);
 
+        h = fnv_byte(fnv_byte(h, d->node_draining), d->incomplete);
         for (size_t i = 0; i < d->n; i++) {
                 const struct desired_vip *v = &d->vips[i];
                 uint64_t list_digest = v->candidates ? v->candidates->digest : 0;
 
                 h = fnv_bytes(h, v->ip.b, sizeof(v->ip.b));
                 h = fnv_byte(fnv_byte(h, (uint8_t)v->ip.family), v->probe_first);
+                h = fnv_bytes(h, &v->tcp_port, sizeof(v->tcp_port));
                 h = digest_names(h, v->interfaces, v->n_interfaces);
                 h = fnv_bytes(h, &list_digest, sizeof(list_digest));
         }

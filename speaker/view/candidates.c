@@ -14,6 +14,8 @@
 
 #define N_BY_RANK (CANDIDATE_LIST_MAX / 2)
 
+_Static_assert(CANDIDATE_LIST_MAX <= ELECT_CANDIDATES_MAX, "the election must fill a candidate list");
+
 int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node, struct ifset **ret)
 {
         size_t n = 0;
@@ -41,15 +43,20 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
         return ifset_get(ret, &v->interfaces, v->names.p, n);
 }
 
+/* Forgets the owner from view_set_inactive(), because that node may no longer be a candidate. */
+static void forget_owner(struct view *v, struct view_vip *vip)
+{
+        ifset_unref(&v->owner_names, vip->owner_name);
+        vip->owner_name = NULL;
+}
+
 void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_list *list)
 {
         /* A new list changes the desired set only if the VIP is part of that set. */
         if (vip->published && list != vip->candidates)
                 view_mark_changed(v, vip);
-        if (list != vip->candidates) { /* Forget the owner from view_set_inactive(): it may not be listed. */
-                ifset_unref(&v->owner_names, vip->owner_name);
-                vip->owner_name = NULL;
-        }
+        if (list != vip->candidates)
+                forget_owner(v, vip);
         candidate_list_unref(vip->candidates);
         vip->candidates = list;
 }
@@ -123,10 +130,19 @@ static int prefer_reachable(struct view *v, const struct view_vip *vip, const st
         return 0;
 }
 
+static bool is_listed(size_t node, const size_t *chosen, size_t n)
+{
+        for (size_t i = 0; i < n; i++)
+                if (chosen[i] == node)
+                        return true;
+        return false;
+}
+
 int view_build_candidates(
         struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
+        const struct elect_node_result *ranks = v->ranks.p;
         struct ifset *interfaces[CANDIDATE_LIST_MAX] = { NULL };
         struct candidate_list_entry entries[CANDIDATE_LIST_MAX];
         size_t chosen[ELECT_CANDIDATES_MAX], n;
@@ -137,10 +153,15 @@ int view_build_candidates(
                 r = prefer_reachable(v, vip, in, n_candidates, chosen, n);
         if (r < 0)
                 return r;
+        /* In a large cluster nearly every VIP has a different list, and this node publishes few of them. */
+        if (!vip->published && !is_listed(t->self_index, chosen, n)) {
+                forget_owner(v, vip);
+                return 0;
+        }
         for (size_t i = 0; i < n && r == 0; i++) {
                 r = view_interfaces_of(v, in, chosen[i], &interfaces[i]);
                 entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name,
-                        ifset_names(interfaces[i]), ifset_count(interfaces[i]), 0 };
+                        ifset_names(interfaces[i]), ifset_count(interfaces[i]), ranks[chosen[i]].score };
         }
         if (r == 0)
                 r = candidate_list_get(&list, &v->candidate_lists, entries, n);

@@ -77,7 +77,9 @@ struct view_vip {
         /* view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
          * owner_name. */
         bool foreign_owner;
-        struct candidate_list *candidates; /* Set only with view_conf.use_candidate_lists. */
+        uint16_t tcp_port; /* See desired_vip.tcp_port. */
+        /* Set only with view_conf.use_candidate_lists, and only if `published` is set. */
+        struct candidate_list *candidates;
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
          * a handover. */
         struct ifset *interfaces;
@@ -102,6 +104,10 @@ struct view {
         char *lb_class, *node;
         bool use_candidate_lists, desired_changed;
         bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
+        /* The last version of this node's Node is cordoned or not Ready, and view_run() has yet to apply a
+         * change of that, respectively. */
+        bool own_node_draining, own_node_changed;
+        bool node_draining; /* See desired.node_draining. */
         uint32_t grace_ms;
         struct cluster *cluster;
         struct elect *elect;
@@ -155,10 +161,13 @@ void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state 
 
 /* Notes that the VIP's entry in the desired set may have changed. Never fails. */
 void view_mark_changed(struct view *v, const struct view_vip *vip);
+/* Sets the port for the forwarding check, and notes the change if the VIP is in the desired set. */
+void view_set_tcp_port(struct view *v, struct view_vip *vip, uint16_t port);
 
 /* ---- candidates.c ---- */
 
-/* Builds the VIP's candidate list, including the interfaces that each node may use. Returns 0 or -ENOMEM. */
+/* Builds the VIP's candidate list, including the interfaces that each node may use. A VIP that is not
+ * published gets no list. Returns 0 or -ENOMEM. */
 int view_build_candidates(
         struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
 /* Takes over the reference to @list. NULL means that no node announces the VIP. */

@@ -16,6 +16,8 @@ void view_mark_changed(struct view *v, const struct view_vip *vip)
         v->desired_changed = true;
         if (v->changes_left == 0)
                 return;
+        if (v->n_changed > 0 && ip_equal((const struct ip *)v->changed.p + v->n_changed - 1, &vip->ip))
+                return; /* One election may change several fields of a VIP. */
         assert((v->n_changed + v->changes_left) * sizeof(struct ip) <= v->changed.cap);
         v->changes_left--;
         ((struct ip *)v->changed.p)[v->n_changed++] = vip->ip;
@@ -36,13 +38,23 @@ static bool is_published(const struct view *v, const struct view_vip *vip)
         return v->use_candidate_lists ? vip->published && vip->candidates : vip->elected;
 }
 
+void view_set_tcp_port(struct view *v, struct view_vip *vip, uint16_t port)
+{
+        if (port != vip->tcp_port && is_published(v, vip))
+                view_mark_changed(v, vip);
+        vip->tcp_port = port;
+}
+
 static int add_vip(struct desired *d, const struct view_vip *vip)
 {
-        int r = desired_add(d, &vip->ip, ifset_names(vip->interfaces), ifset_count(vip->interfaces));
+        const struct desired_vip entry = { .ip = vip->ip,
+                .tcp_port = vip->tcp_port,
+                .n_interfaces = (uint32_t)ifset_count(vip->interfaces),
+                .interfaces = ifset_names(vip->interfaces),
+                .candidates = vip->candidates };
+        int at = desired_put(d, &entry);
 
-        if (r == 0)
-                desired_set_candidates(d, &vip->ip, candidate_list_ref(vip->candidates));
-        return r;
+        return MIN(at, 0);
 }
 
 int view_desired(const struct view *v, struct desired **ret)
@@ -58,6 +70,7 @@ int view_desired(const struct view *v, struct desired **ret)
                 if (is_published(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
                         return -ENOMEM;
         d->node_ineligible = v->node_ineligible;
+        d->node_draining = v->node_draining;
         desired_seal(d);
         *ret = TAKE(d);
         return 0;
@@ -94,6 +107,7 @@ int view_next_desired(struct view *v, struct desired **ret)
                                 return -ENOMEM;
                 d->is_partial = true;
                 d->node_ineligible = v->node_ineligible;
+                d->node_draining = v->node_draining;
                 desired_seal(d);
         }
         v->n_changed = 0;

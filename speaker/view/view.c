@@ -198,6 +198,13 @@ int view_update_l2adv(struct view *v, const struct object *old, const struct obj
 
 int view_update_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
+        /* The election does not read these fields, so a change of them must not rebuild the cluster tables. */
+        if (now && strcmp(now->name, v->node) == 0) {
+                bool draining = node_of(now)->unschedulable || node_of(now)->unready;
+
+                v->own_node_changed |= draining != v->own_node_draining;
+                v->own_node_draining = draining;
+        }
         return cluster_update_node(v->cluster, old, now, now_ms);
 }
 
@@ -365,6 +372,15 @@ static void update_node_eligibility(struct view *v)
         v->node_ineligible = ineligible;
 }
 
+static void update_node_draining(struct view *v)
+{
+        bool draining = v->own_node_draining && cluster_tables(v->cluster)->self_index != SIZE_MAX;
+
+        v->desired_changed |= draining != v->node_draining;
+        v->node_draining = draining;
+        v->own_node_changed = false;
+}
+
 int view_run(struct view *v, uint64_t now_ms, size_t budget,
         void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
 {
@@ -382,6 +398,7 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
                 for (struct view_vip *vip = v->vips; vip; vip = vip->hh.next)
                         view_mark_vip(v, vip);
         }
+        update_node_draining(v);
         r = run_services(v, now_ms);
         if (r < 0)
                 return r;
@@ -394,7 +411,8 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
 
 bool view_is_dirty(const struct view *v)
 {
-        return v->dirty || v->dirty_vips || v->report || cluster_is_changed(v->cluster);
+        return v->dirty || v->dirty_vips || v->report || v->own_node_changed ||
+                cluster_is_changed(v->cluster);
 }
 
 uint64_t view_deadline(const struct view *v)

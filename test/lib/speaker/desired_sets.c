@@ -8,7 +8,7 @@
 static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
 {
         bool same = a && a->candidates == b->candidates && a->probe_first == b->probe_first &&
-                a->n_interfaces == b->n_interfaces;
+                a->tcp_port == b->tcp_port && a->n_interfaces == b->n_interfaces;
 
         for (size_t i = 0; same && i < b->n_interfaces; i++)
                 same = desired_vip_allows(a, b->interfaces[i]);

@@ -155,13 +155,14 @@ static void add_list(struct buf *b, const char *text)
         buf_adds(b, "]");
 }
 
-/* Syntax: node NAME [unavailable] [ready] [ip=ADDRESS] [l:KEY=VALUE] */
+/* Syntax: node NAME [unavailable] [ready] [cordoned] [ip=ADDRESS] [l:KEY=VALUE] */
 static void exec_node(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         buf_addf(&b, "{\"metadata\":{\"name\":\"%s\",\"labels\":", in->v[1]);
         add_labels(&b, in, "l:");
+        buf_addf(&b, "},\"spec\":{\"unschedulable\":%s", has_token(in, "cordoned") ? "true" : "false");
         buf_addf(&b,
                 "},\"status\":{\"conditions\":[{\"type\":\"NetworkUnavailable\",\"status\":\"%s\"},"
                 "{\"type\":\"Ready\",\"status\":\"%s\"}],\"addresses\":[",
@@ -203,7 +204,7 @@ static void exec_l2adv(struct view_script *w, const struct tokens *in)
         view_script_put(w, VIEW_SCRIPT_L2ADV, buf_str(&b));
 }
 
-/* Syntax: svc NAME IPS|- [local] [share] [from=POOL] [class=X] [type=X] [l:KEY=VALUE] */
+/* Syntax: svc NAME IPS|- [local] [share] [from=POOL] [class=X] [type=X] [port=N] [l:KEY=VALUE] */
 static void exec_service(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -226,6 +227,9 @@ static void exec_service(struct view_script *w, const struct tokens *in)
         buf_addc(&b, '}');
         buf_addf(&b, "},\"spec\":{\"type\":\"%s\",\"externalTrafficPolicy\":\"%s\"", type,
                 has_token(in, "local") ? "Local" : "Cluster");
+        for (size_t i = 3; i < in->n; i++)
+                if (strncmp(in->v[i], "port=", 5) == 0)
+                        buf_addf(&b, ",\"ports\":[{\"port\":%s}]", in->v[i] + 5);
         if (class)
                 buf_addf(&b, ",\"loadBalancerClass\":\"%s\"", class);
         buf_adds(&b, "},\"status\":{\"loadBalancer\":{\"ingress\":[");

@@ -275,6 +275,19 @@ START_TEST(service_brief_has_no_conditions)
 }
 END_TEST
 
+START_TEST(service_announced_keeps_the_lowest_tcp_port)
+{
+        CLEANUP(object_freep)
+        struct object *o = decode_json(service_decode_announced,
+                "{" META(
+                        "") ",\"spec\":{\"ports\":[{\"port\":443,\"protocol\":\"TCP\"},{\"port\":53,\"protocol\":\"UDP\"},"
+                            "{\"port\":80},{\"port\":8080},{\"port\":65537},{\"port\":0},7]}}");
+
+        ck_assert_uint_eq(service_of(o)->tcp_port, 80);
+        ck_assert_ptr_null(service_of(o)->ports);
+}
+END_TEST
+
 START_TEST(service_announced_keeps_only_needed_fields)
 {
         CLEANUP(object_freep) struct object *o = decode_json(service_decode_announced, service_json);
@@ -869,6 +882,7 @@ int main(void)
         tcase_add_test(tc, service_defaults);
         tcase_add_loop_test(tc, decodes_ip_family_policy, 0, (int)ARRAY_LEN(policies));
         tcase_add_test(tc, service_brief_has_no_conditions);
+        tcase_add_test(tc, service_announced_keeps_the_lowest_tcp_port);
         tcase_add_test(tc, service_announced_keeps_only_needed_fields);
         tcase_add_loop_test(tc, decodes_cluster_ips, 0, (int)ARRAY_LEN(cluster_ips));
         tcase_add_loop_test(tc, decodes_service_ports, 0, (int)ARRAY_LEN(ports));

@@ -410,6 +410,30 @@ START_TEST(rank_agrees_with_run)
 }
 END_TEST
 
+START_TEST(candidate_list_agrees_with_rank)
+{
+        CLEANUP(elect_freep) struct elect *e = NULL;
+        struct rng rng = { 43 };
+        struct elect_node_result node_results[MAX_NODES];
+        struct elect_result res;
+        struct random_input w;
+
+        ck_assert_int_eq(elect_new(&e), 0);
+        for (unsigned round = 0; round < 500; round++) {
+                size_t list[ELECT_CANDIDATES_MAX], max = round % (ELECT_CANDIDATES_MAX + 2), n;
+
+                make_random_input(&w, &rng);
+                ck_assert_int_eq(elect_run(&res, e, &w.in, node_results), 0);
+                ck_assert_int_eq(elect_candidate_list(e, &w.in, node_results, max, list, &n), 0);
+                max = MIN(max, ARRAY_LEN(list));
+                ck_assert_uint_eq(n, MIN(max, res.n_candidates));
+                ck_assert_int_eq(elect_rank(e, &w.in, node_results), 0);
+                for (size_t i = 0; i < n; i++)
+                        ck_assert_uint_eq(node_results[list[i]].rank, i + 1);
+        }
+}
+END_TEST
+
 START_TEST(empty_input_elects_no_node)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
@@ -476,6 +500,7 @@ int main(void)
         tcase_add_loop_test(tc, assigns_status_to_every_node, 0, (int)ARRAY_LEN(cases));
         tcase_add_loop_test(tc, winner_is_stable_under_reordering_and_removal, 0, 5);
         tcase_add_test(tc, rank_agrees_with_run);
+        tcase_add_test(tc, candidate_list_agrees_with_rank);
         tcase_add_test(tc, empty_input_elects_no_node);
         tcase_add_test(tc, every_code_has_a_message);
         tcase_add_test(tc, handles_allocation_failure);

@@ -35,7 +35,8 @@ struct fixture {
         struct metrics *reg;
         struct control *control;
         struct members members;
-        unsigned n_closed, n_published;
+        unsigned n_closed, n_published, n_incomplete;
+        bool incomplete, draining; /* The flags of the last desired set. */
         char desired[32768]; /* The desired VIPs, as text. */
         const char *want;
         int log_fd;
@@ -68,6 +69,9 @@ static void on_publish(void *ctx, struct desired *d)
         char text[IP_TEXT_MAX];
 
         r->n_published++;
+        r->n_incomplete += d->incomplete;
+        r->incomplete = d->incomplete;
+        r->draining = d->node_draining;
         /* Partial sets are appended: the tests that are large enough to produce them remove no VIP. */
         if (!d->is_partial)
                 r->desired[0] = '\0';
@@ -603,8 +607,8 @@ END_TEST
 START_TEST(dataplane_events_are_logged)
 {
         struct fixture r;
-        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, WEB,
-                .mac = { 2, [5] = 9 }, .link = "eth0", .state = FAILOVER_ACTIVE };
+        const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST,
+                .ip = WEB, .mac = { 2, [5] = 9 }, .link = "eth0", .state = FAILOVER_ACTIVE };
 
         fixture_init(&r);
         fixture_start(&r);
@@ -678,6 +682,49 @@ START_TEST(many_changes_are_published_in_batches)
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"announced\"} 1000\n"));
         ck_assert_ptr_nonnull(strstr(r.desired, "10.0.3.250"));
         ck_assert_uint_lt(r.n_published, 500);
+        fixture_fini(&r);
+}
+END_TEST
+
+/* The first elections need several batches. This node wins none of them, so only the flag changes. */
+START_TEST(complete_set_follows_incomplete_sets)
+{
+        struct fixture r;
+        char name[32], ip[32];
+
+        fixture_init(&r);
+        put_pool(&r, "p", "10.0.0.0/16");
+        put_l2adv(&r, "a", "{}");
+        for (int i = 0; i < 200; i++) {
+                (void)snprintf(name, sizeof(name), "x%d", i);
+                (void)snprintf(ip, sizeof(ip), "10.0.0.%d", i + 1);
+                put_node(&r, name);
+                put_service(&r, name, ip);
+        }
+        fixture_start(&r);
+        ck_assert(fake_run_until(&r.loop, is_ready, &r));
+        ck_assert_uint_eq(r.n_incomplete, 1);
+        ck_assert(!r.incomplete);
+        fixture_fini(&r);
+}
+END_TEST
+
+static bool is_draining(void *ctx)
+{
+        return ((struct fixture *)ctx)->draining;
+}
+
+START_TEST(cordon_is_published)
+{
+        struct fixture r;
+
+        fixture_init(&r);
+        put_basics(&r);
+        fixture_start(&r);
+        expect_desired(&r, "");
+        ck_assert(!r.draining); /* The Node has no Ready condition. */
+        fake_kube_put(r.api, NODE_C, "{\"metadata\":{\"name\":\"n1\"},\"spec\":{\"unschedulable\":true}}");
+        ck_assert(fake_run_until(&r.loop, is_draining, &r));
         fixture_fini(&r);
 }
 END_TEST
@@ -799,12 +846,14 @@ START_TEST(warm_start_without_api_server)
                 "metallb_speaker_announced{ip=\"192.168.1.201\",node=\"n1\",protocol=\"layer2\",service=\"default/old\"} 1\n"));
         fake_run_for(&r.loop, 500);
         ck_assert_uint_eq(r.n_published, 1);
+        ck_assert(r.incomplete);
         fake_kube_fail(r.api, "GET", "/", 503, 0);
         /* With memberlist, this node is also a candidate for the second address. */
         r.want = r.use_memberlist ? "192.168.1.200 192.168.1.203" : "192.168.1.200";
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         expect_desired(&r, r.want);
         ck_assert_uint_eq(r.n_published, 2);
+        ck_assert(!r.incomplete);
         ck_assert_uint_eq(logged(&r, "\"kept\":1,", "\"withdrawn\":1"), 1);
         if (r.use_memberlist)
                 send_failover_event(&r, &results[1].ip, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_WITHDRAWN);
@@ -913,6 +962,8 @@ int main(void)
         tcase_add_test(tc, dataplane_events_are_logged);
         tcase_add_test(tc, delayed_events_are_flushed_at_shutdown);
         tcase_add_test(tc, many_changes_are_published_in_batches);
+        tcase_add_test(tc, complete_set_follows_incomplete_sets);
+        tcase_add_test(tc, cordon_is_published);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 40);
         tcase_add_test(tc, survives_allocation_failure_at_startup);
         tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);

@@ -24,7 +24,7 @@ static struct candidate_list *list_of(struct candidate_list_table *table, const 
         for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save), n++) {
                 char *interfaces = strchr(one, ':');
 
-                entries[n] = (struct candidate_list_entry){ one, names[n], 0 };
+                entries[n] = (struct candidate_list_entry){ .node = one, .interfaces = names[n] };
                 if (!interfaces)
                         continue;
                 *interfaces++ = '\0';

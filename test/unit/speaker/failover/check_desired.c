@@ -136,7 +136,7 @@ START_TEST(digest_changes_with_any_difference)
 {
         static const char *const eth0[] = { "eth0" };
         const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" },
-                                          n1_eth0 = { "n1", eth0, 1 };
+                                          n1_eth0 = { "n1", eth0, 1, 0 };
         const uint64_t one = digest_of("192.0.2.1", "192.0.2.2", "", n1, false);
 
         /* The order of insertion does not matter. */
@@ -147,6 +147,23 @@ START_TEST(digest_changes_with_any_difference)
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n2, false), one);
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1_eth0, false), one);
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1, true), one);
+}
+END_TEST
+
+START_TEST(digest_covers_flags_and_port)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        struct desired_vip v = { .ip = ip_of("192.0.2.1") };
+        uint64_t before;
+
+        ck_assert_int_eq(desired_new(&d, 1), 0);
+        ck_assert_int_eq(desired_put(d, &v), 0);
+        before = desired_digest(d);
+        d->node_draining = _i == 0;
+        d->incomplete = _i == 1;
+        v.tcp_port = _i == 2 ? 256 : 0;
+        ck_assert_int_eq(desired_put(d, &v), 0);
+        ck_assert_uint_ne(desired_digest(d), before);
 }
 END_TEST
 
@@ -207,6 +224,7 @@ int main(void)
         tcase_add_test(tc, finds_exactly_the_added_vips);
         tcase_add_test(tc, empty_set_finds_nothing);
         tcase_add_test(tc, digest_changes_with_any_difference);
+        tcase_add_loop_test(tc, digest_covers_flags_and_port, 0, 3);
         tcase_add_test(tc, names_are_copied);
         tcase_add_test(tc, survives_allocation_failure);
         suite_add_tcase(s, tc);

@@ -4,6 +4,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/rng.h"
+#include "speaker/view/internal.h"
 #include "test/lib/speaker/desired_sets.h"
 #include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/speaker/view_script.h"
@@ -42,9 +43,9 @@ static void put_service(struct view_script *w, struct rng *rng, unsigned i)
         static const char *const how[] = { "", "", " local", " l:lan=b", " type=ClusterIP" };
         char line[128];
 
-        (void)snprintf(line, sizeof(line), "svc s%u %s%u%s", i,
+        (void)snprintf(line, sizeof(line), "svc s%u %s%u%s port=%u", i,
                 i % 4 ? "10.4.11." : "2001:db8::", (unsigned)rng_below(rng, 250) + 1,
-                how[rng_below(rng, ARRAY_LEN(how))]);
+                how[rng_below(rng, ARRAY_LEN(how))], (unsigned)rng_below(rng, 3));
         view_script_exec(w, line, "");
         (void)snprintf(line, sizeof(line), "slice s%u s%u n%u=ready", i, i, (unsigned)rng_below(rng, 2) + 1);
         view_script_exec(w, line, "");
@@ -135,6 +136,137 @@ START_TEST(every_set_carries_node_eligibility)
 }
 END_TEST
 
+static void start_view(struct view_script *w, bool use_candidate_lists)
+{
+        static struct members members;
+
+        members = (struct members){ .is_alive = view_script_is_alive, .ctx = w };
+        *w = (struct view_script){ .manual_activation = true };
+        ck_assert_int_eq(view_new(&w->view,
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &members,
+                                         .use_candidate_lists = use_candidate_lists }),
+                0);
+        view_script_exec(w, "basic", "");
+}
+
+static void put_services(struct view_script *w, unsigned n)
+{
+        char line[64];
+
+        for (unsigned i = 0; i < n; i++) {
+                (void)snprintf(line, sizeof(line), "svc s%u 192.168.1.%u", i, i + 1);
+                view_script_exec(w, line, "");
+                (void)snprintf(line, sizeof(line), "slice s%u s%u n1=ready", i, i);
+                view_script_exec(w, line, "");
+        }
+}
+
+/* Executes @line and returns the set that is published because of it; NULL if there is none. */
+static struct desired *published_after(struct view_script *w, const char *line)
+{
+        struct desired *d = NULL;
+
+        view_script_exec(w, line, "");
+        if (view_is_dirty(w->view))
+                view_script_run(w);
+        if (view_desired_changed(w->view))
+                ck_assert_int_eq(view_next_desired(w->view, &d), 0);
+        return d;
+}
+
+/* Runs with full sets, and with enough VIPs for partial sets. */
+START_TEST(change_of_draining_alone_is_published)
+{
+        static const struct {
+                const char *line;
+                int draining; /* -1 if nothing is published. */
+        } steps[] = { { "node n1 ready cordoned", 1 }, { "node n1 cordoned", -1 }, { "node n1 ready", 0 },
+                { "node n2 cordoned", -1 }, { "node n1", 1 } };
+        static struct view_script w;
+
+        start_view(&w, true);
+        put_services(&w, _i ? 64 : 1);
+        (void)desired_free(published_after(&w, "node n1 ready"));
+        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+                CLEANUP(desired_freep) struct desired *d = published_after(&w, steps[i].line);
+
+                ck_assert_msg((d ? d->node_draining : -1) == steps[i].draining, "step %zu", i);
+                ck_assert(!d || d->is_partial == _i);
+        }
+        view_script_fini(&w);
+}
+END_TEST
+
+/* Runs both without and with candidate lists. n1 wins the election for the VIP. */
+START_TEST(tcp_port_comes_from_a_service_in_the_election)
+{
+        static const struct {
+                const char *line;
+                int port; /* -1 if nothing is published. */
+        } steps[] = { { "slice a a n1=ready", 0 }, { "svc a 192.168.1.200 port=443", 443 },
+                { "svc b 192.168.1.200 port=80", -1 }, /* This Service has no endpoint yet. */
+                { "slice b b n1=ready", 80 }, { "svc b 192.168.1.200 local port=80", 443 },
+                { "svc a 192.168.1.200", 80 } };
+        static struct view_script w;
+
+        start_view(&w, _i);
+        (void)desired_free(published_after(&w, "svc a 192.168.1.200"));
+        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+                CLEANUP(desired_freep) struct desired *d = published_after(&w, steps[i].line);
+
+                ck_assert_msg((d ? d->vips[0].tcp_port : -1) == steps[i].port, "step %zu", i);
+        }
+        view_script_fini(&w);
+}
+END_TEST
+
+START_TEST(candidates_carry_their_scores)
+{
+        static struct view_script w;
+        char line[160];
+
+        start_view(&w, true);
+        put_services(&w, 1);
+        view_script_exec(&w, "node n2 l:a=b", "");
+        for (int weight = 10; weight <= 20; weight += 10) { /* The second weight changes only the score. */
+                CLEANUP(desired_freep) struct desired *d = NULL;
+
+                (void)snprintf(line, sizeof(line),
+                        "ad a {\"preferredNodeSelectors\":[{\"weight\":%d,\"preference\":{\"matchLabels\":{\"a\":\"b\"}}}]}",
+                        weight);
+                d = published_after(&w, line);
+                ck_assert_ptr_nonnull(d);
+                ck_assert_str_eq(d->vips[0].candidates->entries[0].node, "n2");
+                ck_assert_int_eq(d->vips[0].candidates->entries[0].score, weight);
+                ck_assert_int_eq(d->vips[0].candidates->entries[1].score, 0);
+        }
+        view_script_fini(&w);
+}
+END_TEST
+
+START_TEST(only_published_vips_keep_a_list_of_twelve)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        static struct view_script w;
+        char line[32];
+
+        start_view(&w, true);
+        for (unsigned i = 4; i <= 40; i++) {
+                (void)snprintf(line, sizeof(line), "node n%u", i);
+                view_script_exec(&w, line, "");
+        }
+        put_services(&w, 50);
+        d = published_after(&w, "node n1");
+        ck_assert(d && d->n > 0 && d->n < 50);
+        for (size_t i = 0; i < w.view->n_sorted; i++)
+                ck_assert_uint_eq(candidate_list_count(w.view->sorted[i]->candidates),
+                        desired_find(d, &w.view->sorted[i]->ip) ? 12 : 0);
+        view_script_fini(&w);
+}
+END_TEST
+
 /* VIPs are added, removed and moved while other VIPs are being probed or handed over, and while a node is
  * down. */
 START_TEST(failover_follows_partial_sets)
@@ -187,6 +319,10 @@ int main(void)
         tcase_add_loop_test(tc, full_set_replaces_queued_sets, 0, (int)ARRAY_LEN(queues));
         tcase_add_loop_test(tc, partial_sets_add_up_to_full_set, 0, 2);
         tcase_add_loop_test(tc, every_set_carries_node_eligibility, 0, (int)ARRAY_LEN(own_nodes));
+        tcase_add_loop_test(tc, change_of_draining_alone_is_published, 0, 2);
+        tcase_add_loop_test(tc, tcp_port_comes_from_a_service_in_the_election, 0, 2);
+        tcase_add_test(tc, candidates_carry_their_scores);
+        tcase_add_test(tc, only_published_vips_keep_a_list_of_twelve);
         tcase_add_loop_test(tc, failover_follows_partial_sets, 0, 10);
         suite_add_tcase(s, tc);
         return unit_main(s);

@@ -437,7 +437,7 @@ static const struct members all_alive;
 /* This node is never a candidate, so nothing is published and no set needs to be built. */
 START_TEST(candidate_list_without_this_node_is_no_change)
 {
-        static const char *const lines[] = { "basic", "node n2 l:rack=b", "node n3 l:rack=b",
+        static const char *const lines[] = { "basic", "node n1 ready", "node n2 l:rack=b", "node n3 l:rack=b",
                 "ad a {\"nodeSelectors\":[{\"matchLabels\":{\"rack\":\"b\"}}]}", "svc web 192.168.1.200",
                 "slice s web n2=ready" };
         static struct view_script w;
@@ -454,7 +454,7 @@ START_TEST(candidate_list_without_this_node_is_no_change)
         view_script_expect(&w, "", "of others");
         view_script_exec(&w, "desired", "of others");
         ck_assert(!view_desired_changed(w.view));
-        view_script_exec(&w, "node n1 l:rack=b", "");
+        view_script_exec(&w, "node n1 ready l:rack=b", "");
         view_script_run(&w);
         ck_assert(view_desired_changed(w.view));
         view_script_fini(&w);
@@ -480,7 +480,7 @@ static size_t first_three_nodes_len(const char *line)
         return n;
 }
 
-/* Only one of twelve nodes has the interface. That node must be in every candidate list, and the first three
+/* Only one of 24 nodes has the interface. That node must be in every candidate list, and the first three
  * candidates must still match the order of MetalLB's speakers. */
 START_TEST(only_reachable_node_is_always_a_candidate)
 {
@@ -497,7 +497,7 @@ START_TEST(only_reachable_node_is_always_a_candidate)
                                                          .use_candidate_lists = true,
                                                          .reachability = use_reachability ? only_n3 : NULL }),
                                 0);
-                        for (unsigned k = 1; k <= 12; k++) {
+                        for (unsigned k = 1; k <= 2 * CANDIDATE_LIST_MAX; k++) {
                                 (void)snprintf(line, sizeof(line), "node n%u", k);
                                 view_script_exec(&w, line, "");
                         }
