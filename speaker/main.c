@@ -187,6 +187,14 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
                 log_error("no memory for the addresses of other speakers");
 }
 
+static void on_api_checked(void *ctx, bool reachable)
+{
+        struct speaker *s = ctx;
+
+        if (s->dataplane)
+                dataplane_report_api(s->dataplane, reachable);
+}
+
 static void publish_desired(void *ctx, struct desired *d)
 {
         struct speaker *s = ctx;
@@ -304,6 +312,7 @@ static int open_control(struct speaker *s)
                 .memberlist_family = s->memberlist.bind.family,
                 .on_peers = on_peers,
                 .on_synced = on_synced,
+                .on_api_checked = on_api_checked,
                 .publish = publish_desired,
                 .ctx = s };
 

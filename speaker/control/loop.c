@@ -22,6 +22,7 @@
 #include "common/kube/ownpod.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
+#include "speaker/control/api_check.h"
 #include "speaker/control/config_errors.h"
 #include "speaker/control/members.h"
 #include "speaker/control/peers.h"
@@ -66,13 +67,14 @@ struct control {
         struct service_events service_events;
         struct failover_events failover_events;
         bool use_memberlist;
-        struct control_members alive; /* The alive memberlist members, if memberlist is enabled. */
+        struct control_members alive; /* The alive and the awaited members, if memberlist is enabled. */
         struct members members;
         struct peers *peers; /* NULL if memberlist is disabled. */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
         void (*on_synced)(void *ctx);
         struct config_errors_logged *logged_config_errors;
         struct warm_start *warm_start;
+        struct api_check *api_check;
         struct series *updates, *update_errors, *loaded, *stale;
 
         uv_timer_t timer;
@@ -373,8 +375,10 @@ static void run_batch(struct control *c)
                 c->publish_needed = true;
         if (r < 0)
                 retry_after_oom(c);
-        else if (r == 0)
-                on_converged(c);
+        if (r != 0)
+                return;
+        on_converged(c);
+        failover_events_record_moves(&c->failover_events, c->view);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -522,6 +526,9 @@ static void on_uid(void *ctx, const char *uid)
 static void on_failover_event(struct control *c, const struct failover_event *ev)
 {
         failover_events_report(&c->failover_events, c->view, ev);
+        /* These events do not change which node answers, whatever state they carry. */
+        if (ev->type == FAILOVER_EVENT_PROXY_ARP || ev->type == FAILOVER_EVENT_NOT_FORWARDING)
+                return;
         if (ev->type == FAILOVER_EVENT_ACQUIRED && view_set_active(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* A blocked VIP (this node is elected, but another host answers) is reported to the view like a lost
@@ -545,17 +552,19 @@ static void on_member(void *ctx, const char *node, const struct ip *ip, bool joi
 static void on_members(struct control *c, const struct dataplane_member *members, size_t n)
 {
         bool changed = !c->alive.known;
-        uint64_t links = c->alive.links_hash;
+        uint64_t links = c->alive.links_hash, awaited = c->alive.awaited_hash;
 
         if (control_members_set(&c->alive, members, n, on_member, &changed) < 0) {
                 retry_after_oom(c); /* The next membership change retries the update. */
                 return;
         }
+        changed |= c->alive.awaited_hash != awaited;
         /* In a small cluster every eligible node fits in the candidate list, so a change in the links that a
          * member advertises concerns only the dataplane thread and needs no new election. */
         changed |= c->alive.links_hash != links && c->alive.n > CANDIDATE_LIST_MAX;
         if (!changed)
                 return;
+        failover_events_add_nodes(&c->failover_events, c->alive.names, c->alive.n);
         view_members_changed(c->view);
         start_if_synced(c);
         arm_timer(c);
@@ -580,7 +589,7 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
                 failover_events_report_selftest(
                         &c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures);
                 break;
-        case DATAPLANE_CHECK_API:
+        case DATAPLANE_CHECK_API: api_check_start(c->api_check); break;
         case DATAPLANE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
         case DATAPLANE_PROBE_RESULTS:
                 warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results);
@@ -628,8 +637,10 @@ static void on_handle_closed(uv_handle_t *h)
 
 void control_flush_events(struct control *c)
 {
-        if (c->events && !c->closing)
-                events_flush(c->events);
+        if (!c->events || c->closing)
+                return;
+        failover_events_record_moves(&c->failover_events, c->view);
+        events_flush(c->events);
 }
 
 bool control_events_flushed(const struct control *c)
@@ -655,6 +666,8 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
                 peers_close(c->peers, on_child_closed, c);
         if (c->warm_start)
                 warm_start_close(c->warm_start, on_child_closed, c);
+        if (c->api_check)
+                api_check_close(c->api_check, on_child_closed, c);
         if (c->events)
                 events_close(c->events, on_child_closed, c);
         if (c->l2status)
@@ -854,6 +867,14 @@ static int open_warm_start(struct control *c, const struct control_conf *conf)
         return r;
 }
 
+static int open_api_check(struct control *c, const struct control_conf *conf)
+{
+        int r = api_check_new(&c->api_check, c->kube, conf->on_api_checked, conf->ctx);
+
+        c->n_open += r == 0;
+        return r;
+}
+
 int control_new(struct control **ret, const struct control_conf *conf)
 {
         struct control *c = calloc(1, sizeof(*c));
@@ -896,6 +917,8 @@ int control_new(struct control **ret, const struct control_conf *conf)
         *ret = c;
         open_metrics(c, conf->reg);
         r = open_warm_start(c, conf);
+        if (r == 0)
+                r = open_api_check(c, conf);
         if (r == 0)
                 r = open_peers(c, conf);
         if (r == 0)

@@ -41,6 +41,8 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         /* Called, if memberlist is enabled, when all informers have synced and only the member list is still
          * missing. The callback should call dataplane_join(). */
         void (*on_synced)(void *ctx);
+        /* Receives the result of a DATAPLANE_CHECK_API event, to be passed to dataplane_report_api(). */
+        void (*on_api_checked)(void *ctx, bool reachable);
         /* Takes ownership of a finished desired set (see desired_seal()), to be passed to
          * dataplane_publish(). */
         void (*publish)(void *ctx, struct desired *d);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the alive members in sorted arrays; see members.h. Pure: no I/O, clock or logging. */
+/* Keeps the members in sorted arrays; see members.h. Pure: no I/O, clock or logging. */
 #include "speaker/control/members.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "common/base/fnv.h"
 
 void control_members_fini(struct control_members *list)
 {
@@ -13,6 +15,7 @@ void control_members_fini(struct control_members *list)
                 free(list->metas[i]);
         }
         free(list->names);
+        free(list->alive);
         free(list->ips);
         free(list->metas);
         *list = (struct control_members){ .known = list->known };
@@ -29,9 +32,10 @@ static int by_name(const void *a, const void *b)
 static int copy_members(struct control_members *list, const struct dataplane_member **sorted, size_t n)
 {
         list->names = calloc(n + 1, sizeof(*list->names));
+        list->alive = calloc(n + 1, sizeof(*list->alive));
         list->ips = calloc(n + 1, sizeof(*list->ips));
         list->metas = calloc(n + 1, sizeof(*list->metas));
-        if (!list->names || !list->ips || !list->metas)
+        if (!list->names || !list->alive || !list->ips || !list->metas)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 list->n++;
@@ -39,6 +43,9 @@ static int copy_members(struct control_members *list, const struct dataplane_mem
                 list->metas[i] = node_meta_decode(sorted[i]->meta, sorted[i]->n_meta);
                 if (!list->names[i] || !list->metas[i])
                         return -ENOMEM;
+                list->alive[i] = sorted[i]->alive;
+                if (sorted[i]->awaited)
+                        list->awaited_hash = fnv_text(list->awaited_hash ^ FNV_BASIS, sorted[i]->name);
                 list->ips[i] = sorted[i]->ip;
                 list->links_hash =
                         list->links_hash * 31 + node_meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
@@ -53,10 +60,11 @@ static void notify_changes(const struct control_members *old, const struct contr
 
         while (a < old->n || b < now->n) {
                 int cmp = a == old->n ? 1 : b == now->n ? -1 : strcmp(old->names[a], now->names[b]);
+                bool was_alive = cmp <= 0 && old->alive[a], is_alive = cmp >= 0 && now->alive[b];
 
-                if (cmp < 0)
+                if (was_alive && !is_alive)
                         on_change(ctx, old->names[a], &old->ips[a], false);
-                else if (cmp > 0)
+                else if (is_alive && !was_alive)
                         on_change(ctx, now->names[b], &now->ips[b], true);
                 a += cmp <= 0;
                 b += cmp >= 0;
@@ -68,15 +76,15 @@ int control_members_set(struct control_members *list, const struct dataplane_mem
 {
         CLEANUP(freep) const struct dataplane_member **sorted = calloc(n + 1, sizeof(*sorted));
         struct control_members next = { .known = true };
-        size_t alive = 0;
+        size_t n_present = 0;
 
         if (!sorted)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++)
-                if (members[i].alive)
-                        sorted[alive++] = &members[i];
-        qsort(sorted, alive, sizeof(*sorted), by_name);
-        if (copy_members(&next, sorted, alive) < 0) {
+                if (members[i].alive || members[i].awaited)
+                        sorted[n_present++] = &members[i];
+        qsort(sorted, n_present, sizeof(*sorted), by_name);
+        if (copy_members(&next, sorted, n_present) < 0) {
                 control_members_fini(&next);
                 return -ENOMEM;
         }

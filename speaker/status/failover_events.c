@@ -9,15 +9,35 @@
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
 
+#define PENDING_MOVES_MAX 16384 /* Further moves are counted in the metric, but get no event. */
+
+struct failover_pending_move {
+        STAILQ_ENTRY(failover_pending_move) link;
+        struct ip ip;
+        enum failover_move move;
+        char from[];
+};
+
 void failover_events_init(struct failover_events *fe, const char *node, struct metrics *reg)
 {
         static const char *const cause[] = { "cause", NULL }, *const none[] = { NULL };
-        static const double takeover_buckets[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 1, 2, 5, 10, 30 };
+        static const char *const move_labels[] = { "from", "to", "cause", NULL },
+                                 *const node_label[] = { "node", NULL };
+        static const double takeover_buckets[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 0.7, 0.8, 0.9, 1,
+                1.25, 1.5, 2, 3, 4, 5, 10, 30 };
         static const double handover_buckets[] = { 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5,
                 30 };
         struct metrics_family *f;
 
         *fe = (struct failover_events){ .node = node };
+        STAILQ_INIT(&fe->pending_moves);
+        fe->moves = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_moves_total",
+                "IPs that moved to this node, by previous node and cause.", move_labels, NULL, 0);
+        fe->forwarding_failures =
+                metrics_family(reg, METRIC_COUNTER, "metallb_layer2_forwarding_failures_total",
+                        "Failed forwarding checks that this speaker reported, by the node that failed.",
+                        node_label, NULL, 0);
+        (void)metrics_with(fe->forwarding_failures, node);
         fe->acquired = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_taken_total",
                 "Addresses that this node began to answer for, by cause.", cause, NULL, 0);
         fe->lost = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_lost_total",
@@ -122,10 +142,156 @@ static void report_conflict(struct failover_events *fe, struct view *view, const
         report_other_responder(fe, view, ev, "addressConflict", message);
 }
 
+static void report_proxy_arp(struct failover_events *fe, struct view *view, const struct failover_event *ev)
+{
+        char message[448], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
+        struct failover_warning warning = { fe, "proxyARP", message };
+
+        (void)snprintf(message, sizeof(message),
+                "%s answers for %s, apparently through proxy ARP or from a stale entry. The IP is announced all the "
+                "same. If clients cannot connect, turn off proxy ARP (proxy NDP for IPv6) for the pool's range on the "
+                "router, switch or access point, or clear the entry there",
+                mac_format(ev->mac, mac), ip_format(&ev->ip, ip));
+        log_warn("proxy ARP or a stale entry answers for an IP", F_STR("reason", message),
+                F_STR("event", warning.reason), F_STR("ip", ip), F_STR("mac", mac),
+                F_STR("interface", ev->link));
+        if (fe->events)
+                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+}
+
+/* ---- moves and failed forwarding checks ---- */
+
+/* Returns the label value for @node. */
+static const char *node_label_of(struct failover_events *fe, const char *node)
+{
+        char *copy;
+
+        for (size_t i = 0; i < fe->n_label_nodes; i++)
+                if (strcmp(fe->label_nodes[i], node) == 0)
+                        return node;
+        copy = fe->n_label_nodes < FAILOVER_EVENTS_NODES_MAX ? strdup(node) : NULL;
+        if (!copy)
+                return "(other)";
+        fe->label_nodes[fe->n_label_nodes++] = copy;
+        return node;
+}
+
+void failover_events_add_nodes(struct failover_events *fe, char *const *nodes, size_t n)
+{
+        if (n > FAILOVER_EVENTS_PRESET_MAX)
+                return;
+        /* The second limit applies if nodes are replaced by nodes with other names. */
+        for (size_t i = 0; i < n && fe->n_label_nodes < 2 * FAILOVER_EVENTS_PRESET_MAX; i++) {
+                const char *label;
+
+                if (strcmp(nodes[i], fe->node) == 0)
+                        continue;
+                label = node_label_of(fe, nodes[i]);
+                (void)metrics_with(fe->forwarding_failures, label);
+                for (int m = FAILOVER_MOVE_NONE + 1; m < FAILOVER_N_MOVES; m++)
+                        (void)metrics_with(
+                                fe->moves, label, fe->node, failover_move_name((enum failover_move)m));
+        }
+}
+
+static void report_not_forwarding(
+        struct failover_events *fe, struct view *view, const struct failover_event *ev)
+{
+        const char *node = ev->node ? ev->node : "unknown";
+        char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX];
+        struct failover_warning warning = { fe, "forwardingFailed", message };
+
+        series_add(metrics_with(fe->forwarding_failures, node_label_of(fe, node)), 1);
+        (void)snprintf(message, sizeof(message),
+                "node \"%s\" does not forward TCP connections to %s. Check kube-proxy, the ip_forward sysctl and "
+                "the VLAN on that node",
+                node, ip_format(&ev->ip, ip));
+        log_warn("a node failed the forwarding check", F_STR("reason", message),
+                F_STR("event", warning.reason), F_STR("ip", ip), F_STR("node", node));
+        if (fe->events)
+                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+}
+
+/* Logs at debug level only, because the serviceAnnounced line already reports each move. */
+static void report_move(struct failover_events *fe, const struct failover_event *ev)
+{
+        const char *from = ev->node ? ev->node : "unknown", *cause = failover_move_name(ev->move);
+        size_t size = strlen(from) + 1;
+        struct failover_pending_move *m =
+                fe->n_pending_moves < PENDING_MOVES_MAX ? malloc(sizeof(*m) + size) : NULL;
+        char ip[IP_TEXT_MAX];
+
+        series_add(metrics_with(fe->moves, node_label_of(fe, from), fe->node, cause), 1);
+        log_debug("an IP moved to this node", F_STR("event", "ipMoved"), F_STR("ip", ip_format(&ev->ip, ip)),
+                F_STR("from", from), F_STR("cause", cause));
+        if (!m)
+                return;
+        m->ip = ev->ip;
+        m->move = ev->move;
+        memcpy(m->from, from, size);
+        STAILQ_INSERT_TAIL(&fe->pending_moves, m, link);
+        fe->n_pending_moves++;
+}
+
+struct failover_move_record {
+        const struct failover_events *fe;
+        const struct failover_pending_move *m;
+};
+
+static void record_move_event(void *ctx, const struct view_service_ref *service)
+{
+        /* Each text follows the name of the previous owner. */
+        static const char *const why[FAILOVER_N_MOVES] = {
+                [FAILOVER_MOVE_NODE_DOWN] = "stopped answering on the network",
+                [FAILOVER_MOVE_SPEAKER_DOWN] = "is up, but its speaker did not return in time",
+                [FAILOVER_MOVE_SHUTDOWN] = "handed the IP over when its speaker shut down",
+                [FAILOVER_MOVE_LINK_DOWN] = "has no usable interface on the IP's network",
+                [FAILOVER_MOVE_NOT_FORWARDING] = "failed the forwarding check",
+                [FAILOVER_MOVE_CUT_OFF] = "cannot reach the API server",
+                [FAILOVER_MOVE_INELIGIBLE] = "is no longer eligible",
+                [FAILOVER_MOVE_PREFERRED] = "ranks lower for this IP",
+        };
+        const struct failover_move_record *r = ctx;
+        char ip[IP_TEXT_MAX];
+
+        assert(why[r->m->move]);
+        events_record(r->fe->events,
+                &(struct event_object){ "v1", "Service", service->ns, service->name, service->uid },
+                EVENT_NORMAL, "ipMoved", "%s moved from node \"%s\" to node \"%s\": node \"%s\" %s (%s)",
+                ip_format(&r->m->ip, ip), r->m->from, r->fe->node, r->m->from, why[r->m->move],
+                failover_move_name(r->m->move));
+}
+
+static void drop_oldest_move(struct failover_events *fe)
+{
+        struct failover_pending_move *m = STAILQ_FIRST(&fe->pending_moves);
+
+        STAILQ_REMOVE_HEAD(&fe->pending_moves, link);
+        fe->n_pending_moves--;
+        free(m);
+}
+
+void failover_events_record_moves(struct failover_events *fe, struct view *view)
+{
+        while (!STAILQ_EMPTY(&fe->pending_moves)) {
+                struct failover_move_record record = { fe, STAILQ_FIRST(&fe->pending_moves) };
+
+                if (fe->events)
+                        view_each_service_of(view, &record.m->ip, record_move_event, &record);
+                drop_oldest_move(fe);
+        }
+}
+
+/* ---- dispatch ---- */
+
 void failover_events_report(struct failover_events *fe, struct view *view, const struct failover_event *ev)
 {
         switch (ev->type) {
         case FAILOVER_EVENT_ACQUIRED:
+                if (ev->move != FAILOVER_MOVE_NONE)
+                        report_move(fe, ev);
+                if (ev->cause == FAILOVER_CAUSE_RESUMED && view_is_active(view, &ev->ip))
+                        break; /* This node never stopped answering. */
                 series_add(metrics_with(fe->acquired, failover_cause_name(ev->cause)), 1);
                 if (ev->cause != FAILOVER_CAUSE_OWNER_DIED)
                         break;
@@ -140,21 +306,25 @@ void failover_events_report(struct failover_events *fe, struct view *view, const
         case FAILOVER_EVENT_BLOCKED: report_blocked(fe, view, ev); break;
         case FAILOVER_EVENT_HANDOVER_DELAYED: report_handover_stalled(fe, view, ev); break;
         case FAILOVER_EVENT_CONFLICT: report_conflict(fe, view, ev); break;
-        case FAILOVER_EVENT_PROXY_ARP:
-        case FAILOVER_EVENT_NOT_FORWARDING:
+        case FAILOVER_EVENT_PROXY_ARP: report_proxy_arp(fe, view, ev); break;
+        case FAILOVER_EVENT_NOT_FORWARDING: report_not_forwarding(fe, view, ev); break;
         case FAILOVER_EVENT_REASSIGNED:
                 break; /* The blocked takeover was reported earlier; its end needs no report. */
         }
 }
 
-/* ---- self-test results ---- */
-
 void failover_events_fini(struct failover_events *fe)
 {
+        while (!STAILQ_EMPTY(&fe->pending_moves))
+                drop_oldest_move(fe);
+        while (fe->n_label_nodes > 0)
+                free(fe->label_nodes[--fe->n_label_nodes]);
         free(fe->failed_ips);
         fe->failed_ips = NULL;
         fe->n_failed = 0;
 }
+
+/* ---- self-test results ---- */
 
 static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)
 {

@@ -144,7 +144,7 @@ spec:
         - alert: MetalLBTakeoversFrequent
           annotations:
             summary: {{ `'Addresses are taken over again and again'` }}
-            description: {{ `'In {{ $value }} of the last twelve five-minute spans some node took addresses over from one that it held for dead. Look for a link that flaps, or for a speaker that ends and starts.'` }}
+            description: {{ `'In {{ $value }} of the last twelve five-minute spans some node took addresses over from one that it held for dead. Look for a link that flaps or a node that restarts. metallb_layer2_moves_total names the nodes.'` }}
           # Spans, not addresses: the end of one node with a hundred of them is one event.
           expr: >-
             count_over_time((sum(increase(metallb_layer2_taken_total{ {{- $job }},cause="died"}[5m])) > 0)[1h:5m])

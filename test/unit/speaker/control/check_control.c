@@ -43,6 +43,9 @@ struct fixture {
         uint32_t grace_ms;
         const char *state_file_path;
         bool use_memberlist;
+        unsigned n_api_results;
+        bool api_reachable;
+        size_t n_candidates; /* Of the last VIP that was published. */
 };
 
 static void on_closed(void *ctx)
@@ -78,6 +81,7 @@ static void on_publish(void *ctx, struct desired *d)
         for (size_t i = 0; i < d->n; i++) {
                 (void)snprintf(r->desired + strlen(r->desired), sizeof(r->desired) - strlen(r->desired),
                         "%s%s", *r->desired ? " " : "", ip_format(&d->vips[i].ip, text));
+                r->n_candidates = candidate_list_count(d->vips[i].candidates);
                 if (!r->use_memberlist && !d->vips[i].probe_first)
                         send_failover_event(
                                 r, &d->vips[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
@@ -150,6 +154,14 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
         (void)n;
 }
 
+static void on_api_checked(void *ctx, bool reachable)
+{
+        struct fixture *r = ctx;
+
+        r->n_api_results++;
+        r->api_reachable = reachable;
+}
+
 static int start(struct fixture *r, struct control **ret)
 {
         return control_new(ret,
@@ -166,6 +178,7 @@ static int start(struct fixture *r, struct control **ret)
                         .ml_labels = "app=metallb",
                         .memberlist_family = IP_V4,
                         .on_peers = on_peers,
+                        .on_api_checked = on_api_checked,
                         .publish = on_publish,
                         .ctx = r });
 }
@@ -940,6 +953,176 @@ START_TEST(foreign_host_is_reported_as_conflict)
 }
 END_TEST
 
+START_TEST(awaited_member_stays_a_candidate)
+{
+        static const struct {
+                bool alive, awaited;
+                unsigned candidates, joins, leaves;
+        } steps[] = { { true, false, 2, 1, 0 }, { false, true, 2, 1, 1 }, { true, false, 2, 2, 1 },
+                { false, true, 2, 2, 2 }, { false, false, 1, 2, 2 }, { false, true, 2, 2, 2 } };
+        struct dataplane_member members[] = { { .name = "n1", .alive = true, .self = true },
+                { .name = "n2" } };
+        const struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = members, .n_members = 2 };
+        struct fixture r;
+
+        fixture_init(&r);
+        r.use_memberlist = true;
+        put_basics(&r);
+        put_service(&r, "web", "192.168.1.200");
+        fixture_start(&r);
+        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+                members[1].alive = steps[i].alive;
+                members[1].awaited = steps[i].awaited;
+                control_on_dataplane_event(r.control, &ev);
+                fake_run_for(&r.loop, 500);
+                ck_assert_msg(r.n_candidates == steps[i].candidates, "step %zu", i);
+                ck_assert_uint_eq(logged(&r, "NodeJoin", "\"n2\""), steps[i].joins);
+                ck_assert_uint_eq(logged(&r, "NodeLeave", "\"n2\""), steps[i].leaves);
+        }
+        fixture_fini(&r);
+}
+END_TEST
+
+static void request_api_check(struct fixture *r)
+{
+        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_CHECK_API });
+}
+
+/* The checks start before the informers have synced. With status 0 the server never responds. */
+START_TEST(api_check_reports_one_result_within_a_second)
+{
+        static const int statuses[] = { 0, 401, 403, 500 };
+        struct fixture r;
+
+        fixture_init(&r);
+        put_basics(&r);
+        fake_kube_fail(r.api, "GET", "/livez", statuses[_i], 2);
+        fixture_start(&r);
+        for (unsigned n = 1; n <= 2; n++) {
+                request_api_check(&r);
+                request_api_check(&r);
+                fake_run_for(&r.loop, 950);
+                ck_assert_uint_eq(r.n_api_results, statuses[_i] ? n : n - 1);
+                fake_run_for(&r.loop, 100);
+                ck_assert_uint_eq(r.n_api_results, n);
+                ck_assert_uint_eq(fake_kube_reads(r.api, "/livez"), n);
+                ck_assert(r.api_reachable == (statuses[_i] != 0));
+        }
+        ck_assert(kube_reachable(r.kube));
+        ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", ""), 0);
+        request_api_check(&r); /* Closing cancels this check. */
+        fixture_fini(&r);
+        ck_assert_uint_eq(r.n_api_results, 2);
+}
+END_TEST
+
+static void send_event(struct fixture *r, struct failover_event failover)
+{
+        control_on_dataplane_event(
+                r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
+}
+
+static void send_move(struct fixture *r, const char *from, enum failover_move move)
+{
+        send_event(r,
+                (struct failover_event){ .type = FAILOVER_EVENT_ACQUIRED,
+                        .cause = FAILOVER_CAUSE_OWNER_DIED,
+                        .move = move,
+                        .ip = WEB,
+                        .node = from,
+                        .state = FAILOVER_ACTIVE,
+                        .detected_ms = 850 });
+}
+
+/* Starts with memberlist and the Service "web", which this node does not announce yet. */
+static void start_as_candidate(struct fixture *r)
+{
+        fixture_init(r);
+        r->use_memberlist = true;
+        put_basics(r);
+        put_service(r, "web", "192.168.1.200");
+        fixture_start(r);
+        send_members(r);
+        fake_run_for(&r->loop, 500);
+}
+
+START_TEST(move_is_one_event_per_service_and_one_count)
+{
+        struct fixture r;
+
+        start_as_candidate(&r);
+        put_service(&r, "shared", "192.168.1.200");
+        fake_run_for(&r.loop, 500);
+        ck_assert(has_metric(&r, "metallb_layer2_moves_total{from=\"n2\",to=\"n1\",cause=\"nodeDown\"} 0\n"));
+        send_move(&r, "n2", FAILOVER_MOVE_NODE_DOWN);
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_RESUMED);
+        fake_run_for(&r.loop, 500);
+        ck_assert_uint_eq(events(&r, "nodeAssigned"), 2);
+        ck_assert_uint_eq(events(&r, "ipMoved"), 2);
+        for (size_t i = 2; i < 4; i++) { /* The nodeAssigned events are written first. */
+                ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, i), "message", ""),
+                        "192.168.1.200 moved from node \"n2\" to node \"n1\": node \"n2\" stopped answering on the network (nodeDown)");
+                ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, i), "type", ""), "Normal");
+        }
+        ck_assert_uint_eq(logged(&r, "192.168.1.200", ""), 2); /* One line for each Service. */
+        ck_assert(has_metric(&r, "metallb_layer2_moves_total{from=\"n2\",to=\"n1\",cause=\"nodeDown\"} 1\n"));
+        ck_assert(has_metric(&r, "metallb_layer2_taken_total{cause=\"resumed\"} 0\n"));
+        ck_assert(has_metric(&r, "metallb_layer2_takeover_detection_seconds_bucket{le=\"0.9\"} 1\n"));
+
+        /* The same move again raises the count of the existing event. */
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_PEER_ELECTED);
+        send_move(&r, "n2", FAILOVER_MOVE_NODE_DOWN);
+        fake_run_for(&r.loop, 2000);
+        ck_assert_int_eq(json_at(fake_kube_at(r.api, EVENT_C, 3), "count")->valueint, 2);
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(every_cause_has_a_message_and_node_labels_are_limited)
+{
+        struct fixture r;
+        char name[16];
+
+        start_as_candidate(&r);
+        for (int m = FAILOVER_MOVE_NONE + 1; m < FAILOVER_N_MOVES; m++)
+                send_move(&r, "n2", (enum failover_move)m);
+        fake_run_for(&r.loop, 500);
+        ck_assert_uint_eq(events(&r, "ipMoved"), FAILOVER_N_MOVES - 1);
+        for (int i = 0; i < 130; i++) { /* n2 and n3 use two of the 128 names. */
+                (void)snprintf(name, sizeof(name), "x%d", i);
+                send_move(&r, name, FAILOVER_MOVE_CUT_OFF);
+        }
+        ck_assert(has_metric(
+                &r, "metallb_layer2_moves_total{from=\"(other)\",to=\"n1\",cause=\"cutOff\"} 4\n"));
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(proxy_arp_and_forwarding_failure_only_warn)
+{
+        struct failover_event ev = {
+                .ip = WEB, .node = "n2", .mac = { 2, [5] = 9 }, .state = FAILOVER_BLOCKED
+        };
+        struct fixture r;
+
+        start_as_candidate(&r);
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
+        ev.type = FAILOVER_EVENT_PROXY_ARP;
+        send_event(&r, ev);
+        ev.type = FAILOVER_EVENT_NOT_FORWARDING;
+        send_event(&r, ev);
+        fake_run_for(&r.loop, 500);
+        ck_assert(has_metric(&r, "metallb_speaker_announced{"));
+        ck_assert(has_metric(&r, "metallb_layer2_forwarding_failures_total{node=\"n2\"} 1\n"));
+        ck_assert_uint_eq(events(&r, "proxyARP"), 1);
+        ck_assert_uint_eq(events(&r, "forwardingFailed"), 1);
+        ck_assert_uint_eq(events(&r, "ipMoved"), 0);
+        ck_assert_uint_eq(logged(&r, "\"event\":\"proxyARP\"", "\"mac\":\"02:00:00:00:00:09\""), 1);
+        ck_assert_uint_eq(logged(&r, "\"event\":\"forwardingFailed\"", "\"node\":\"n2\""), 1);
+        fixture_fini(&r);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("control");
@@ -964,6 +1147,11 @@ int main(void)
         tcase_add_test(tc, many_changes_are_published_in_batches);
         tcase_add_test(tc, complete_set_follows_incomplete_sets);
         tcase_add_test(tc, cordon_is_published);
+        tcase_add_test(tc, awaited_member_stays_a_candidate);
+        tcase_add_loop_test(tc, api_check_reports_one_result_within_a_second, 0, 4);
+        tcase_add_test(tc, move_is_one_event_per_service_and_one_count);
+        tcase_add_test(tc, every_cause_has_a_message_and_node_labels_are_limited);
+        tcase_add_test(tc, proxy_arp_and_forwarding_failure_only_warn);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 40);
         tcase_add_test(tc, survives_allocation_failure_at_startup);
         tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);
