@@ -185,6 +185,108 @@ START_TEST(late_and_restarted_peers_join)
 }
 END_TEST
 
+/* ---- User messages ---- */
+
+static unsigned n_user_messages;
+static uint8_t user_message[200]; /* all zero, so compression would shrink it */
+
+/* Member 1 returns each message to its sender, after using the other commands. */
+static void on_user(void *ctx, const struct swim_addr *from, const uint8_t *bytes, size_t n)
+{
+        struct loopback_members_node *m = ctx;
+        CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
+        struct memberlist_bytes plain;
+
+        n_user_messages++;
+        if (memberlist_seal(m->g, (const uint8_t *)"other", 5, &sealed) == 0)
+                ck_assert_int_eq(memberlist_unseal(m->g, (uint8_t *)sealed.p, sealed.len, &plain), 0);
+        ck_assert(n == sizeof(user_message) && memcmp(bytes, user_message, n) == 0);
+        if (m == &m->cluster->m[1])
+                memberlist_send_user(m->g, from, bytes, n);
+}
+
+static bool user_message_returned(struct loopback_members *r, const void *arg)
+{
+        (void)r;
+        (void)arg;
+        return n_user_messages == 2;
+}
+
+START_TEST(user_message_is_delivered_and_counted)
+{
+        struct loopback_members r;
+
+        loopback_members_init(&r);
+        if (transport_configs[_i].key)
+                r.keys = one_key(transport_configs[_i].key);
+        r.label = transport_configs[_i].label;
+        r.tuning.compress = transport_configs[_i].compress;
+        r.quiet = true;
+        for (unsigned i = 0; i < 2; i++) {
+                loopback_members_open(&r, i);
+                r.m[i].g->conf.user = on_user;
+        }
+        memberlist_start(r.m[1].g);
+        memberlist_send_user(r.m[0].g, &r.m[1].at, user_message, sizeof(user_message)); /* paused */
+        loopback_members_run(&r, 50);
+        ck_assert_uint_eq(n_user_messages, 0);
+        memberlist_start(r.m[0].g);
+        memberlist_leave(r.m[0].g, 1000, NULL, NULL);
+        memberlist_send_user(r.m[0].g, &r.m[1].at, user_message, sizeof(user_message));
+        loopback_members_until(&r, user_message_returned, NULL, "the user message to return");
+        ck_assert_uint_eq(
+                r.m[0].g->udp_out.len, packet_overhead(&r.m[0].g->packet_conf) + 1 + sizeof(user_message));
+        loopback_members_run(&r, 1100); /* The SWIM counters reach the registry. */
+        ck_assert_int_eq((int)loopback_members_metric(
+                                 &r, 1, "metallb_memberlist_messages_total{direction=\"in\",type=\"user\"}"),
+                1);
+        ck_assert_int_eq((int)loopback_members_metric(
+                                 &r, 1, "metallb_memberlist_messages_total{direction=\"out\",type=\"user\"}"),
+                1);
+        ck_assert(
+                loopback_members_metric(&r, 1, "metallb_memberlist_dropped_total{reason=\"message\"}") <= 0);
+        ck_assert_uint_eq(r.m[1].g->metrics.last_synced.ignored, 0);
+        loopback_members_fini(&r);
+}
+END_TEST
+
+START_TEST(unseal_accepts_only_encrypted_user_messages)
+{
+        static const uint8_t nonce[PACKET_NONCE_LEN], ping[] = { MEMBERLIST_MSG_PING, 0x80 },
+                                                      plaintext[] = { MEMBERLIST_MSG_USER, 'h', 'i' };
+        CLEANUP(buf_fini) struct buf sealed = BUF_INIT, other = BUF_INIT;
+        struct keyring a = one_key('a'), b = one_key('b');
+        struct memberlist_bytes plain;
+        struct loopback_members r;
+        struct memberlist *g;
+
+        loopback_members_init(&r);
+        r.tuning.verify_incoming = r.tuning.verify_outgoing = false;
+        r.keys = a;
+        r.quiet = true;
+        loopback_members_open(&r, 0);
+        g = r.m[0].g;
+        ck_assert_int_eq(memberlist_seal(g, plaintext + 1, 2, &sealed), -ENOKEY);
+        memberlist_start(g);
+        ck_assert_int_eq(memberlist_seal(g, plaintext + 1, 2, &sealed), 0);
+        ck_assert_int_eq(memberlist_unseal(g, plaintext, sizeof(plaintext), &plain), -EBADMSG);
+        ck_assert_int_eq(packet_encode(&other, &(struct packet_conf){ .keys = &a, .verify_outgoing = true },
+                                 ping, sizeof(ping), false, nonce),
+                0);
+        ck_assert_int_eq(memberlist_unseal(g, (uint8_t *)other.p, other.len, &plain), -EBADMSG);
+        memberlist_set_keys(g, &b);
+        ck_assert_int_eq(memberlist_unseal(g, (uint8_t *)sealed.p, sealed.len, &plain), -EBADMSG);
+        ck_assert_int_eq(keyring_add(&b, &a.keys[0]), 0);
+        memberlist_set_keys(g, &b);
+        ck_assert_int_eq(memberlist_unseal(g, (uint8_t *)sealed.p, sealed.len, &plain), 0);
+        ck_assert(plain.n == 2 && memcmp(plain.p, "hi", 2) == 0);
+        memberlist_set_keys(g, &(struct keyring){ .n = 0 });
+        ck_assert_int_eq(memberlist_seal(g, plaintext + 1, 2, &sealed), -ENOKEY);
+        ck_assert_int_eq(memberlist_unseal(g, plaintext, sizeof(plaintext), &plain), -ENOKEY);
+        loopback_members_fini(&r);
+}
+END_TEST
+
 /* ---- Keys ---- */
 
 static bool warned(struct loopback_members *r, const void *arg)
@@ -779,6 +881,8 @@ int main(void)
         tcase_add_test(tc, metadata_reaches_peers);
         tcase_add_test(tc, leave_calls_done_once);
         tcase_add_test(tc, late_and_restarted_peers_join);
+        tcase_add_loop_test(tc, user_message_is_delivered_and_counted, 0, (int)ARRAY_LEN(transport_configs));
+        tcase_add_test(tc, unseal_accepts_only_encrypted_user_messages);
         tcase_add_loop_test(tc, wrong_key_or_label_cannot_join, 0, 5);
         tcase_add_test(tc, warnings_are_rate_limited_per_kind);
         tcase_add_test(tc, key_rotation_drops_no_packets);
