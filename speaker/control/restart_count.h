@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* restart_count - counts the speaker's recent restarts. A speaker in a crash loop gets a longer failback
- * delay on each start, as does a node that stalls repeatedly (see failover_start_failback_delay()). The count
+ * delay on each start, as does a node that fails repeatedly. The count
  * must outlive the process, so it is stored in a small file next to the state file (state_file.h), which
  * lasts as long as the Pod:
  *

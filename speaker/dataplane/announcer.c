@@ -133,7 +133,8 @@ void engine_send_announcements(struct engine *e)
         uint64_t now = uv_now(e->loop), due;
         struct announce_item item;
 
-        if (engine_check_stall(e)) {
+        /* A link that has come back may belong to a node that has been replaced meanwhile. */
+        if (engine_check_stall(e) || e->links_changed) {
                 engine_send_announcements_soon(e);
                 return;
         }

@@ -10,12 +10,6 @@
 #include "speaker/dataplane/internal.h"
 
 #define HOUSEKEEPING_MS 10000
-/* With memberlist, the event loop counts as stalled if it does not run for this long. Other nodes take over
- * this node's VIPs after about the same time. */
-#define STALL_MS 250
-/* Stall threshold without memberlist, where other nodes learn of a failure much later, from the API
- * server. */
-#define STALL_NO_MEMBERLIST_MS 3000
 
 static void on_housekeeping_timer(uv_timer_t *t)
 {
@@ -145,11 +139,11 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         e->loop = loop;
         e->conf = *conf;
         e->thread = uv_thread_self();
-        e->stall_ms = conf->gossip ? STALL_MS : STALL_NO_MEMBERLIST_MS;
         dataplane_metrics_init(&e->metrics, conf->reg);
         r = create_components(e);
         if (r < 0)
                 return err_set(err, r, "layer 2 cannot start: %s", err_name(r));
+        e->stall_ms = failover_stall_ms(e->failover);
         engine_rebuild_filters(e);
         r = netlink_monitor_new(&e->links, loop, on_links_changed, e, err);
         if (r < 0)
@@ -169,6 +163,9 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         (void)uv_prepare_start(&e->prepare, on_prepare);
         (void)uv_check_start(&e->check, on_check);
         engine_failover_tick_soon(e);
+        r = engine_reach_new(e);
+        if (r < 0)
+                return abort_start(TAKE(e), err_set(err, r, "no memory"));
         if (conf->gossip) {
                 r = engine_membership_new(e, conf->gossip, err);
                 if (r < 0)
@@ -205,6 +202,8 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
         engine_close_sockets(e);
         if (e->membership)
                 membership_close(TAKE(e->membership), engine_on_child_closed, e);
+        if (e->reach)
+                reach_close(TAKE(e->reach), engine_on_child_closed, e);
         netlink_monitor_close(e->links, engine_on_child_closed, e);
         mcast_close(TAKE(e->groups), engine_on_child_closed, e);
         for (size_t i = 0; i < ARRAY_LEN(handles); i++) {

@@ -36,6 +36,8 @@ struct engine_conf { /* Copied by engine_new(). */
         enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
+        uint32_t failover_ms, restart_grace_ms; /* See failover_conf. 0 selects the default failover time. */
+        enum failover_forwarding_mode forwarding;
         uint32_t selftest_ms; /* Interval of the self-test (failover/selftest.h); 0 disables the self-test. */
         bool require_subnet;
         /* Memberlist settings, which are copied; NULL disables memberlist. */
@@ -44,6 +46,7 @@ struct engine_conf { /* Copied by engine_new(). */
         /* Called when the result of engine_get_node_status() has changed. */
         void (*on_node_status)(void *ctx);
         void (*on_left)(void *ctx); /* Called when the handover started by engine_leave() has finished. */
+        void (*on_check_api)(void *ctx); /* Asks for a call of engine_report_api(). May be NULL. */
         void (*on_warning)(void *ctx, const char *message);
         void *ctx;
 };
@@ -72,7 +75,8 @@ void engine_set_desired(struct engine *e, struct desired *d);
 void engine_join(struct engine *e); /* See dataplane_join(). */
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n);
 void engine_set_keys(struct engine *e, const struct keyring *keys);
-void engine_leave(struct engine *e); /* Hands all VIPs over to other nodes, then calls on_left. */
+void engine_report_api(struct engine *e, bool reachable); /* See dataplane_report_api(). */
+void engine_leave(struct engine *e); /* See dataplane_leave(). Calls on_left when done. */
 /* Returns the memberlist members in a single allocation, which the caller frees with free(). Returns NULL if
  * allocation fails or memberlist is disabled. */
 struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n) MUST_CHECK;

@@ -45,6 +45,26 @@ static void on_set_answering(void *ctx, size_t vip, bool answers)
                 announce_remove(e->announce, &e->desired->vips[vip].ip);
 }
 
+static void on_set_proxying(void *ctx, size_t vip, bool proxies)
+{
+        struct engine *e = ctx;
+        struct engine_vip *v = &e->vips[vip];
+
+        v->proxying = proxies;
+        e->owned_changed = true;
+        if (proxies && !v->requests_pass)
+                engine_add_to_ranges(e, vip);
+        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->in_top_two;
+}
+
+static void on_check_api(void *ctx)
+{
+        struct engine *e = ctx;
+
+        if (e->conf.on_check_api)
+                e->conf.on_check_api(e->conf.ctx);
+}
+
 static void on_announce(void *ctx, size_t vip)
 {
         struct engine *e = ctx;
@@ -59,7 +79,7 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 
         if (uv_now(e->loop) - e->opening_ms < SOCKET_WAIT_MS && engine_any_socket_opening(e))
                 return 0;
-        return engine_send_probe(e, &e->desired->vips[vip], mac, true);
+        return engine_send_probe(e, &e->desired->vips[vip], mac, !mac);
 }
 
 /* Reports whether another host answered the probes for a VIP that has desired_vip.probe_first set. */
@@ -70,7 +90,7 @@ static void notify_probe_result(struct engine *e, const struct failover_event *e
                 .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
 
         if (!v || !v->probe_first || !e->conf.on_probe_results || ev->type == FAILOVER_EVENT_LOST ||
-                ev->type == FAILOVER_EVENT_REASSIGNED)
+                ev->type == FAILOVER_EVENT_PROXY_ARP || (ev->type == FAILOVER_EVENT_REASSIGNED && !ev->node))
                 return;
         /* This node keeps answering for the VIP despite the event, so the probe result has not changed. */
         if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
@@ -133,6 +153,7 @@ static void on_failover_timer(uv_timer_t *t)
                 return;
         }
         failover_tick(e->failover, uv_now(e->loop));
+        e->links_changed = false;
         if (e->owned_changed)
                 apply_ownership_changes(e);
         if (e->membership)
@@ -144,7 +165,16 @@ static void on_failover_timer(uv_timer_t *t)
 
 void engine_failover_tick_soon(struct engine *e)
 {
-        timer_soon(&e->failover_timer, on_failover_timer);
+        /* Restarting a timer that is about to fire would let a stream of inputs postpone it. */
+        if (!uv_is_active((uv_handle_t *)&e->failover_timer) || uv_timer_get_due_in(&e->failover_timer) > 1)
+                timer_soon(&e->failover_timer, on_failover_timer);
+}
+
+void engine_failover_on_input(struct engine *e)
+{
+        if (e->owned_changed || e->links_changed || e->leaving ||
+                failover_deadline(e->failover) < uv_now(e->loop) + uv_timer_get_due_in(&e->failover_timer))
+                engine_failover_tick_soon(e);
 }
 
 /* ---- inputs to the failover state machine ---- */
@@ -158,17 +188,35 @@ int engine_failover_new(struct engine *e)
                 .policy = e->conf.policy,
                 .probes = e->conf.probes,
                 .probe_gap_ms = e->conf.probe_gap_ms ? e->conf.probe_gap_ms : FAILOVER_PROBE_GAP_MS,
-                .handover_ms = 1000,
+                .failover_ms = e->conf.failover_ms ? e->conf.failover_ms : FAILOVER_TIME_MS,
+                .restart_grace_ms = e->conf.restart_grace_ms,
+                .forwarding = e->conf.forwarding,
                 .failback_ms = e->conf.failback_ms,
                 .initial_failback_ms = e->conf.initial_failback_ms,
                 .set_answering = on_set_answering,
                 .announce = on_announce,
+                .set_proxying = on_set_proxying,
+                .get_link = engine_get_link,
                 .probe = on_probe,
+                .check = engine_send_check,
+                .is_gateway = engine_is_gateway,
+                .send = engine_send_message,
+                .check_api = on_check_api,
                 .event = on_event,
                 .ctx = e,
         };
+        int r = uv_random(NULL, NULL, conf.seed, sizeof(conf.seed), 0, NULL);
 
-        return failover_new(&e->failover, &conf, uv_now(e->loop));
+        return r < 0 ? r : failover_new(&e->failover, &conf, uv_now(e->loop));
+}
+
+void engine_report_api(struct engine *e, bool reachable)
+{
+        assert(engine_on_own_thread(e));
+        if (e->closing)
+                return;
+        failover_on_api_result(e->failover, reachable, uv_now(e->loop));
+        engine_failover_tick_soon(e);
 }
 
 int engine_failover_set_desired(struct engine *e, const struct desired *d)
@@ -204,21 +252,18 @@ void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, con
                 series_add(e->vips[vip].metrics.conflicts, 1);
         }
         e->rx_iface = iface;
-        failover_on_announcement(e->failover, vip, info->sender_mac, uv_now(e->loop));
+        failover_on_claim(e->failover, vip, info->sender_mac, info->eth_src, uv_now(e->loop));
         e->rx_iface = NULL;
-        engine_failover_tick_soon(e);
+        engine_failover_on_input(e);
 }
 
-void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info)
+void engine_failover_on_probe(struct engine_iface *iface, size_t vip, const struct frame_info *info)
 {
         struct engine *e = iface->engine;
 
         if (linktab_by_mac(netlink_monitor_table(e->links), info->sender_mac) ||
                 !engine_is_client_facing(e, &e->desired->vips[vip], iface))
                 return;
-        e->rx_iface = iface;
-        failover_on_request(e->failover, vip, info->sender_mac, info->sender.family == IP_NONE, iface->mac,
-                uv_now(e->loop));
-        e->rx_iface = NULL;
-        engine_failover_tick_soon(e);
+        failover_on_probe(e->failover, vip, info->sender_mac, uv_now(e->loop));
+        engine_failover_on_input(e);
 }

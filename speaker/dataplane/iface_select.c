@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds interfaces, and selects the interfaces on which a VIP is answered, announced and probed. Changes no
  * state. */
+#include <string.h>
+
 #include "speaker/dataplane/internal.h"
 
 struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
@@ -57,6 +59,28 @@ unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
                         (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
                         best = e->ifaces[i];
         return best ? best->index : 0;
+}
+
+void engine_get_link(void *engine, size_t vip, struct failover_link *ret)
+{
+        const struct engine *e = engine;
+        const struct desired_vip *v = &e->desired->vips[vip];
+        const struct engine_iface *best = NULL;
+        unsigned f = engine_family_index(&v->ip);
+        bool on_subnet = false;
+
+        for (size_t i = 0; i < e->n_ifaces && !on_subnet; i++) {
+                const struct engine_iface *iface = e->ifaces[i];
+
+                if (!iface->running || iface->family[f].failed || !engine_vip_allows_iface(v, iface))
+                        continue;
+                on_subnet = linktab_link_subnet_contains(iface->link, &v->ip);
+                best = !best || on_subnet ? iface : best;
+        }
+        *ret = (struct failover_link){ .lan = best && engine_can_send(&best->family[f]) ? best->index : 0,
+                .fitness = (uint8_t)fitness_of_links(best, on_subnet, e->conf.require_subnet) };
+        if (best)
+                memcpy(ret->mac, best->mac, sizeof(ret->mac));
 }
 
 bool engine_is_client_facing(

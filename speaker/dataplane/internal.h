@@ -5,7 +5,7 @@
  *
  * The files form layers, listed here from the bottom up. A file calls only files that are listed before it:
  * - state.c, iface_select.c
- * - filters.c, groups.c, link_report.c, node_status.c, probe_io.c, stall.c
+ * - filters.c, groups.c, link_report.c, node_status.c, probe_io.c, reach_io.c, stall.c
  * - announcer.c, selftest_io.c, membership_io.c
  * - failover_io.c
  * - responder.c
@@ -14,7 +14,7 @@
  * - deferred.c
  * - engine.c
  *
- * The exception is scheduling. Any file may call the four functions under "scheduling" below, which only
+ * The exception is scheduling. Any file may call the five functions under "scheduling" below, which only
  * start a timer. The work then runs from the event loop. */
 #include "common/base/rng.h"
 #include "common/runtime/timer.h"
@@ -28,6 +28,7 @@
 #include "speaker/net/netlink.h"
 #include "speaker/net/packet_socket.h"
 #include "speaker/net/ratelimit.h"
+#include "speaker/net/reach.h"
 #include "speaker/net/segment.h"
 
 enum {
@@ -76,6 +77,7 @@ struct engine_iface {
 struct engine_vip { /* The engine's state for the VIP at the same index in desired->vips. */
         struct dataplane_vip_metrics metrics;
         bool answering; /* This node answers for the VIP. Otherwise this node is only a candidate. */
+        bool proxying; /* This node answers on behalf of the owner, whose speaker is away. */
         bool requests_pass; /* The packet filters pass every request for the VIP. */
         /* This node is one of the top two candidates, so it joins the VIP's multicast group in advance and
          * can take over at once. */
@@ -104,7 +106,9 @@ struct engine {
         struct failover *failover;
         struct selftest *selftest; /* NULL if the self-test is disabled. */
         struct membership *membership; /* NULL if memberlist is disabled. */
+        struct reach *reach; /* NULL once the engine is closing. */
         bool leaving, cluster_left;
+        bool links_changed; /* The failover state machine has not acted on a change of the links yet. */
         /* The self-test's failures have changed since the last call of on_node_status. */
         bool selftest_changed;
         struct {
@@ -209,6 +213,8 @@ void engine_attach_filters_soon(struct engine *e);
 void engine_send_announcements_soon(struct engine *e);
 /* Schedules failover_tick() after an input to the state machine. In failover_io.c. */
 void engine_failover_tick_soon(struct engine *e);
+/* Like engine_failover_tick_soon(), for frequent inputs that usually leave nothing to do. In failover_io.c. */
+void engine_failover_on_input(struct engine *e);
 
 /* ---- state.c ---- */
 extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
@@ -232,6 +238,8 @@ bool engine_is_preferred_iface(
  * announce the VIP, prefers one on the VIP's subnet, and then the lowest index. Returns 0 if no interface can
  * announce the VIP. */
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip);
+/* The get_link callback of the failover state machine. */
+void engine_get_link(void *engine, size_t vip, struct failover_link *ret);
 /* True if frames on interface @iface are relevant to the VIP. If the VIP is allowed on a running interface on
  * its own subnet, only interfaces on that subnet are relevant, because clients send their requests there. A
  * node that is cut off from that LAN may still answer on another LAN, such as a management network. */
@@ -259,10 +267,8 @@ void engine_sync_groups(struct engine *e);
 void engine_on_groups_result(void *engine, size_t n_failed, int code); /* The callback for mcast_new(). */
 
 /* ---- link_report.c ---- */
-/* Passes the current result of engine_get_links() to memberlist. */
-void engine_advertise_links(struct engine *e);
-/* Notifies memberlist and the on_links callback if the result of engine_get_links() differs from the last
- * report. */
+/* Notifies the failover state machine, memberlist and the on_links callback if the result of
+ * engine_get_links() differs from the last report. */
 void engine_report_links_if_changed(struct engine *e);
 
 /* ---- node_status.c ---- */
@@ -278,6 +284,12 @@ unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const 
 bool engine_any_socket_opening(const struct engine *e);
 /* Called when the list of usable interfaces may have changed. */
 void engine_failover_on_ifaces(struct engine *e);
+
+/* ---- reach_io.c; all but the first function are callbacks of the failover state machine ---- */
+int engine_reach_new(struct engine *e) MUST_CHECK;
+bool engine_send_check(void *engine, const struct failover_check *c);
+bool engine_is_gateway(void *engine, size_t vip, const uint8_t mac[static 6]);
+void engine_send_message(void *engine, const struct failover_route *to, const uint8_t *bytes, size_t n);
 
 /* ---- stall.c ---- */
 /* Returns a time in milliseconds that keeps advancing while the machine is suspended. */
@@ -314,9 +326,9 @@ int engine_failover_new(struct engine *e) MUST_CHECK;
 /* Passes a full desired set to the failover state machine, before the engine applies it. */
 int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
 void engine_failover_on_applied(struct engine *e); /* Called after desired sets have been applied. */
-/* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
+/* These two functions handle a received frame that claims, or probes for, a VIP in the desired set. */
 void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info);
-void engine_failover_on_request(struct engine_iface *iface, size_t vip, const struct frame_info *info);
+void engine_failover_on_probe(struct engine_iface *iface, size_t vip, const struct frame_info *info);
 
 /* ---- responder.c ---- */
 /* Handles a frame that the kernel received at @at_ns. @family is ENGINE_V4 or ENGINE_V6. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes snapshots of the interfaces that the engine uses, and reports changes to the on_links callback and to
- * memberlist. */
+/* Takes snapshots of the interfaces that the engine uses, and reports changes to the failover state machine,
+ * to memberlist and to the on_links callback. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -92,20 +92,6 @@ struct engine_link_list *engine_get_links(const struct engine *e)
         return list;
 }
 
-void engine_advertise_links(struct engine *e)
-{
-        struct engine_link_list *v;
-
-        if (!e->membership)
-                return;
-        v = engine_get_links(e);
-        if (v)
-                membership_set_links(e->membership, v->v, v->n_all);
-        else
-                engine_retry_later(e);
-        free(v);
-}
-
 static bool link_lists_equal(const struct engine_link_list *a, const struct engine_link_list *b)
 {
         if (a->n != b->n || a->n_all != b->n_all)
@@ -139,6 +125,10 @@ void engine_report_links_if_changed(struct engine *e)
         }
         free(e->reported_links);
         e->reported_links = now;
-        engine_advertise_links(e);
+        failover_on_links(e->failover);
+        e->links_changed = true;
+        engine_failover_tick_soon(e);
+        if (e->membership)
+                membership_set_links(e->membership, now->v, now->n_all);
         e->conf.on_links(e->conf.ctx);
 }

@@ -7,18 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/dataplane/damping.h"
+#include "common/base/fnv.h"
 #include "speaker/dataplane/legacy_peer.h"
 
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
-#define FAST_PING_MAX        1024 /* Maximum number of VIP owners that this node sends fast pings to. */
-/* Maximum number of successors that are sent a change of this node's metadata directly. Other members learn
- * of the change through gossip. */
-#define SUCCESSORS_MAX   256
-#define LEAVE_TIMEOUT_MS 1000
-#define HANDOVER_MS      150 /* Longest wait for the handover of VIPs before the leave message is sent. */
+#define PEER_LIST_MAX        1024 /* Longer lists from failover_get_peers() are truncated. */
+#define LINKS_MAX            64 /* The metadata has no room for more links. */
+#define LEAVE_TIMEOUT_MS     1000
+#define HANDOVER_MS          150 /* Longest wait for the handover of VIPs before the leave message is sent. */
 /* The join counts as complete after this time even if no peer has answered, so that failover can proceed. */
 #define JOIN_TIMEOUT_MS 5000
 #define SUSPECT_POLL_MS 500
@@ -30,13 +28,13 @@ struct membership {
         uv_loop_t *loop;
         struct membership_conf conf;
         struct memberlist *gossip;
-        /* Checks whether the join is complete, ends flap damping delays, and calls on_members. */
+        /* Checks whether the join is complete, looks up legacy speakers, and calls on_members. */
         uv_timer_t timer;
-        struct damping damping;
-        struct node_meta_link links[DAMPING_LINKS_MAX];
+        struct node_meta_link links[LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
-        struct failover_flags flags;
+        struct failover_flags flags; /* As last published. */
+        uint64_t list_hashes[FAILOVER_N_LISTS]; /* See list_changed(). */
         uint64_t leave_ms; /* Deadline for sending the leave message; 0 if no leave is pending. */
         bool joined, members_reported, members_changed;
         size_t n_suspects; /* Number of suspect members that poll_suspects() last counted. */
@@ -86,8 +84,9 @@ static void update_member(struct membership *ms, const struct swim_member *m)
                 return;
         meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
         if ((!meta && status_of(m->status) == FAILOVER_PEER_ALIVE) ||
-                failover_update_peer(
-                        ms->conf.failover, m->name, status_of(m->status), meta, uv_now(ms->loop)) < 0)
+                failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
+                        &(struct failover_route){ .ip = m->addr.ip, .port = m->addr.port }, meta,
+                        uv_now(ms->loop)) < 0)
                 ms->conf.on_warning(ms->conf.ctx, "no memory for what the ring says of a member");
         if (legacy_peer_is_alive(m) && ms->neigh_ms == 0) {
                 ms->neigh_ms = uv_now(ms->loop) + NEIGH_FIRST_MS;
@@ -122,13 +121,12 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         case SWIM_LEAVE:
         case SWIM_UPDATE: update_member(ms, ev->member); break;
         case SWIM_FAST_PING_MISSED:
-                failover_on_ping_missed(ms->conf.failover, ev->member->name, ev->n_missed, now);
-                break;
         case SWIM_FAST_PING_RECOVERED:
-                failover_on_ping_answered(ms->conf.failover, ev->member->name, now);
+                failover_on_fast_ping(
+                        ms->conf.failover, ev->member->name, ev->type == SWIM_FAST_PING_RECOVERED, now);
                 break;
         case SWIM_SUSPECTED:
-                /* Failover relies on fast pings rather than suspicion, so a suspicion is only reported to the
+                /* Failover has its own heartbeats, so a suspicion is only reported to the
                  * control loop. */
                 ms->members_changed = true;
                 schedule(ms, 0);
@@ -137,6 +135,14 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         case SWIM_CONFLICT: return;
         }
         ms->conf.on_failover_input(ms->conf.ctx);
+}
+
+static void on_user_message(void *ctx, const struct swim_addr *from, const uint8_t *bytes, size_t n)
+{
+        struct membership *ms = ctx;
+
+        if (!ms->closing)
+                ms->conf.on_message(ms->conf.ctx, from, bytes, n);
 }
 
 static void on_gossip_warning(void *ctx, const char *message)
@@ -152,6 +158,7 @@ static void on_gossip_warning(void *ctx, const char *message)
 static void publish_meta(struct membership *ms)
 {
         struct node_meta m = { .native = true,
+                .ownership = true,
                 .in_failback_delay = ms->flags.in_failback_delay,
                 .leaving = ms->flags.leaving,
                 .ineligible = ms->flags.ineligible,
@@ -159,16 +166,13 @@ static void publish_meta(struct membership *ms)
                 .n_links = ms->n_links };
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, &m);
-        struct node_meta *own = node_meta_decode(bytes, n);
-        const char *successors[SUCCESSORS_MAX];
-        size_t n_successors = failover_get_successors(ms->conf.failover, successors, SUCCESSORS_MAX);
+        const char *mute[PEER_LIST_MAX];
 
-        if (own)
-                failover_set_local_meta(ms->conf.failover, own, uv_now(ms->loop));
-        if (!own || memberlist_set_meta(ms->gossip, bytes, n) < 0)
+        if (memberlist_set_meta(ms->gossip, bytes, n) < 0)
                 ms->conf.on_warning(ms->conf.ctx, "no memory to tell the ring about this node");
-        memberlist_send_alive_to(ms->gossip, successors, n_successors);
-        ms->conf.on_failover_input(ms->conf.ctx);
+        /* Speakers of earlier releases take over according to the metadata, so they get it at once. */
+        memberlist_send_alive_to(ms->gossip, mute,
+                failover_get_peers(ms->conf.failover, FAILOVER_LIST_MUTE, mute, PEER_LIST_MAX));
 }
 
 void membership_set_links(struct membership *ms, const struct link_state_iface *links, size_t n)
@@ -177,7 +181,7 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         struct ip_prefix *subnets;
 
         assert(!ms->closing); /* membership_close() has released ms->gossip. */
-        n = MIN(n, (size_t)DAMPING_LINKS_MAX);
+        n = MIN(n, (size_t)LINKS_MAX);
         for (size_t i = 0; i < n; i++)
                 n_subnets += links[i].n_subnets;
         subnets = calloc(n_subnets + 1, sizeof(*subnets));
@@ -185,18 +189,13 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
                 ms->conf.on_warning(ms->conf.ctx, "no memory to tell the ring about this node's links");
                 return;
         }
-        damping_detect_removed(&ms->damping, links, n, uv_now(ms->loop));
         for (size_t i = 0; i < n; i++) {
                 struct node_meta_link *to = &ms->links[i];
-                uint64_t wait_ms = damping_update(&ms->damping, &links[i], uv_now(ms->loop));
 
-                if (wait_ms > 0)
-                        schedule(ms, wait_ms);
                 memset(to, 0, sizeof(*to));
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
-                to->up = links[i].up && wait_ms == 0;
-                to->dampened = links[i].up && !to->up;
+                to->up = links[i].up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
                         if (ip_is_link_local(&links[i].subnets[k].ip))
@@ -209,18 +208,6 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         free(ms->subnets);
         ms->subnets = subnets;
         publish_meta(ms);
-}
-
-/* Triggers a metadata update for links whose damping delay has expired. */
-static void expire_damping(struct membership *ms)
-{
-        uint64_t wait_ms;
-        bool expired = damping_expire(&ms->damping, uv_now(ms->loop), &wait_ms);
-
-        if (wait_ms != UINT64_MAX)
-                schedule(ms, wait_ms);
-        if (expired)
-                ms->conf.on_damping_expired(ms->conf.ctx);
 }
 
 static void on_left(void *ctx)
@@ -247,24 +234,40 @@ static void leave_when_ready(struct membership *ms)
         memberlist_leave(ms->gossip, LEAVE_TIMEOUT_MS, on_left, ms);
 }
 
+/* Fetches a list of peers into @names. Returns true if the list has changed since the last call. */
+static bool list_changed(
+        struct membership *ms, enum failover_peer_list list, const char **names, size_t *ret_n)
+{
+        uint64_t was = ms->list_hashes[list], hash = 0;
+
+        *ret_n = failover_get_peers(ms->conf.failover, list, names, PEER_LIST_MAX);
+        for (size_t i = 0; i < *ret_n; i++)
+                hash += fnv_text(FNV_BASIS, names[i]);
+        ms->list_hashes[list] = hash;
+        return hash != was;
+}
+
 void membership_after_tick(struct membership *ms)
 {
-        const char *names[FAST_PING_MAX], *disputed;
+        const struct failover_flags was = ms->flags;
+        const char *names[PEER_LIST_MAX];
         size_t n;
 
         if (ms->closing)
                 return;
-        if (failover_get_fast_ping_peers(ms->conf.failover, names, FAST_PING_MAX, &n)) {
+        if (list_changed(ms, FAILOVER_LIST_FAST_PING, names, &n)) {
                 const struct swim_fast_ping_conf ping = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
                         FAST_PING_PER_S };
 
                 if (memberlist_set_fast_ping(ms->gossip, &ping) < 0)
                         ms->conf.on_warning(ms->conf.ctx, "no memory to watch the owners of addresses");
         }
-        disputed = failover_take_conflicting_peer(ms->conf.failover);
-        if (disputed)
-                memberlist_push_pull_with(ms->gossip, disputed);
-        if (failover_get_flags(ms->conf.failover, &ms->flags))
+        if (list_changed(ms, FAILOVER_LIST_AWAITED, names, &n)) {
+                ms->members_changed = true;
+                schedule(ms, 0);
+        }
+        ms->flags = failover_get_flags(ms->conf.failover);
+        if (memcmp(&was, &ms->flags, sizeof(was)) != 0)
                 publish_meta(ms);
         leave_when_ready(ms);
 }
@@ -319,34 +322,59 @@ static void poll_suspects(struct membership *ms)
                 schedule(ms, SUSPECT_POLL_MS);
 }
 
+static bool is_among(const char *name, const char *const *names, size_t n)
+{
+        while (n > 0 && strcmp(name, names[n - 1]) != 0)
+                n--;
+        return n > 0;
+}
+
+/* Gets member @i. The indexes after memberlist's members stand for the awaited owners that it has already
+ * forgotten. */
+static bool member_at(const struct swim *s, size_t i, const char *const *awaited, struct swim_member *ret)
+{
+        if (i < swim_member_count(s))
+                return swim_member_at(s, i, ret);
+        if (swim_find_member(s, awaited[i - swim_member_count(s)], ret))
+                return false;
+        *ret = (struct swim_member){ .name = awaited[i - swim_member_count(s)], .status = SWIM_DEAD };
+        return true;
+}
+
 struct dataplane_member *membership_get_members(const struct membership *ms, size_t *ret_n)
 {
         const struct swim *s = memberlist_swim(ms->gossip);
-        size_t n = ms->joined ? swim_member_count(s) : 0, at = 0, text = 0;
+        const char *awaited[PEER_LIST_MAX];
+        size_t n_awaited =
+                failover_get_peers(ms->conf.failover, FAILOVER_LIST_AWAITED, awaited, PEER_LIST_MAX);
+        size_t n = ms->joined ? swim_member_count(s) + n_awaited : 0, at = 0, text = 0;
         struct dataplane_member *all;
         struct swim_member m;
         char *names;
 
         for (size_t i = 0; i < n; i++)
-                text += swim_member_at(s, i, &m) ? strlen(m.name) + 1 + m.n_meta : 0;
+                text += member_at(s, i, awaited, &m) ? strlen(m.name) + 1 + m.n_meta : 0;
         all = calloc(1, (n + 1) * sizeof(*all) + text);
         if (!all)
                 return NULL;
         names = (char *)(all + n + 1);
         for (size_t i = 0; i < n; i++) {
+                bool alive;
                 size_t len;
 
-                if (!swim_member_at(s, i, &m))
+                if (!member_at(s, i, awaited, &m))
                         continue;
+                alive = status_of(m.status) == FAILOVER_PEER_ALIVE;
                 len = strlen(m.name) + 1;
                 memcpy(names, m.name, len);
                 all[at++] = (struct dataplane_member){ .name = names,
                         .ip = m.addr.ip,
-                        .alive = status_of(m.status) == FAILOVER_PEER_ALIVE,
+                        .alive = alive,
+                        .awaited = !alive && is_among(m.name, awaited, n_awaited),
                         .self = m.self,
                         .suspect = m.status == SWIM_SUSPECT,
                         .left = m.status == SWIM_LEFT,
-                        .native = node_meta_is_native(m.meta, m.n_meta),
+                        .native = i >= swim_member_count(s) || node_meta_is_native(m.meta, m.n_meta),
                         .meta = (const uint8_t *)names + len,
                         .n_meta = m.n_meta };
                 if (m.n_meta > 0)
@@ -365,7 +393,6 @@ static void on_timer(uv_timer_t *t)
                 return;
         leave_when_ready(ms);
         learn_legacy_macs(ms);
-        expire_damping(ms);
         if (ms->join_started && !ms->joined) {
                 ms->joined = memberlist_initial_join_done(ms->gossip) ||
                         uv_now(ms->loop) >= ms->join_started_ms + JOIN_TIMEOUT_MS;
@@ -381,6 +408,11 @@ static void on_timer(uv_timer_t *t)
 }
 
 /* ---- lifecycle ---- */
+
+struct memberlist *membership_transport(struct membership *ms)
+{
+        return ms->gossip;
+}
 
 void membership_join(struct membership *ms)
 {
@@ -455,8 +487,8 @@ int membership_new(
                 return err_set(e, -ENOMEM, "no memory");
         ms->loop = loop;
         ms->conf = *conf;
-        ms->damping.first_delay_ms = conf->failback_ms;
         gossip.event = on_swim;
+        gossip.user = on_user_message;
         gossip.warning = on_gossip_warning;
         gossip.ctx = ms;
         gossip.paused = true;
@@ -469,7 +501,6 @@ int membership_new(
         }
         (void)uv_timer_init(loop, &ms->timer); /* Never fails. */
         ms->n_open = 2;
-        failover_start_failback_delay(conf->failover, uv_now(loop));
         schedule(ms, 20);
         *ret = ms;
         return 0;

@@ -13,20 +13,22 @@ static void on_failover_input(void *ctx)
                 engine_failover_tick_soon(e);
 }
 
+static void on_message(void *ctx, const struct swim_addr *from, const uint8_t *bytes, size_t n)
+{
+        struct engine *e = ctx;
+
+        (void)engine_check_stall(e);
+        failover_on_message(e->failover, &(struct failover_route){ .ip = from->ip, .port = from->port },
+                bytes, n, uv_now(e->loop));
+        engine_failover_on_input(e);
+}
+
 static void on_members(void *ctx)
 {
         struct engine *e = ctx;
 
         if (!e->closing)
                 e->conf.on_members(e->conf.ctx);
-}
-
-static void on_damping_expired(void *ctx)
-{
-        struct engine *e = ctx;
-
-        if (!e->closing)
-                engine_advertise_links(e);
 }
 
 static void on_membership_warning(void *ctx, const char *message)
@@ -42,10 +44,9 @@ int engine_membership_new(struct engine *e, const struct memberlist_conf *gossip
         const struct membership_conf conf = {
                 .gossip = *gossip,
                 .failover = e->failover,
-                .failback_ms = e->conf.failback_ms,
                 .on_failover_input = on_failover_input,
                 .on_members = on_members,
-                .on_damping_expired = on_damping_expired,
+                .on_message = on_message,
                 .on_warning = on_membership_warning,
                 .ctx = e,
         };

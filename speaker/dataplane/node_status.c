@@ -14,7 +14,7 @@ void engine_notify_node_status(struct engine *e)
 {
         uint64_t until_ms = failover_failback_deadline(e->failover);
         bool joined = e->membership && membership_is_joined(e->membership),
-             changed = failover_blocked_changed(e->failover);
+             changed = failover_status_changed(e->failover);
 
         changed |= e->selftest_changed;
         e->selftest_changed = false;
@@ -37,7 +37,6 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
         char *names;
 
         assert(engine_on_own_thread(e));
-        n = MIN(n, (size_t)BLOCKED_MAX);
         for (size_t i = 0; i < n; i++)
                 names_size += blocked[i].node ? strlen(blocked[i].node) + 1 : 0;
         s = blocked ? calloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size) : NULL;
@@ -45,6 +44,8 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
                 return NULL;
         if (e->selftest)
                 s->n_failures = selftest_get_failures(e->selftest, s->failures);
+        s->n_unfit = failover_get_unfit(e->failover, s->unfit, ARRAY_LEN(s->unfit));
+        s->n_unchecked = failover_get_unchecked(e->failover, s->unchecked, ARRAY_LEN(s->unchecked));
         copy = (struct failover_blocked_vip *)(s + 1);
         names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
         for (size_t i = 0; i < n; i++) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles received ARP and NDP frames, and replies to requests. This path runs for every frame that passes
  * the kernel filter, so it allocates nothing and makes no system call other than the send. */
+#include <string.h>
 #include <time.h>
 
 #include "common/base/mac.h"
@@ -73,23 +74,36 @@ static bool handle_claim(struct engine_iface *iface, unsigned family, const stru
         return true;
 }
 
-/* Returns 0 if the request should be answered, otherwise the reason for dropping the request. */
-static unsigned drop_reason(
-        struct engine_iface *iface, const struct frame_info *info, struct engine_vip **ret)
+/* Returns an address of the interface that is not link-local, or NULL. */
+static const struct ip *address_of(const struct engine_iface *iface)
+{
+        for (size_t i = 0; i < iface->link->n_addrs; i++)
+                if (!ip_is_link_local(&iface->link->addrs[i].ip))
+                        return &iface->link->addrs[i].ip;
+        return NULL;
+}
+
+/* Returns 0 if the request should be answered with the MAC address *ret_mac, otherwise the reason for dropping
+ * the request. */
+static unsigned drop_reason(struct engine_iface *iface, const struct frame_info *info,
+        struct engine_vip **ret, const uint8_t **ret_mac)
 {
         struct engine *e = iface->engine;
         const struct desired_vip *v = engine_find_vip(e, &info->target, ret);
+        size_t vip = v ? (size_t)(v - e->desired->vips) : 0;
 
         if (!v)
                 return DATAPLANE_DROP_UNOWNED;
         if (!engine_vip_allows_iface(v, iface))
                 return DATAPLANE_DROP_INTERFACE;
-        if (!failover_should_reply(e->failover, (size_t)(v - e->desired->vips), info->eth_src)) {
-                engine_failover_on_request(iface, (size_t)(v - e->desired->vips), info);
+        *ret_mac = (*ret)->proxying ? failover_get_proxied(e->failover, vip, iface->index, address_of(iface))
+                : failover_should_reply(e->failover, vip, info->eth_src) ? iface->mac
+                                                                         : NULL;
+        if (!*ret_mac || eth_mac_equal(*ret_mac, info->eth_src)) {
+                if (info->sender.family == IP_NONE)
+                        engine_failover_on_probe(iface, vip, info);
                 return DATAPLANE_DROP_UNOWNED;
         }
-        if (failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_YIELDING)
-                engine_failover_on_request(iface, (size_t)(v - e->desired->vips), info);
         if (iface->has_vip && linktab_link_has_ip(iface->link, &info->target))
                 return DATAPLANE_DROP_KERNEL;
         if (!engine_is_preferred_iface(e, v, iface))
@@ -98,7 +112,8 @@ static unsigned drop_reason(
 }
 
 /* Logs a reply with the same text as MetalLB, because users search for that text. */
-static void log_reply(const struct engine_iface *iface, unsigned family, const struct frame_info *info)
+static void log_reply(const struct engine_iface *iface, unsigned family, const struct frame_info *info,
+        const uint8_t mac[static 6])
 {
         char ip[IP_TEXT_MAX], sender[IP_TEXT_MAX] = "", to[MAC_TEXT_MAX], local_mac[MAC_TEXT_MAX];
 
@@ -107,7 +122,7 @@ static void log_reply(const struct engine_iface *iface, unsigned family, const s
         if (info->sender.family != IP_NONE)
                 (void)ip_format(&info->sender, sender);
         (void)mac_format(info->sender_mac, to);
-        (void)mac_format(iface->mac, local_mac);
+        (void)mac_format(mac, local_mac);
         (void)ip_format(&info->target, ip);
         if (family == ENGINE_V4)
                 log_debug("got ARP request for service IP, sending response", F_STR("interface", iface->name),
@@ -144,6 +159,7 @@ void engine_handle_frame(
         uint8_t out[FRAME_MAX];
         enum frame_result result;
         struct engine_vip *vip = NULL;
+        const uint8_t *mac = NULL;
         struct frame_info info;
         uint64_t now;
         unsigned why;
@@ -161,12 +177,15 @@ void engine_handle_frame(
         }
         if (handle_claim(iface, family, &info) || info.target.family == IP_NONE)
                 return;
-        why = drop_reason(iface, &info, &vip);
+        why = drop_reason(iface, &info, &vip, &mac);
         if (why == 0) {
                 if (family == ENGINE_V4)
-                        arp_build_reply(out, &info, iface->mac);
+                        arp_build_reply(out, &info, mac);
                 else
-                        ndp_build_reply(out, &info, iface->mac);
+                        ndp_build_reply(out, &info, mac);
+                /* A reply on the owner's behalf keeps this node's Ethernet source. Otherwise switches would learn
+                 * the owner's MAC address on the wrong port. */
+                memcpy(out + 6, iface->mac, 6);
                 if (packet_socket_send(iface->family[family].socket, out,
                             family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) < 0)
                         why = DATAPLANE_DROP_SEND;
@@ -179,7 +198,7 @@ void engine_handle_frame(
                 return;
         }
         series_add(vip->metrics.responses, 1);
-        log_reply(iface, family, &info);
+        log_reply(iface, family, &info, mac);
         now = now_ns();
         series_observe(e->metrics.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
 }

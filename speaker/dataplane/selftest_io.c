@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the self-test (failover/selftest.h) on this node's interfaces. IPv4 uses ARP probes, which change no
  * host's ARP cache (RFC 5227 section 2.1.1). IPv6 uses ordinary neighbor solicitations from the interface's
- * link-local address. The VIP's owner replies as it would to any client. Other speakers do not mistake these
- * probes for takeover probes, which are sent only for owners that miss pings. */
+ * link-local address. The VIP's owner replies as it would to any client. */
 #include <string.h>
 
 #include "speaker/dataplane/internal.h"

@@ -145,8 +145,8 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n) 
 int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CHECK;
 /* Reports the result of the check that DATAPLANE_CHECK_API asked for. */
 void dataplane_report_api(struct dataplane *dp, bool reachable);
-/* Hands all VIPs over to other nodes. DATAPLANE_LEFT is delivered when the other nodes have taken over, or
- * after about one second. */
+/* Prepares for the speaker's exit. Other nodes either answer for this node's VIPs until it restarts, or take
+ * them over. DATAPLANE_LEFT is delivered when they do, or after about one second. */
 void dataplane_leave(struct dataplane *dp);
 /* False if the thread has missed six heartbeats (the checks made every heartbeat_ms) in a row. The control
  * loop counts the heartbeats, so time in which both threads were stalled does not count, as when the process

@@ -139,6 +139,14 @@ static void on_left(void *ctx)
         notify(dp);
 }
 
+static void on_check_api(void *ctx)
+{
+        struct dataplane *dp = ctx;
+
+        atomic_store(&dp->check_api, true);
+        notify(dp);
+}
+
 void dataplane_queue_warning(void *ctx, const char *message)
 {
         struct dataplane *dp = ctx;
@@ -170,6 +178,7 @@ static void on_wake(uv_async_t *a)
         struct desired *d;
         struct keyring *keys;
         struct dataplane_peer_list *peers;
+        int api_result;
 
         assert(!dataplane_on_control_thread(dp));
         atomic_store(&dp->alive, true);
@@ -198,6 +207,9 @@ static void on_wake(uv_async_t *a)
         d = atomic_exchange(&dp->next_desired, NULL);
         if (d)
                 engine_set_desired(dp->engine, d);
+        api_result = atomic_exchange(&dp->api_result, 0);
+        if (api_result != 0)
+                engine_report_api(dp->engine, api_result > 0);
         if (atomic_load(&dp->leave))
                 engine_leave(dp->engine);
 }
@@ -272,6 +284,10 @@ int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
                 .probe_gap_ms = dp->conf.probe_gap_ms,
                 .failback_ms = dp->conf.failback_ms,
                 .initial_failback_ms = dp->conf.initial_failback_ms,
+                .failover_ms = dp->conf.failover_ms,
+                .restart_grace_ms = dp->conf.restart_grace_ms,
+                .forwarding = dp->conf.forwarding,
+                .on_check_api = on_check_api,
                 .selftest_ms = dp->conf.selftest_ms,
                 .on_warning = dataplane_queue_warning,
                 .ctx = dp,

@@ -109,6 +109,8 @@ static int apply_partial_set(struct engine *e, struct desired *d)
                 return -ENOMEM;
         e->vips = vips;
         e->desired->node_ineligible = d->node_ineligible;
+        e->desired->node_draining = d->node_draining;
+        e->desired->incomplete = d->incomplete;
         r = failover_begin_partial(e->failover, d);
         for (size_t i = 0; i < d->n && r == 0; i++) {
                 e->groups_dirty |= d->vips[i].ip.family == IP_V6;

@@ -5,6 +5,25 @@
 #include "common/base/ip.h"
 #include "common/election/fitness.h"
 
+enum failover_state { /* docs/failover.md has the state diagram. */
+        FAILOVER_BACKUP, /* Another node owns the VIP, or is about to. This node does not answer. */
+        FAILOVER_CHECKING_OWNER, /* The owner's speaker is away, and this node checks the owner's node. */
+        FAILOVER_PROXYING, /* This node answers with the owner's MAC address while its speaker is away. */
+        FAILOVER_PROBING, /* This node probes before first use, in case another host has the address. */
+        FAILOVER_VERIFYING, /* A probe was answered. This node checks whether a real host has the address. */
+        FAILOVER_BLOCKED, /* This node would take the VIP, but another host answers for it. */
+        FAILOVER_ACTIVE, /* This node owns the VIP: it answers requests and sends announcements. */
+        FAILOVER_YIELDING, /* This node owns the VIP and answers until another node has taken it. */
+        FAILOVER_RECHECKING, /* This node was the owner before an interruption, and confirms that it still is. */
+        FAILOVER_N_STATES
+};
+const char *failover_state_name(enum failover_state s); /* Returns a static one-word name. */
+/* True if this node answers with its own MAC address. */
+static inline bool failover_state_answers(enum failover_state s)
+{
+        return s == FAILOVER_ACTIVE || s == FAILOVER_YIELDING;
+}
+
 /* Why a VIP moved from one node to another. */
 enum failover_move {
         FAILOVER_MOVE_NONE, /* The event is not a move. */
@@ -27,6 +46,76 @@ static inline const char *failover_move_name(enum failover_move m)
 
         return names[m];
 }
+
+enum failover_cause {
+        FAILOVER_CAUSE_FIRST_USE, /* Acquired: the VIP had no owner. */
+        FAILOVER_CAUSE_HANDOVER, /* Acquired: the owner is alive and handed the VIP over. */
+        FAILOVER_CAUSE_OWNER_LEFT, /* Acquired: the owner's speaker shut down and did not return. */
+        FAILOVER_CAUSE_OWNER_DIED, /* Acquired: the owner, or its speaker, stopped answering. */
+        FAILOVER_CAUSE_UNBLOCKED, /* Acquired: the host that blocked the VIP stopped answering. */
+        FAILOVER_CAUSE_RESUMED, /* Acquired: no other node took the VIP during a stall or restart. */
+        FAILOVER_CAUSE_PEER_ELECTED, /* Lost: another node is now elected. */
+        /* Lost: the VIP is no longer to be announced, either at all or from this node. */
+        FAILOVER_CAUSE_WITHDRAWN,
+        /* Lost or not acquired: a peer announces the VIP although this node did not hand it over. */
+        FAILOVER_CAUSE_PEER_CONFLICT,
+        /* Lost or not acquired: a MAC address that belongs to no peer answers for the VIP. */
+        FAILOVER_CAUSE_FOREIGN_HOST,
+        FAILOVER_N_CAUSES
+};
+const char *failover_cause_name(enum failover_cause c);
+
+enum failover_event_type {
+        /* This node now answers for the VIP. Sets `cause`, and `node` to the previous owner (NULL if
+         * none). */
+        FAILOVER_EVENT_ACQUIRED,
+        /* This node no longer answers for the VIP. Sets `cause`, and `node` to the new owner (NULL if
+         * unknown). */
+        FAILOVER_EVENT_LOST,
+        /* This node would take the VIP over from `node`, but `mac` still answers. The cause is PEER_CONFLICT,
+         * or OWNER_DIED if an owner that seems dead still answers on the LAN. */
+        FAILOVER_EVENT_BLOCKED,
+        /* This node still answers, because the elected node `node` has not taken the VIP yet. The cause
+         * is PEER_ELECTED. */
+        FAILOVER_EVENT_HANDOVER_DELAYED,
+        /* The foreign host `mac` uses the VIP. The cause is FOREIGN_HOST, and `state` shows the outcome. */
+        FAILOVER_EVENT_CONFLICT,
+        /* The VIP is no longer blocked, because it now belongs to `node` (NULL if to no node). */
+        FAILOVER_EVENT_REASSIGNED,
+        /* `mac` answers for the VIP, but only through proxy ARP or from a stale entry of the network. This
+         * node announces the VIP all the same. */
+        FAILOVER_EVENT_PROXY_ARP,
+        /* `node` has failed the forwarding check for the VIP. Also emitted with --forwarding-check=warn. */
+        FAILOVER_EVENT_NOT_FORWARDING,
+};
+
+struct failover_event {
+        enum failover_event_type type;
+        enum failover_cause cause;
+        enum failover_move move; /* For FAILOVER_EVENT_ACQUIRED: why the VIP moved here from `node`. */
+        struct ip ip;
+        const char *node;
+        uint8_t mac[6];
+        /* The interface on which `mac` was heard; "" if unknown. Filled in by this module's caller. */
+        char link[16];
+        enum failover_state state;
+        /* For an acquisition with cause OWNER_DIED: the time since the first unanswered request (detected_ms),
+         * and since this node began to check the owner on the LAN (probed_ms). */
+        uint32_t detected_ms, probed_ms;
+        /* For FAILOVER_EVENT_LOST: the time from starting the handover to hearing the new owner; UINT32_MAX
+         * if the new owner was not heard. */
+        uint32_t handover_ms;
+};
+
+struct failover_blocked_vip { /* A VIP that this node would own, but for which another host answers. */
+        struct ip ip;
+        /* The owner; NULL for a foreign host or an unknown owner. Valid until the next input to the state
+         * machine. */
+        const char *node;
+        uint8_t mac[6];
+        bool foreign;
+        uint64_t since_ms;
+};
 
 struct failover_fitness_entry { /* A VIP for which this node is a candidate but is not fit. */
         struct ip ip;

@@ -1,236 +1,360 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* internal - types and functions shared by the files of the failover state machine (failover.h). No other
- * code may include this header. Pure: no I/O, clock or logging. failover.h defines the terms. A liveness
- * check probes a few VIPs of an owner that seems dead, to confirm that the owner is gone from the LAN. */
+ * code may include this header. Pure: no I/O, clock or logging.
+ *
+ * Each file calls only files that are listed above it:
+ *
+ *   peer.c        the table of peers, and what this node knows about its own connectivity
+ *   candidates.c  what each candidate has stated about a VIP, and the failover order
+ *   transition.c  the table of states, and the effects of a transition
+ *   forwarding.c  the forwarding check
+ *   send.c        heartbeats, statements, and the checks of a silent owner
+ *   standby.c, first_use.c, owner.c   the rules of each state
+ *   evaluate.c    applies the rules to one VIP
+ *   receive.c, config.c, failover.c, query.c   the functions of failover.h */
+#include <string.h>
+
+#include "common/base/rng.h"
 #include "common/base/table.h"
 #include "speaker/failover/failover.h"
+#include "speaker/failover/message.h"
 
 #define NEVER UINT64_MAX
 
-enum failover_liveness_phase {
-        FAILOVER_LIVENESS_IDLE,
-        FAILOVER_LIVENESS_PROBING,
-        FAILOVER_LIVENESS_ANSWERED
+/* Timings that follow from T, the value of --failover-time-ms. */
+#define T_MS(d)         ((uint64_t)(d)->conf.failover_ms)
+#define HEARTBEAT_MS(d) (T_MS(d) / 7) /* Interval between the first standby's requests to the owner. */
+#define ROUND_MS(d)     (T_MS(d) / 16) /* Interval between attempts to reach a silent owner. */
+#define STAGGER_MS(d)   (T_MS(d) / 4) /* Head start of each better candidate in a takeover. */
+
+#define SKEW_MS  2000 /* Time within which all speakers normally learn of a change in the API. */
+#define BLIND_MS 3000 /* Additional wait before a takeover if this node hears no other host at all. */
+
+enum failover_contact {
+        CONTACT_OK,
+        CONTACT_LATE, /* A request has gone unanswered for a heartbeat interval. */
+        CONTACT_LOST, /* Requests have gone unanswered for so long that the peer is not waited for. */
 };
 
-#define FAILOVER_PROBES_PER_S 1000 /* Rate limit for probes, over all VIPs. */
-#define FAILOVER_PROBE_BURST  300
-/* Delay before the first probe of a handover. The new owner's announcement usually arrives sooner. */
-#define YIELD_FIRST_MS 50
-/* A peer that was declared down may answer for a VIP again, so it is probed. This is the initial interval. */
-#define DEAD_PEER_PROBE_MS     1000
-#define DEAD_PEER_PROBE_MAX_MS 30000 /* The interval grows to this limit. */
-#define NO_MISS_MS             2000 /* A peer that misses no ping for this long counts as reachable. */
-/* A peer that has joined advertises its MAC addresses within this time, if it has any. */
-#define NEW_PEER_MS     3000
-#define FAILBACK_MAX_MS 300000u
-/* A stall or restart of this node no longer lengthens its next failback delay after this long without another
- * one. */
-#define FAILBACK_RESET_MS 600000
-#define KEEP_MACS_MS      3600000 /* How long the MAC addresses of a dead peer are remembered. */
-#define AHEAD_MAX         6
-/* Number of VIPs that a liveness check probes on behalf of all VIPs of the owner. */
-#define SAMPLE_VIPS 4
-/* Time within which the other speakers also learn that a VIP has moved. */
-#define MOVE_MS 2000
-/* A claim of a VIP that arrives this long after failover_vip.doubted_ms is treated as unrelated to the claim
- * at that time. */
-#define DOUBT_MS 10000
-
-struct failover_peer_mac { /* Maps an interface's MAC address to its node. */
-        UT_hash_handle hh;
-        struct failover_peer *node;
-        uint8_t mac[6];
+enum failover_watch { /* How closely this node follows a peer. Ordered from least to most. */
+        WATCH_NONE,
+        WATCH_SLOW, /* The peers at this level share a fixed rate of requests. */
+        WATCH_SECOND, /* One request every T/2. */
+        WATCH_FAST, /* One request every heartbeat interval. */
+        WATCH_CHECK, /* The peer is an owner whose speaker is away, so its node is pinged too. */
 };
+
+enum failover_verdict { VERDICT_NONE, VERDICT_PASSED, VERDICT_INCONCLUSIVE, VERDICT_FAILED };
+
+struct failover_scope { /* The forwarding check of one peer, for the VIPs of one LAN and address family. */
+        unsigned lan; /* 0 if the entry is free. */
+        uint8_t family;
+        bool wanted, gating; /* The check should run; and a failback to the peer waits for its verdict. */
+        bool answered, pinged; /* The peer has answered a SYN, or a ping, at some time. */
+        enum failover_verdict verdict;
+        uint64_t verdict_ms; /* When a check that is valid for a failback last ended; 0 if none has. */
+        /* The current or last check. */
+        unsigned round; /* Number of rounds sent; 0 if no check is running. */
+        bool by_syn, for_failback, got_ping, got_reference, got_witness;
+        uint32_t token;
+        uint64_t started_ms, next_ms;
+        size_t cursor;
+        struct ip ip; /* The VIP of the first round, then the VIP for which the peer tests this node. */
+};
+#define SCOPES_MAX 8
 
 struct failover_peer {
         UT_hash_handle hh;
-        /* The MAC addresses from the peer's metadata, or from failover_set_peer_macs(). */
-        struct failover_peer_mac *macs;
-        size_t n_macs;
+        uint64_t id; /* Hash of the name. */
         enum failover_peer_status status;
+        uint64_t status_ms; /* When the status last changed. */
         struct node_meta *meta; /* NULL if no metadata was received. */
-        bool down; /* This node took over from the peer. Cleared when the peer answers again. */
-        /* The peer is pinged at a high rate, typically because this node is its successor for some VIP. */
-        bool fast_pinged;
-        bool owns_vips; /* The peer owned a VIP when the last desired set arrived. */
-        bool is_successor; /* Used only within failover_get_successors(). */
-        bool macs_unknown; /* The peer is alive, but its MAC addresses are unknown. */
-        unsigned n_candidacies; /* Number of VIPs for which the peer is a candidate. */
-        unsigned missed;
-        /* When memberlist last reported that the peer joined, and when it last reported a change of status.
-         * died_ms is meaningful only if the peer died or left. */
-        uint64_t joined_ms, died_ms;
-        uint64_t missing_ms; /* Start of the current series of missed pings. */
-        uint64_t missed_ms; /* Time of the last missed ping. */
-        /* Time of the next probe for whether a peer that seems dead is still on the LAN. */
-        uint64_t next_dead_probe_ms;
-        size_t dead_probe_cursor;
-        /* When this node last announced its VIPs again because the peer, which seemed dead, claimed one of
-         * them. */
-        uint64_t announced_to_ms;
-        uint64_t disputed_ms; /* When the peer was last selected for failover_take_conflicting_peer(). */
-        /* State of the liveness check, which probes the LAN to confirm that the peer is down. */
-        enum failover_liveness_phase phase;
-        uint64_t started_ms, next_ms, answered_ms;
-        unsigned probes_sent;
-        bool block_reported;
-        uint8_t mac[6]; /* The MAC address that answered the probes of the liveness check. */
-        size_t sample_vips[SAMPLE_VIPS];
-        size_t n_sample_vips;
+        struct failover_peer_mac *macs;
+        unsigned n_macs;
+        bool speaks; /* The peer uses ownership messages; otherwise it is mute. */
+        struct failover_route route; /* The memberlist address and the LAN address, as far as known. */
+        unsigned n_slots, n_dirty; /* Number of slots that refer to the peer, and of dirty ones. */
+        size_t dirty_cursor, refresh_cursor;
+
+        /* The last accepted message. */
+        uint64_t session, stamp, echo, udp_stamp;
+        uint8_t flags;
+        uint64_t heard_ms, udp_ms, lan_ms; /* When it arrived: by any carrier, by UDP, on the LAN. */
+        enum failover_contact contact;
+        uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
+        uint64_t sent_ms; /* When the last request was sent; for a mute peer, when it last missed a ping. */
+        bool urgent; /* Send a request now. */
+        uint64_t lan_only_ms; /* Since when messages need the LAN; 0 if they do not. */
+        bool gossip_cut, cut_reported; /* The peer is heard only on the LAN; and an event says so. */
+
+        /* Set while VIPs are evaluated, and reset before all VIPs are evaluated. */
+        enum failover_watch watch;
+        bool is_owner; /* The peer is watched as the owner of `sample`. */
+        bool awaited;
+        struct ip sample;
+
+        /* Other evidence: when the node last answered a ping, when a probe was last answered with its MAC
+         * address, and when another peer last heard its speaker. */
+        uint64_t ping_ms, claim_ms, vouched_ms;
+        uint64_t pinged_ms;
+        uint32_t ping_token, ping_acked;
+        unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
+
+        struct failover_scope scopes[SCOPES_MAX];
+        /* The last SYN that the peer asked for with OWNERSHIP_TEST_ME, and when it was answered. */
+        struct ip test_ip;
+        uint32_t test_token;
+        uint64_t test_ms;
         char name[];
 };
 
-struct failover_vip { /* The state of the VIP at the same index in the desired set. */
-        enum failover_state state;
-        struct failover_peer *candidates[CANDIDATE_LIST_MAX]; /* Unused elements are NULL. */
-        /* Peers that outranked this node until the control loop removed them from the candidate list as dead.
-         * If such a peer is in fact alive, the VIP belongs to that peer. */
-        struct failover_peer *ahead[AHEAD_MAX];
-        /* Number of leading elements of `ahead` that were the first candidate when they died. */
-        uint8_t n_firsts;
-        /* The node that is believed to answer for the VIP; NULL if none so far. */
-        struct failover_peer *owner;
-        uint64_t next_ms; /* Deadline, set by failover_vip_wait(); NEVER if nothing is due. */
-        uint64_t since_ms; /* When the current state was entered. */
-        uint64_t peer_defended_ms; /* When a peer's claim was last countered with an announcement. */
-        /* When a foreign host's claim was last countered with an announcement. */
-        uint64_t foreign_defended_ms;
-        uint64_t warned_ms; /* When a foreign host's claim was last reported. */
-        /* Time since which a host that may be a legacy speaker has claimed the VIP. A value before since_ms
-         * means that there is no such claim. */
-        uint64_t doubted_ms;
-        unsigned probes_sent;
-        uint64_t blocked_since_ms; /* BLOCKED: when the block began. */
-        uint8_t mac[6]; /* BLOCKED: the MAC address that answers. */
-        uint8_t foreign_mac[6]; /* The foreign host against which the VIP was last defended. */
-        bool owner_answers; /* The owner answers on the LAN, although memberlist considers it dead. */
-        /* The owner restarted or stalled after it took this VIP, so its failback delay applies to this VIP
-         * too. */
-        bool owner_reset;
-        bool foreign; /* BLOCKED: the blocker is a foreign host. */
-        /* BLOCKED and YIELDING: the event that reports the block or the delayed handover has been emitted. */
-        bool reported;
-        /* YIELDING: one probe from the successor may be answered, because the successor may in turn be
-         * yielding to this node. */
-        bool may_reply_to_successor;
-        bool waits; /* The VIP is listed in failover.waiting. */
-        /* failover_put_vip() changed the VIP, and it has not been evaluated since. Implies `waits`. */
-        bool changed;
+struct failover_slot { /* One node's last statement about one VIP. */
+        struct failover_peer *peer;
+        uint32_t epoch;
+        int32_t score;
+        uint8_t role, fitness, flags, mac[6];
+        bool known; /* The node has made a statement since it started. */
+        bool dirty; /* The node has not confirmed this node's current statement. */
 };
 
-static inline bool failover_vip_is_doubted(const struct failover_vip *p, uint64_t now_ms)
-{
-        return p->doubted_ms >= p->since_ms && now_ms - p->doubted_ms < DOUBT_MS;
-}
+struct failover_vip { /* The state of the VIP at the same index in the desired set. */
+        uint64_t due_ms; /* When the VIP must be evaluated; NEVER if nothing is due. */
+        /* The candidate list (n_listed slots), followed by unlisted nodes that have a part in the VIP. */
+        struct failover_slot *slots;
+        uint8_t n_slots, n_listed, n_dirty;
+        uint8_t state;
+        uint32_t epoch; /* Grows with each move. An even epoch is provisional; see failover_acquire(). */
+        struct failover_peer *owner; /* NULL if unknown. */
+        struct failover_peer *last_owner; /* Like `owner`, but stays set while the VIP has none. */
+        struct failover_peer *successor; /* YIELDING: the node that the VIP is offered to, if any. */
+        uint64_t list_digest; /* Identifies the candidate list that the slots were built from. */
+        uint64_t changed_stamp; /* A reply confirms the statement only if it echoes a later stamp. */
+        uint64_t since_ms; /* When the current state was entered. */
+        /* Since when this node waits for another: for a claim, a returning speaker, or an offer. 0: it does
+         * not. */
+        uint64_t waiting_ms;
+        struct failover_link link;
+        unsigned link_gen; /* `link` is current if this equals failover.link_gen. */
+        uint8_t fitness; /* This node's own fitness; FITNESS_N before the first evaluation. */
+        bool held; /* The failback delay applies to this VIP. */
+        bool stated_held, wanted; /* The flags OWNERSHIP_HELD and OWNERSHIP_WANTED, as last stated. */
+        bool probe_first;
+        bool next_in_line; /* BACKUP: this node is the first standby. */
+        bool answered; /* Some node has answered a SYN for the VIP. */
+        uint8_t syns; /* Number of checks that began with this VIP, up to UNCHECKED_SYNS. */
+        /* Probes, and the other host that claims the VIP. */
+        uint64_t next_ms; /* When the next probe is due; in ACTIVE, 0 if no claim is being looked into. */
+        uint64_t blocked_ms; /* Since when another host keeps this node from the VIP; 0 if none does. */
+        uint64_t defended_ms; /* When a conflict was last answered with an announcement or an event. */
+        uint8_t probes_sent, n_resolved;
+        uint16_t replies; /* Bit i is set if `mac` replied after probe i. */
+        uint8_t mac[6];
+        uint8_t proxy_macs[2][6]; /* Hosts that answer for the VIP without having it. */
+        bool foreign; /* `mac` is known to be a foreign host. */
+        bool pinged; /* `mac` answered a ping for the VIP. */
+        bool reported; /* The event for the block or the delayed handover has been emitted. */
+};
+#define UNCHECKED_SYNS 3
 
 struct failover {
         struct failover_conf conf;
-        struct failover_peer *peers; /* Hash table keyed by node name. */
-        /* Hash table of the MAC addresses of all other nodes. If two alive peers advertise the same address,
-         * the first one keeps it. */
-        struct failover_peer_mac *macs;
-        struct failover_peer *self;
+        struct rng rng;
+        struct failover_peer *peers, *self; /* Hash table keyed by node name. */
+        struct failover_peer_mac *macs; /* Hash table of the MAC addresses of all other nodes. */
         const struct desired *set;
         struct failover_vip *vips;
-        /* Indexes of the VIPs that have, or had, a deadline. Has room for each VIP twice; see
-         * tick_waiting(). */
-        size_t *waiting;
-        size_t n_waiting;
-        bool dirty; /* Candidate lists or peers have changed, so every VIP must be evaluated. */
-        bool in_failback_delay, leaving;
-        struct failover_flags reported_flags;
-        uint64_t failback_until_ms;
-        /* When this node last started a failback delay for a reason other than the speaker's first start; 0
-         * if never. */
-        uint64_t last_flap_ms;
-        uint32_t failback_delay_ms; /* Length of the current failback delay. */
-        uint64_t due_ms;
+        size_t n_vips; /* Equals set->n between inputs. The set may be freed before this module. */
+        bool starting, leaving, restarting;
+        bool dirty; /* Every VIP must be evaluated. */
+        bool status_changed;
+        unsigned link_gen, n_slow, about_cursor;
+        uint64_t due_ms, vips_due_ms; /* The next deadline of any kind, and of any VIP. */
+        uint64_t sweep_ms; /* When all VIPs are evaluated to lower the watch levels; NEVER if not needed. */
+        uint64_t stamp_base, stamp;
+
+        uint64_t failback_until_ms; /* 0 if no failback delay is running. */
+        uint64_t recovered_ms; /* When this node last recovered from a fault; 0 if never. */
+        uint32_t failback_delay_ms;
+
+        /* This node's connectivity. A witness is any other host that answers this node. */
+        uint64_t witness_ms, connected_ms; /* The last witness, and the first one after the last gap. */
+        uint64_t peer_witness_ms, witness_asked_ms;
+        uint32_t witness_token, verify_token;
+        bool isolated; /* No witness has answered for as long as a takeover needs. */
+        uint64_t udp_ms, lan_ms; /* When the last message arrived by UDP, and on the LAN. */
+        bool cut_off; /* Neither gossip nor the API server is reachable. */
+        bool api_reachable;
+        uint64_t api_ms, api_asked_ms;
+
         unsigned tokens; /* Number of probes that the rate limit allows right now. */
-        uint64_t tokens_ms;
-        /* The result of failover_get_fast_ping_peers() may have changed since the last call. */
-        bool fast_ping_changed;
-        uint64_t fast_ping_hash; /* Hash of the peer names in the last result of that function. */
-        size_t n_macs_unknown;
-        bool blocked_changed;
-        uint32_t handover_ms; /* The value of failover_event.handover_ms for the next event. */
-        struct failover_peer *disputed; /* See failover_take_conflicting_peer(). */
+        uint64_t tokens_ms, hello_ms;
+        uint8_t hello_mac[6];
 };
 
+struct failover_order { /* The candidates that can announce a VIP, best first; see fitness_order(). */
+        struct failover_slot *v[CANDIDATE_LIST_MAX];
+        size_t n;
+        size_t self, owner; /* Positions in `v`; SIZE_MAX if absent. */
+        size_t ahead; /* Number of nodes before this one, without the owner; SIZE_MAX if this node is absent. */
+};
+
+static inline bool mac_equal(const uint8_t a[static 6], const uint8_t b[static 6])
+{
+        return memcmp(a, b, 6) == 0;
+}
+
+static inline bool mac_is_set(const uint8_t mac[static 6])
+{
+        return memcmp(mac, "\0\0\0\0\0", 6) != 0;
+}
+
+static inline void failover_wake(struct failover *d, uint64_t at_ms)
+{
+        d->due_ms = MIN(d->due_ms, at_ms);
+}
+
+static inline void failover_wake_all(struct failover *d)
+{
+        d->dirty = true;
+        d->due_ms = 0;
+}
+
+static inline void failover_wake_vip(struct failover *d, struct failover_vip *v, uint64_t at_ms)
+{
+        v->due_ms = MIN(v->due_ms, at_ms);
+        d->vips_due_ms = MIN(d->vips_due_ms, at_ms);
+        failover_wake(d, at_ms);
+}
+
+/* True if @at_ms has come. Otherwise has the VIP evaluated again at that time. */
+static inline bool failover_is_due(
+        struct failover *d, struct failover_vip *v, uint64_t at_ms, uint64_t now_ms)
+{
+        if (now_ms < at_ms)
+                failover_wake_vip(d, v, at_ms);
+        return now_ms >= at_ms;
+}
+
+static inline size_t failover_index(const struct failover *d, const struct failover_vip *v)
+{
+        return (size_t)(v - d->vips);
+}
+
+static inline const struct desired_vip *failover_desired(
+        const struct failover *d, const struct failover_vip *v)
+{
+        return &d->set->vips[v - d->vips];
+}
+
+static inline struct failover_vip *failover_find_vip(const struct failover *d, const struct ip *ip)
+{
+        const struct desired_vip *found = d->set->n > 0 ? desired_find(d->set, ip) : NULL;
+
+        return found ? &d->vips[found - d->set->vips] : NULL;
+}
+
 /* ---- peer.c ---- */
-/* Returns NULL for an unknown peer. */
 struct failover_peer *failover_peer_find(const struct failover *d, const char *name);
 /* Finds or creates the peer. Returns NULL if allocation fails. */
 struct failover_peer *failover_peer_get(struct failover *d, const char *name);
-void failover_peer_free(struct failover *d, struct failover_peer *n);
-/* Takes ownership of @meta. */
-void failover_peer_set_meta(struct failover *d, struct failover_peer *n, struct node_meta *meta);
-/* Call after every change of the peer's status or MAC addresses. */
-void failover_peer_update_macs_unknown(struct failover *d, struct failover_peer *n);
-bool failover_peer_is_up(const struct failover *d, const struct failover_peer *n);
-/* True if @n is MetalLB's Go speaker. Such a speaker answers for every VIP for which it is the first alive
- * candidate, regardless of any node's links and flags. It starts when it learns that it is elected, and
- * continues until some time after it no longer is, or until its process exits. It never probes, and gives no
- * signal when it stops. */
-bool failover_peer_is_legacy(const struct failover *d, const struct failover_peer *n);
-/* True if the peer's MAC addresses are still remembered. The peer may be dead. */
-bool failover_peer_has_macs(const struct failover_peer *n, uint64_t now_ms);
-/* True if memberlist considers the peer dead, but the peer may still answer on the LAN. */
-bool failover_peer_may_be_alive(const struct failover_peer *n, uint64_t now_ms);
+void failover_peer_free(struct failover *d, struct failover_peer *p);
+void failover_peer_forget_macs(struct failover *d, struct failover_peer *p);
+void failover_peer_add_mac(struct failover *d, struct failover_peer *p, const uint8_t mac[static 6]);
 struct failover_peer *failover_peer_by_mac(const struct failover *d, const uint8_t mac[static 6]);
-/* True if a peer has just joined and its MAC addresses are unknown. An unknown MAC address may then belong to
- * that peer. */
-bool failover_has_new_peer_without_macs(const struct failover *d, uint64_t now_ms);
+bool failover_peer_is_member(const struct failover *d, const struct failover_peer *p);
+bool failover_peer_is_legacy(const struct failover_peer *p);
+/* True if the peer's speaker is running and answers, as far as this node knows. */
+bool failover_peer_is_reachable(const struct failover *d, const struct failover_peer *p);
+/* Recomputes `contact` from the time for which the peer has been silent. */
+void failover_peer_update_contact(struct failover *d, struct failover_peer *p, uint64_t now_ms);
+void failover_watch(struct failover *d, struct failover_peer *p, enum failover_watch level);
+/* True if a mute speaker may be running, so that an unknown MAC address may belong to a speaker. */
+bool failover_has_mute_peers(const struct failover *d, uint64_t now_ms);
+/* Starts the failback delay, because this node has recovered from a fault. The delay applies to @v, or to all
+ * VIPs if @v is NULL. */
+void failover_recover(struct failover *d, struct failover_vip *v, uint64_t now_ms);
+void failover_on_witness(struct failover *d, uint64_t now_ms);
+/* True if other hosts have been answering this node, so that a peer's silence is not this node's fault. */
+bool failover_is_witnessed(const struct failover *d, uint64_t now_ms);
+/* True if a recent check of the API server had the result @reachable. Starts a new check if the last one is
+ * older than @max_age_ms. */
+bool failover_api_is(struct failover *d, bool reachable, uint64_t max_age_ms, uint64_t now_ms);
 
-/* ---- failover.c ---- */
-/* Returns the legacy speaker that is believed to keep the VIP until it learns that this node is elected, or
- * NULL if there is none. */
-struct failover_peer *failover_legacy_owner(const struct failover *d, size_t vip);
-/* Returns the best candidate other than @without, or NULL if there is none. */
-struct failover_peer *failover_best_candidate(
-        const struct failover *d, size_t vip, const struct failover_peer *without);
-/* Returns the index of @n in the VIP's candidate list, or SIZE_MAX if @n is not listed. */
-size_t failover_rank(const struct failover *d, size_t vip, const struct failover_peer *n);
-/* True if @n precedes this node in the candidate list, or did so before it died. */
-bool failover_outranks_self(const struct failover *d, size_t vip, const struct failover_peer *n);
-/* Sets the time at which failover_vip_tick() is called for the VIP; NEVER cancels the call. */
-void failover_vip_wait(struct failover *d, size_t vip, uint64_t until_ms);
-/* Marks the VIP for failover_vip_evaluate(). */
-void failover_vip_mark(struct failover *d, size_t vip, uint64_t now_ms);
-void failover_vip_set_state(struct failover *d, size_t vip, enum failover_state s, uint64_t now_ms);
-void failover_vip_acquire(struct failover *d, size_t vip, enum failover_cause why, uint64_t now_ms);
-void failover_vip_lose(
-        struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms);
-void failover_vip_set_owner(struct failover_vip *p, struct failover_peer *n);
-void failover_vip_evaluate(struct failover *d, size_t vip, uint64_t now_ms);
-void failover_emit_event(struct failover *d, size_t vip, enum failover_event_type type,
-        enum failover_cause why, const struct failover_peer *n, const uint8_t *mac);
+/* ---- candidates.c ---- */
+struct failover_slot *failover_slot_find(const struct failover_vip *v, const struct failover_peer *p);
+/* Finds or adds a slot. Adding one may move the others. Returns NULL if there is no room. */
+struct failover_slot *failover_slot_get(struct failover *d, struct failover_vip *v, struct failover_peer *p);
+/* Has this node's statement sent to the node of @s, whose reply brings its own statement. @s may be NULL. */
+void failover_slot_mark(struct failover *d, struct failover_vip *v, struct failover_slot *s);
+void failover_slot_confirm(struct failover_vip *v, struct failover_slot *s);
+void failover_mark_slots(struct failover *d, struct failover_vip *v);
+void failover_free_slots(struct failover_vip *v);
+/* Brings the slots and the link in line with the desired set. Returns false if memory runs out. */
+bool failover_refresh(struct failover *d, struct failover_vip *v, uint64_t now_ms);
+/* True if every reachable peer has confirmed this node's statement. */
+bool failover_is_confirmed(const struct failover *d, const struct failover_vip *v);
+enum fitness failover_slot_fitness(
+        const struct failover *d, const struct failover_vip *v, const struct failover_slot *s);
+struct failover_order failover_get_order(const struct failover *d, const struct failover_vip *v);
 
-/* ---- probe.c ---- */
-void failover_announce_to(struct failover *d, const struct failover_peer *n);
+/* ---- transition.c ---- */
+enum ownership_role failover_role(const struct failover_vip *v);
+void failover_enter(struct failover *d, struct failover_vip *v, enum failover_state state, uint64_t now_ms);
+/* Completes @ev with the VIP's address and state, and emits it. */
+void failover_emit(struct failover *d, const struct failover_vip *v, struct failover_event ev);
+/* Makes this node the owner. A provisional owner loses a conflict with the node that it replaces. */
+void failover_acquire(struct failover *d, struct failover_vip *v, struct failover_event ev, bool provisional,
+        uint64_t now_ms);
+/* Enters BACKUP from any state, with @to as the owner (NULL if unknown). */
+void failover_stand_down(struct failover *d, struct failover_vip *v, enum failover_cause why,
+        struct failover_peer *to, uint64_t now_ms);
+/* Returns why the VIP leaves its last owner, which is still running. */
+enum failover_move failover_handover_move(const struct failover *d, const struct failover_vip *v);
+
+/* ---- forwarding.c ---- */
+/* Keeps checking whether @p forwards the VIP, and returns the verdict. With @gating, returns VERDICT_NONE
+ * until there is a verdict that is valid for a failback. */
+enum failover_verdict failover_forwarding_check(
+        struct failover *d, struct failover_vip *v, struct failover_peer *p, bool gating, uint64_t now_ms);
+uint8_t failover_forwarding_flags(
+        const struct failover *d, const struct failover_vip *v, struct failover_peer *p, uint64_t now_ms);
+void failover_forwarding_on_entry(
+        struct failover *d, struct failover_vip *v, struct failover_peer *p, const struct ownership_entry *e);
+void failover_forwarding_on_reply(struct failover *d, struct failover_peer *p, const uint8_t mac[static 6],
+        uint32_t token, uint64_t now_ms);
+void failover_forwarding_tick(struct failover *d, struct failover_peer *p, uint64_t now_ms);
+/* Sends one ping to the peer's node at @to. The kind of ping follows from @token, because a firewall may drop
+ * some kinds. A SYN for @vip is one of the kinds, unless @vip is NULL. */
+void failover_ping(struct failover *d, const struct failover_peer *p, const struct failover_route *to,
+        const struct desired_vip *vip, uint32_t token);
+
+/* ---- send.c ---- */
+#define STAMP_SHIFT 10 /* A stamp counts 1/1024 milliseconds. */
+/* Returns this node's statement for @p about @v. */
+struct ownership_entry failover_entry(
+        const struct failover *d, const struct failover_vip *v, struct failover_peer *p, uint64_t now_ms);
+/* Completes the header of @m and sends it: to @p, or only to @route if @p is NULL. */
+void failover_send(struct failover *d, struct failover_peer *p, const struct failover_route *route,
+        struct ownership_message *m, uint64_t now_ms);
+/* Asks the unknown host v->mac whether it is a speaker. */
+void failover_send_hello(struct failover *d, const struct failover_vip *v, uint64_t now_ms);
 /* Returns false if no probe can be sent right now. */
-bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uint64_t now_ms);
-/* Starts, continues or ends the liveness check of @n. */
-void failover_liveness_tick(struct failover *d, struct failover_peer *n, uint64_t now_ms);
-/* Reselects the VIPs that the liveness check of @n probes, after the indexes of the VIPs have changed.
- * Ends the check if there are none. */
-void failover_liveness_rebase(struct failover *d, struct failover_peer *n);
-void failover_liveness_answered(struct failover *d, struct failover_peer *n, size_t vip,
+bool failover_send_probe(
+        struct failover *d, const struct failover_vip *v, const uint8_t *mac, uint64_t now_ms);
+void failover_send_due(struct failover *d, struct failover_peer *p, uint64_t now_ms);
+#define PROBES_PER_S 1000 /* Rate limit for probes, over all VIPs. */
+#define PROBE_BURST  300
+
+/* ---- standby.c, first_use.c, owner.c: each step may change the state, and is then followed by another ---- */
+void failover_step_standby(struct failover *d, struct failover_vip *v, uint64_t now_ms);
+void failover_watch_owner(struct failover *d, struct failover_vip *v, enum failover_watch level);
+void failover_step_first_use(struct failover *d, struct failover_vip *v, uint64_t now_ms);
+void failover_first_use_on_claim(struct failover *d, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms);
-void failover_liveness_end(struct failover *d, struct failover_peer *n);
-/* True if the VIP's owner seems to be down, but answers on the LAN. */
-bool failover_liveness_blocks(const struct failover *d, size_t vip);
-void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms);
-/* Puts the VIP in the BLOCKED state, because @mac of the peer @by answers for it. @by is NULL if @mac belongs
- * to no known peer: to a foreign host, or to a speaker whose MAC address is unknown. */
-void failover_vip_block(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6],
-        bool report, uint64_t now_ms);
-/* A VIP that a peer blocks is probed about once a second. To end the block sooner when that peer dies,
- * failover_vip_fast_ping_blocker() has the peer pinged, and failover_on_blocker_ping_missed() probes the LAN
- * at once when the peer starts missing pings. */
-void failover_vip_fast_ping_blocker(struct failover *d, size_t vip);
-void failover_on_blocker_ping_missed(struct failover *d, const struct failover_peer *n, uint64_t now_ms);
-/* Called when the MAC addresses of @n have become known, so that none of them counts as a foreign host any
- * longer. */
-void failover_on_peer_macs_learned(struct failover *d, struct failover_peer *n);
+void failover_step_owner(struct failover *d, struct failover_vip *v, uint64_t now_ms);
+void failover_owner_on_claim(struct failover *d, struct failover_vip *v, struct failover_peer *by,
+        const uint8_t mac[static 6], uint64_t now_ms);
+
+/* ---- evaluate.c ---- */
+void failover_evaluate(struct failover *d, struct failover_vip *v, uint64_t now_ms);

@@ -8,7 +8,13 @@
 
 #include "common/base/fnv.h"
 
-enum { FLAG_FAILBACK_DELAY = 1, FLAG_LEAVING = 2, FLAG_TRUNCATED = 4, FLAG_INELIGIBLE = 8 };
+enum {
+        FLAG_FAILBACK_DELAY = 1,
+        FLAG_LEAVING = 2,
+        FLAG_TRUNCATED = 4,
+        FLAG_INELIGIBLE = 8,
+        FLAG_OWNERSHIP = 16
+};
 enum { LINK_UP = 1, LINK_DAMPENED = 2 };
 
 static const uint8_t magic[] = { 'm', 'l', 'b', 'C', 1 };
@@ -70,7 +76,7 @@ size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_met
         }
         out[FLAGS_AT] = (uint8_t)((m->in_failback_delay ? FLAG_FAILBACK_DELAY : 0) |
                 (m->leaving ? FLAG_LEAVING : 0) | (truncated || m->truncated ? FLAG_TRUNCATED : 0) |
-                (m->ineligible ? FLAG_INELIGIBLE : 0));
+                (m->ineligible ? FLAG_INELIGIBLE : 0) | (m->ownership ? FLAG_OWNERSHIP : 0));
         out[COUNT_AT] = (uint8_t)count;
         return n;
 }
@@ -184,6 +190,7 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
         m->in_failback_delay = bytes[FLAGS_AT] & FLAG_FAILBACK_DELAY;
         m->leaving = bytes[FLAGS_AT] & FLAG_LEAVING;
         m->ineligible = bytes[FLAGS_AT] & FLAG_INELIGIBLE;
+        m->ownership = bytes[FLAGS_AT] & FLAG_OWNERSHIP;
         m->truncated = bytes[FLAGS_AT] & FLAG_TRUNCATED;
         m->links = links;
         m->n_links = n_links;
@@ -238,27 +245,4 @@ enum node_meta_reach node_meta_reachability_with_dampened(
         const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         return best_link(m, ip, interfaces, n, true);
-}
-
-static bool links_share_subnet(const struct node_meta_link *l, const struct node_meta_link *other)
-{
-        for (size_t i = 0; i < l->n_subnets; i++)
-                for (size_t k = 0; k < other->n_subnets; k++)
-                        if (l->subnets[i].len == other->subnets[k].len &&
-                                ip_prefix_has(&l->subnets[i], &other->subnets[k].ip) &&
-                                !ip_is_link_local(&l->subnets[i].ip))
-                                return true;
-        return false;
-}
-
-bool node_meta_shares_subnet(
-        const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other)
-{
-        for (size_t i = 0; i < m->n_links; i++)
-                for (size_t k = 0; k < other->n_links; k++)
-                        if (has_carrier(&m->links[i]) && has_carrier(&other->links[k]) &&
-                                is_named(m->links[i].name, interfaces, n) &&
-                                links_share_subnet(&m->links[i], &other->links[k]))
-                                return true;
-        return false;
 }

@@ -20,13 +20,14 @@ struct node_meta_link {
         char name[16];
         uint8_t mac[6];
         bool up; /* The link has a carrier, and its packet sockets can be opened. */
-        bool dampened; /* The link works again but failed recently, so `up` is still false (flap damping). */
+        bool dampened; /* Set by earlier releases: the link works again but failed recently, so `up` is false. */
         const struct ip_prefix *subnets;
         size_t n_subnets;
 };
 
 struct node_meta {
         bool native;
+        bool ownership; /* The speaker uses ownership messages (message.h). */
         /* The node has just started or recovered, so other nodes keep their VIPs for now. */
         bool in_failback_delay;
         bool leaving; /* The speaker is shutting down, or does not know yet which VIPs to announce. */
@@ -50,12 +51,6 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n) MUST_CHECK;
 bool node_meta_is_native(const uint8_t *bytes, size_t n);
 /* Returns a hash that changes when the encoded links change. */
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n);
-
-/* True if frames that node @m sends on @interfaces (all interfaces if @n is 0) reach node @other. That
- * requires an up or dampened link in the same subnet on both nodes. Link-local subnets do not count, because
- * every link has fe80:: (RFC 4291 section 2.5.6). False if either node advertises no links. */
-bool node_meta_shares_subnet(
-        const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other);
 
 /* How well a node can announce an IP address on a given list of interfaces, where an empty list means all
  * interfaces. Ordered from worst to best. */

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Queries on the failover state, used by the responder, the membership module and status reporting. Pure: no
  * I/O, clock or logging. */
-#include <string.h>
-
 #include "speaker/failover/internal.h"
+
+#define STALL_MAX_MS 250 /* Speakers of earlier releases take over after about this time. */
+/* Without memberlist, other nodes learn of a failure much later, from the API server. */
+#define STALL_NO_MEMBERLIST_MS 3000
 
 enum failover_state failover_get_state(const struct failover *d, size_t vip)
 {
@@ -12,129 +14,166 @@ enum failover_state failover_get_state(const struct failover *d, size_t vip)
 
 bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
-        enum failover_state s = d->vips[vip].state;
-        struct failover_peer *by;
+        const struct failover_vip *v = &d->vips[vip];
 
-        if (s != FAILOVER_YIELDING)
-                return failover_state_answers(s);
-        by = failover_peer_by_mac(d, mac);
-        return !by || by != failover_best_candidate(d, vip, NULL) ||
-                (d->vips[vip].may_reply_to_successor && strcmp(d->self->name, by->name) < 0);
+        return failover_state_answers(v->state) &&
+                !(v->successor && !v->successor->speaks && failover_peer_by_mac(d, mac) == v->successor);
 }
 
-/* True if a legacy speaker is alive, or died or left less than MOVE_MS ago. Always true without memberlist,
- * because the answer is then unknown. */
-static bool legacy_speaker_may_be_alive(const struct failover *d, uint64_t now_ms)
+const uint8_t *failover_get_proxied(const struct failover *d, size_t vip, unsigned lan, const struct ip *own)
 {
-        if (!d->conf.use_memberlist)
-                return true;
-        for (const struct failover_peer *n = d->peers; n; n = n->hh.next)
-                if (failover_peer_is_legacy(d, n) &&
-                        (failover_peer_is_up(d, n) || now_ms - n->died_ms < MOVE_MS))
-                        return true;
-        return false;
+        const struct failover_vip *v = &d->vips[vip];
+        const struct failover_slot *s =
+                v->state == FAILOVER_PROXYING ? failover_slot_find(v, v->owner) : NULL;
+        const struct node_meta *m = s ? s->peer->meta : NULL;
+
+        if (s && lan == v->link.lan)
+                return s->mac;
+        /* On another LAN, use the owner's interface in the same subnet. */
+        for (size_t i = 0; m && own && i < m->n_links; i++)
+                for (size_t k = 0; k < m->links[i].n_subnets; k++)
+                        if (m->links[i].up && ip_prefix_has(&m->links[i].subnets[k], own))
+                                return m->links[i].mac;
+        return NULL;
 }
 
 bool failover_is_foreign_host(
         const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const struct failover_vip *p = &d->vips[vip];
+        const struct failover_vip *v = &d->vips[vip];
 
-        if (p->state != FAILOVER_ACTIVE || failover_peer_by_mac(d, mac) ||
-                failover_has_new_peer_without_macs(d, now_ms))
+        return v->state == FAILOVER_ACTIVE && !failover_peer_by_mac(d, mac) &&
+                !mac_equal(mac, v->proxy_macs[0]) && !mac_equal(mac, v->proxy_macs[1]) &&
+                ((mac_equal(mac, v->mac) && (v->foreign || (v->next_ms && v->probes_sent > 0))) ||
+                        !failover_has_mute_peers(d, now_ms));
+}
+
+/* A node on another LAN than the owner would get no reply. */
+bool failover_should_selftest(const struct failover *d, size_t vip, const char **ret_owner)
+{
+        const struct failover_vip *v = &d->vips[vip];
+        const struct failover_slot *s = failover_slot_find(v, v->owner);
+
+        if (v->state != FAILOVER_BACKUP || !v->next_in_line || !s || s->peer->contact != CONTACT_OK ||
+                (v->fitness == FITNESS_OFF_SUBNET && failover_slot_fitness(d, v, s) == FITNESS_FIT &&
+                        !failover_peer_is_legacy(s->peer)))
                 return false;
-        return (failover_vip_is_doubted(p, now_ms) && now_ms - p->doubted_ms >= MOVE_MS) ||
-                !legacy_speaker_may_be_alive(d, now_ms);
+        *ret_owner = v->owner->name;
+        return true;
 }
 
-bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t max, size_t *ret_n)
+bool failover_is_owner_mac(const struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
-        uint64_t sum = 0;
-        bool changed;
+        const struct failover_peer *owner = d->vips[vip].owner, *by = failover_peer_by_mac(d, mac);
 
-        *ret_n = 0;
-        if (!d->fast_ping_changed)
-                return false;
-        d->fast_ping_changed = false;
-        for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
-                if (!n->fast_pinged || n == d->self)
-                        continue;
-                /* A sum of name hashes, so the order does not matter. */
-                sum += n->hh.hashv * 0x9e3779b97f4a7c15u;
-                if (*ret_n < max)
-                        names[(*ret_n)++] = n->name;
-        }
-        changed = sum != d->fast_ping_hash;
-        d->fast_ping_hash = sum;
-        return changed;
-}
-
-size_t failover_get_successors(struct failover *d, const char **names, size_t max)
-{
-        size_t n = 0;
-
-        for (size_t i = 0; i < d->set->n; i++) {
-                struct failover_peer *successor = failover_state_answers(d->vips[i].state)
-                        ? failover_best_candidate(d, i, d->self)
-                        : NULL;
-
-                if (!successor || successor->is_successor || n >= max)
-                        continue;
-                successor->is_successor = true;
-                names[n++] = successor->name;
-        }
-        for (struct failover_peer *h = d->peers; h; h = h->hh.next)
-                h->is_successor = false;
-        return n;
-}
-
-const char *failover_take_conflicting_peer(struct failover *d)
-{
-        const struct failover_peer *n = d->disputed;
-
-        d->disputed = NULL;
-        return n ? n->name : NULL;
+        return owner &&
+                (by == owner ||
+                        (!by && (!owner->meta || !owner->meta->native) && !owner->speaks &&
+                                owner != d->self));
 }
 
 bool failover_is_idle(const struct failover *d)
 {
-        for (size_t i = 0; i < d->set->n; i++)
-                if (failover_state_answers(d->vips[i].state))
+        for (const struct failover_vip *v = d->vips; v < d->vips + d->set->n; v++) {
+                bool proxied = false;
+
+                for (size_t i = 0; i < v->n_slots; i++)
+                        proxied |= v->slots[i].role == OWNERSHIP_PROXY;
+                if (failover_state_answers(v->state) && !(d->restarting && proxied))
                         return false;
+        }
         return true;
+}
+
+uint64_t failover_stall_ms(const struct failover *d)
+{
+        return d->conf.use_memberlist ? MIN(T_MS(d) * 3 / 4, STALL_MAX_MS) : STALL_NO_MEMBERLIST_MS;
 }
 
 uint64_t failover_failback_deadline(const struct failover *d)
 {
-        return d->in_failback_delay ? d->failback_until_ms : 0;
+        return d->failback_until_ms;
 }
 
-bool failover_blocked_changed(struct failover *d)
+static bool is_listed(const struct failover_peer *p, enum failover_peer_list list)
 {
-        bool changed = d->blocked_changed;
+        bool dead = p->status == FAILOVER_PEER_DEAD;
 
-        d->blocked_changed = false;
-        return changed;
+        if (list == FAILOVER_LIST_AWAITED)
+                return p->awaited && p->status != FAILOVER_PEER_ALIVE && p->status != FAILOVER_PEER_UNKNOWN;
+        if (list == FAILOVER_LIST_MUTE)
+                return !p->speaks && p->n_slots > 0 && p->status == FAILOVER_PEER_ALIVE;
+        /* A ping to a dead member that answers heals the membership. */
+        if (p->speaks)
+                return dead && p->contact == CONTACT_OK && p->udp_ms > p->status_ms;
+        return p->watch >= WATCH_FAST || (p->meta && (dead || p->contact != CONTACT_OK));
 }
 
-size_t failover_get_blocked(const struct failover *d, struct failover_blocked_vip *v, size_t max)
+size_t failover_get_peers(
+        const struct failover *d, enum failover_peer_list list, const char **names, size_t max)
 {
         size_t n = 0;
 
-        for (size_t i = 0; i < d->set->n; i++) {
-                const struct failover_vip *p = &d->vips[i];
-                bool owner = failover_liveness_blocks(d, i);
+        for (const struct failover_peer *p = d->peers; p && n < max; p = p->hh.next)
+                if (is_listed(p, list))
+                        names[n++] = p->name;
+        return n;
+}
 
-                if (p->state != FAILOVER_BLOCKED && !owner)
+struct failover_flags failover_get_flags(const struct failover *d)
+{
+        return (struct failover_flags){ .in_failback_delay = d->failback_until_ms != 0,
+                .leaving = d->leaving || !d->vips,
+                .ineligible = d->set->node_ineligible };
+}
+
+size_t failover_get_blocked(const struct failover *d, struct failover_blocked_vip *ret, size_t max)
+{
+        size_t n = 0;
+
+        for (const struct failover_vip *v = d->vips; v < d->vips + d->set->n && n < max; v++) {
+                bool cut = v->next_in_line && v->owner && v->owner->gossip_cut;
+
+                if (!cut && !(v->blocked_ms && v->reported))
                         continue;
-                if (n < max) {
-                        v[n] = (struct failover_blocked_vip){ .ip = d->set->vips[i].ip,
-                                .node = p->owner && !p->foreign ? p->owner->name : NULL,
-                                .foreign = !owner && p->foreign,
-                                .since_ms = owner ? p->owner->started_ms : p->blocked_since_ms };
-                        memcpy(v[n].mac, owner ? p->owner->mac : p->mac, sizeof(v[n].mac));
-                }
-                n++;
+                ret[n] = (struct failover_blocked_vip){ .ip = failover_desired(d, v)->ip,
+                        .node = v->owner && (cut || !v->foreign) ? v->owner->name : NULL,
+                        .foreign = !cut && v->foreign,
+                        .since_ms = cut ? v->owner->lan_only_ms : v->blocked_ms };
+                memcpy(ret[n++].mac, cut ? v->owner->route.mac : v->mac, 6);
         }
         return n;
+}
+
+/* The faults that only this node knows come first. The others also show in its list of links. */
+size_t failover_get_unfit(const struct failover *d, struct failover_fitness_entry *ret, size_t max)
+{
+        static const enum fitness faults[] = { FITNESS_NOT_FORWARDING, FITNESS_CUT_OFF, FITNESS_NO_LINK,
+                FITNESS_OFF_SUBNET };
+        size_t n = 0;
+
+        for (size_t f = 0; f < ARRAY_LEN(faults); f++)
+                for (size_t i = 0; i < d->set->n && n < max; i++)
+                        if (d->vips[i].fitness == faults[f])
+                                ret[n++] = (struct failover_fitness_entry){ d->set->vips[i].ip, faults[f] };
+        return n;
+}
+
+size_t failover_get_unchecked(const struct failover *d, struct ip *ret, size_t max)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < d->set->n && n < max; i++)
+                if (d->vips[i].next_in_line && d->vips[i].syns == UNCHECKED_SYNS && !d->vips[i].answered &&
+                        d->set->vips[i].tcp_port)
+                        ret[n++] = d->set->vips[i].ip;
+        return n;
+}
+
+bool failover_status_changed(struct failover *d)
+{
+        bool changed = d->status_changed;
+
+        d->status_changed = false;
+        return changed;
 }

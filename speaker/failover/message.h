@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* message - encodes and decodes ownership messages, in which a speaker tells one peer what it does about some
+ * VIPs. Pure: no I/O, clock or logging.
+ *
+ * Encoding, with integers in network byte order and sizes in bytes:
+ *   header   "mlbO", version 1, flags, session 8, stamp 8, echo 8, about 8, about_age 2, name length, name,
+ *            number of entries
+ *   entry    family (4 or 6), address 4 or 16, role, fitness, flags, epoch 4, MAC address 6
+ *
+ * Unknown flags and trailing bytes are ignored, so that later releases can add to the format. */
+#include "common/base/ip.h"
+#include "common/election/fitness.h"
+
+#define OWNERSHIP_ENTRIES_MAX 32
+#define OWNERSHIP_NAME_MAX    253
+#define OWNERSHIP_MESSAGE_MAX (42 + OWNERSHIP_NAME_MAX + OWNERSHIP_ENTRIES_MAX * 30)
+#define OWNERSHIP_AGE_NONE    UINT16_MAX
+
+enum ownership_role {
+        OWNERSHIP_STANDBY,
+        OWNERSHIP_CLAIMING, /* The sender probes before first use, or another host blocks it. */
+        OWNERSHIP_OWNER,
+        OWNERSHIP_RECHECKING, /* The sender was the owner, and confirms that it still is. */
+        OWNERSHIP_PROXY, /* The sender answers on the owner's behalf. */
+        OWNERSHIP_N_ROLES
+};
+
+enum { /* The flags of an entry. */
+        OWNERSHIP_HELD = 1, /* The sender is in its failback delay. */
+        OWNERSHIP_YOURS = 2, /* The sender believes that the receiver owns the VIP. */
+        OWNERSHIP_OFFER = 4, /* The sender owns the VIP and offers it to the receiver. */
+        /* The sender reaches the API server, and according to it should own the VIP instead of the
+         * receiver. */
+        OWNERSHIP_WANTED = 8,
+        OWNERSHIP_TEST_ME = 16, /* The receiver should send a SYN for the VIP to the sender. */
+        OWNERSHIP_PASSED = 32, /* The receiver has just answered such a SYN. */
+        OWNERSHIP_FAILED = 64, /* The receiver fails the sender's forwarding check. */
+};
+
+struct ownership_entry {
+        struct ip ip;
+        uint8_t role, fitness, flags;
+        uint32_t epoch; /* The epoch of the owner that the sender knows; 0 if it knows none. */
+        uint8_t mac[6]; /* The MAC address with which the sender would answer; all zero if it has none. */
+};
+
+enum { /* The flags of a message. */
+        OWNERSHIP_REQUEST = 1, /* The receiver must reply with its own entries for the same VIPs. */
+        OWNERSHIP_STARTING = 2, /* The sender may not know all its VIPs yet. */
+        OWNERSHIP_RESTARTING = 4, /* The sender is about to exit, and expects its node to stay. */
+        OWNERSHIP_USE_LAN = 8, /* The sender gets no datagrams from the receiver, and asks for frames. */
+};
+
+struct ownership_message {
+        uint8_t flags;
+        uint64_t session; /* Changes when the sender restarts. */
+        uint64_t stamp; /* The sender's clock, with a secret offset. It grows with each message. */
+        uint64_t echo; /* The last stamp that the sender got from the receiver; 0 if none. */
+        /* In a request: the name hash of an owner that the sender does not hear; 0 if none. The reply repeats
+         * it, with the milliseconds since the replying node last heard that owner. */
+        uint64_t about;
+        uint16_t about_age;
+        char node[OWNERSHIP_NAME_MAX + 1];
+        size_t n_entries;
+        struct ownership_entry entries[OWNERSHIP_ENTRIES_MAX];
+};
+
+size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct ownership_message *m);
+/* Returns 0, or -EBADMSG if the bytes are not a valid message of this version. */
+int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t n) MUST_CHECK;
