@@ -17,6 +17,7 @@
 static const char *const state_names[NODEREPORT_N_MEMBER_STATES] = { "alive", "suspect", "dead", "left" };
 static const char *const reason_names[NODEREPORT_N_REASONS] = { "hold", "conflict", "silent", "other", "more",
         "kernel" };
+static const char *const forwarding_names[NODEREPORT_N_FORWARDING_MODES] = { "act", "warn", "off" };
 static const uint8_t no_mac[6];
 
 const char *nodereport_member_state_name(enum nodereport_member_state state)
@@ -43,6 +44,18 @@ static int compare_addresses(const void *a, const void *b)
         int cmp = ip_cmp(&x->ip, &y->ip);
 
         return cmp != 0 ? cmp : memcmp(x->mac, y->mac, sizeof(x->mac));
+}
+
+static int compare_ips(const void *a, const void *b)
+{
+        return ip_cmp(a, b);
+}
+
+static int compare_unfit(const void *a, const void *b)
+{
+        const struct nodereport_unfit *x = a, *y = b;
+
+        return ip_cmp(&x->ip, &y->ip);
 }
 
 static int compare_prefixes(const void *a, const void *b)
@@ -92,7 +105,8 @@ static void put_member(struct buf *b, const struct nodereport *r, size_t i)
                 buf_adds(b, ",\"ip\":");
                 put_ip(b, &m->ip);
         }
-        buf_adds(b, m->is_native ? ",\"ours\":true}" : "}");
+        buf_adds(b, m->is_native ? ",\"ours\":true" : "");
+        buf_adds(b, m->is_awaited ? ",\"awaited\":true}" : "}");
 }
 
 static void put_address(struct buf *b, const struct nodereport_address *a)
@@ -132,6 +146,32 @@ static void put_link(struct buf *b, const struct nodereport *r, size_t i)
                 buf_addf(b, "%s\"%s/%u\"", k == 0 ? ",\"nets\":[" : ",", ip_format(&l->subnets[k].ip, text),
                         l->subnets[k].len);
         buf_adds(b, l->n_subnets > 0 ? "]}" : "}");
+}
+
+static void put_unfit(struct buf *b, const struct nodereport *r, size_t i)
+{
+        buf_adds(b, "{\"ip\":");
+        put_ip(b, &r->unfit[i].ip);
+        put_text(b, "s", r->unfit[i].fitness);
+        buf_adds(b, "}");
+}
+
+static void put_unchecked(struct buf *b, const struct nodereport *r, size_t i)
+{
+        put_ip(b, &r->unchecked[i]);
+}
+
+static void put_move(struct buf *b, const struct nodereport *r, size_t i)
+{
+        const struct nodereport_move *m = &r->moves[i];
+
+        buf_adds(b, "{\"ip\":");
+        put_ip(b, &m->ip);
+        put_text(b, "from", m->from);
+        put_text(b, "cause", m->cause);
+        if (m->at_s > 0)
+                buf_addf(b, ",\"at\":%lld", (long long)m->at_s);
+        buf_adds(b, "}");
 }
 
 /* Appends the list @key with as many entries as keep the report within NODEREPORT_MAX - TAIL_RESERVE bytes.
@@ -174,6 +214,7 @@ static void put_memberlist(struct buf *b, struct nodereport *r)
         buf_adds(b, r->leaving ? ",\"leaving\":true" : "");
         if (r->failback_until_s > 0)
                 buf_addf(b, ",\"withhold\":%lld", (long long)r->failback_until_s);
+        buf_adds(b, r->no_failback ? ",\"nofailback\":true" : "");
         memset(r->state_counts, 0, sizeof(r->state_counts));
         for (size_t i = 0; i < r->n_members; i++)
                 r->state_counts[r->members[i].state]++;
@@ -194,14 +235,22 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         for (size_t i = 0; i < r->n_links; i++)
                 sort_array(r->links[i].subnets, r->links[i].n_subnets, sizeof(struct ip_prefix),
                         compare_prefixes);
+        sort_array(r->unfit, r->n_unfit, sizeof(*r->unfit), compare_unfit);
+        sort_array(r->unchecked, r->n_unchecked, sizeof(*r->unchecked), compare_ips);
         r->truncated = false;
-        buf_adds(out, "{\"v\":1");
+        buf_addf(out, "{\"v\":%d", NODEREPORT_FORMAT);
         put_text(out, "ver", r->version);
         buf_adds(out, r->ignore_exclude_lb ? ",\"allnodes\":true" : "");
+        buf_adds(out, r->any_subnet ? ",\"anysubnet\":true" : "");
+        if (r->forwarding != NODEREPORT_FORWARDING_ACT)
+                put_text(out, "fwdcheck", forwarding_names[r->forwarding]);
         put_memberlist(out, r);
         put_list(out, "held", r, r->n_blocked, put_blocked);
         put_list(out, "wrong", r, r->n_anomalies, put_anomaly);
         put_list(out, "links", r, r->n_links, put_link);
+        put_list(out, "unfit", r, r->n_unfit, put_unfit);
+        put_list(out, "unchecked", r, r->n_unchecked, put_unchecked);
+        put_list(out, "moves", r, r->n_moves, put_move);
         buf_adds(out, r->truncated ? ",\"cut\":true}" : "}");
 }
 
@@ -267,7 +316,8 @@ static void get_members(struct nodereport *r, struct arena *a, const cJSON *memb
                 size_t state = index_of(json_str_at(item, "s", ""), state_names, NODEREPORT_N_MEMBER_STATES);
 
                 *m = (struct nodereport_member){ .name = arena_dup(a, json_str_at(item, "n", "")),
-                        .is_native = get_flag(item, "ours") };
+                        .is_native = get_flag(item, "ours"),
+                        .is_awaited = get_flag(item, "awaited") };
                 if (m->name[0] == '\0' || state == NODEREPORT_N_MEMBER_STATES)
                         continue;
                 m->state = (enum nodereport_member_state)state;
@@ -283,6 +333,7 @@ static void get_memberlist(struct nodereport *r, struct arena *a, const cJSON *m
         r->joined = get_flag(memberlist, "joined");
         r->leaving = get_flag(memberlist, "leaving");
         r->failback_until_s = get_nonnegative(memberlist, "withhold");
+        r->no_failback = get_flag(memberlist, "nofailback");
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 r->state_counts[i] =
                         (size_t)MIN(get_nonnegative(memberlist, state_names[i]), (int64_t)UINT32_MAX);
@@ -349,6 +400,55 @@ static void get_links(struct nodereport *r, struct arena *a, const cJSON *tree)
         }
 }
 
+static void get_unfit(struct nodereport *r, struct arena *a, const cJSON *tree)
+{
+        const cJSON *list, *item;
+
+        r->unfit = alloc_for_list(a, tree, "unfit", sizeof(*r->unfit), &list);
+        if (!r->unfit)
+                return;
+        cJSON_ArrayForEach (item, list) {
+                if (ip_parse(&r->unfit[r->n_unfit].ip, json_str_at(item, "ip", "")) == 0)
+                        r->unfit[r->n_unfit++].fitness = arena_dup(a, json_str_at(item, "s", ""));
+        }
+}
+
+static void get_forwarding(struct nodereport *r, struct arena *a, const cJSON *tree)
+{
+        size_t mode =
+                index_of(json_str_at(tree, "fwdcheck", ""), forwarding_names, NODEREPORT_N_FORWARDING_MODES);
+        const cJSON *list, *item;
+
+        if (mode < NODEREPORT_N_FORWARDING_MODES)
+                r->forwarding = (enum nodereport_forwarding)mode;
+        r->unchecked = alloc_for_list(a, tree, "unchecked", sizeof(*r->unchecked), &list);
+        if (!r->unchecked)
+                return;
+        cJSON_ArrayForEach (item, list) {
+                if (cJSON_IsString(item) && ip_parse(&r->unchecked[r->n_unchecked], item->valuestring) == 0)
+                        r->n_unchecked++;
+        }
+}
+
+static void get_moves(struct nodereport *r, struct arena *a, const cJSON *tree)
+{
+        const cJSON *list, *item;
+
+        r->moves = alloc_for_list(a, tree, "moves", sizeof(*r->moves), &list);
+        if (!r->moves)
+                return;
+        cJSON_ArrayForEach (item, list) {
+                struct nodereport_move *m = &r->moves[r->n_moves];
+
+                if (ip_parse(&m->ip, json_str_at(item, "ip", "")) < 0)
+                        continue;
+                m->from = arena_dup(a, json_str_at(item, "from", ""));
+                m->cause = arena_dup(a, json_str_at(item, "cause", ""));
+                m->at_s = get_nonnegative(item, "at");
+                r->n_moves++;
+        }
+}
+
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -362,11 +462,13 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         code = json_parse(&tree, text, len);
         if (code < 0)
                 return code;
-        if (json_int_clamped(tree, "v", 0) < 1)
+        r.format = json_int_clamped(tree, "v", 0);
+        if (r.format < 1)
                 return ERR_MALFORMED;
         r.version = arena_dup(a, json_str_at(tree, "ver", ""));
         r.truncated = get_flag(tree, "cut");
         r.ignore_exclude_lb = get_flag(tree, "allnodes");
+        r.any_subnet = get_flag(tree, "anysubnet");
         if (json_obj(tree, "ring", &memberlist) == 0)
                 get_memberlist(&r, a, memberlist);
         r.blocked = get_addresses(
@@ -374,6 +476,9 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         r.anomalies =
                 get_addresses(a, tree, "wrong", NODEREPORT_NO_REPLY, NODEREPORT_N_REASONS, &r.n_anomalies);
         get_links(&r, a, tree);
+        get_unfit(&r, a, tree);
+        get_forwarding(&r, a, tree);
+        get_moves(&r, a, tree);
         if (!arena_ok(a))
                 return -ENOMEM;
         *ret = r;

@@ -4,28 +4,36 @@
  * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
  * logging.
  *
- *   {"v":1,"ver":VERSION,"cut":true,"allnodes":true,
- *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"alive":N,"suspect":N,"dead":N,"left":N,
- *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B}]},
+ *   {"v":2,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off",
+ *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
+ *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
- *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}]}
+ *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}],
+ *    "unfit":[{"ip":IP,"s":FITNESS}],"unchecked":[IP],
+ *    "moves":[{"ip":IP,"from":NODE,"cause":CAUSE,"at":TIME}]}
  *
  * "ring" describes the memberlist cluster and is omitted without memberlist. "withhold" is the end of the
  * failback delay, "ours" marks a metallb-c speaker, "allnodes" means --ignore-exclude-lb, "held" lists
  * blocked VIPs (this node is elected, but another host already answers) and "wrong" lists anomalies (VIPs for
  * which no host or an unexpected host answers); see enum nodereport_reason. Times are Unix times in seconds.
  * Values that are false, zero, empty or unknown are omitted, except "joined". If the report is too large,
- * entries are dropped from the end of each list and "cut" is set. */
+ * entries are dropped from the end of each list and "cut" is set.
+ *
+ * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
+ * "nofailback", "awaited", "unfit", "unchecked" and "moves"; struct nodereport describes them. Every reader
+ * accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
+#define NODEREPORT_FORMAT     2 /* The "v" that the encoder writes. */
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
 #define NODEREPORT_MEMBERS_MAX 64
 #define NODEREPORT_LINKS_MAX   64 /* A speaker reports at most this many interfaces. */
+#define NODEREPORT_MOVES_MAX   32 /* A speaker reports at most this many moves. */
 
 struct nodereport_link { /* An interface on which this node announces or could announce. */
         const char *name;
@@ -48,6 +56,8 @@ struct nodereport_member { /* A member of the memberlist cluster. The reporting 
         enum nodereport_member_state state;
         struct ip ip; /* The family is IP_NONE if the address is unknown. */
         bool is_native; /* True for a metallb-c speaker, false for MetalLB's Go speaker. */
+        /* The member is not alive, but its node keeps its VIPs because the speaker is expected back. */
+        bool is_awaited;
 };
 
 enum nodereport_reason {
@@ -74,11 +84,33 @@ struct nodereport_address {
         int64_t since_s; /* Unix time at which the condition began; 0 if unknown. */
 };
 
+struct nodereport_unfit { /* A VIP for which this node is a candidate but is not fit. */
+        struct ip ip;
+        const char *fitness; /* See fitness_name(). A later version may write other names. */
+};
+
+struct nodereport_move { /* A move of a VIP to this node. */
+        struct ip ip;
+        const char *from; /* The previous owner; "" if unknown. */
+        const char *cause; /* See failover_move_name(). A later version may write other names. */
+        int64_t at_s;
+};
+
+enum nodereport_forwarding { /* The values of --forwarding-check. */
+        NODEREPORT_FORWARDING_ACT,
+        NODEREPORT_FORWARDING_WARN,
+        NODEREPORT_FORWARDING_OFF,
+        NODEREPORT_N_FORWARDING_MODES
+};
+
 struct nodereport {
+        int64_t format; /* The "v" of a decoded report. The encoder ignores this field. */
         const char *version;
         bool truncated;
         /* --ignore-exclude-lb is set, so nodes with NODE_EXCLUDE_LABEL (node.h) also announce. */
         bool ignore_exclude_lb;
+        bool any_subnet; /* --require-subnet=off */
+        enum nodereport_forwarding forwarding; /* A speaker that writes format 1 has no forwarding check. */
         /* Memberlist is in use. If false, the fields that are encoded under "ring" are zero. */
         bool has_memberlist;
         bool joined; /* The speaker has reached another speaker, or has tried every known speaker. */
@@ -86,6 +118,8 @@ struct nodereport {
         /* Unix time at which the failback delay ends; 0 if there is none. Until then, this newly started or
          * recovered speaker does not take VIPs from other nodes. */
         int64_t failback_until_s;
+        /* The failback delay is running and never ends (--failback-delay=never). failback_until_s is 0. */
+        bool no_failback;
         size_t state_counts[NODEREPORT_N_MEMBER_STATES]; /* Number of members in each state. */
         struct nodereport_member *members;
         size_t n_members;
@@ -93,7 +127,19 @@ struct nodereport {
         size_t n_blocked, n_anomalies;
         struct nodereport_link *links;
         size_t n_links;
+        struct nodereport_unfit *unfit;
+        size_t n_unfit;
+        /* VIPs whose owner this node checks, but which have never answered the forwarding check. */
+        struct ip *unchecked;
+        size_t n_unchecked;
+        struct nodereport_move *moves; /* The last moves since the speaker started, newest first. */
+        size_t n_moves;
 };
+
+static inline bool nodereport_in_failback_delay(const struct nodereport *r, int64_t now_s)
+{
+        return r->no_failback || r->failback_until_s > now_s;
+}
 
 /* True if the report lists every interface of its node. */
 static inline bool nodereport_has_all_links(const struct nodereport *r)
@@ -103,7 +149,7 @@ static inline bool nodereport_has_all_links(const struct nodereport *r)
 
 const char *nodereport_member_state_name(enum nodereport_member_state state);
 
-/* Encodes @r into @out, which must be empty. First sorts the lists of @r (by name or address) and computes
+/* Encodes @r into @out, which must be empty. First sorts the lists of @r except the moves, and computes
  * state_counts, so equal content always gives equal text. Check buf_ok(@out) for failure. */
 void nodereport_encode(struct buf *out, struct nodereport *r);
 

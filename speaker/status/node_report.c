@@ -19,7 +19,14 @@
 #define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
 #define SUBNETS_MAX          16
 
-enum node_reporter_section { SECTION_IFACES, SECTION_MEMBERS, SECTION_SELF, SECTION_KERNEL, N_SECTIONS };
+enum node_reporter_section {
+        SECTION_IFACES,
+        SECTION_MEMBERS,
+        SECTION_SELF,
+        SECTION_KERNEL,
+        SECTION_MOVES,
+        N_SECTIONS
+};
 
 struct node_reporter {
         struct node_reporter_conf conf;
@@ -160,6 +167,7 @@ static void update_members(struct node_reporter *nr, const struct dataplane_memb
                 v[i].state = member_state(&members[i]);
                 v[i].ip = members[i].ip;
                 v[i].is_native = members[i].native;
+                v[i].is_awaited = members[i].awaited;
         }
         if (!a || !arena_ok(a))
                 return;
@@ -183,10 +191,21 @@ static struct nodereport_address convert_selftest_failure(
         return to;
 }
 
+static struct nodereport_unfit *copy_unfit(struct arena *a, const struct dataplane_node_status *self)
+{
+        struct nodereport_unfit *v = arena_calloc(a, self->n_unfit + 1, sizeof(*v));
+
+        for (size_t i = 0; v && i < self->n_unfit; i++)
+                v[i] = (struct nodereport_unfit){ self->unfit[i].ip, fitness_name(self->unfit[i].fitness) };
+        return v;
+}
+
 static void update_self(struct node_reporter *nr, const struct dataplane_node_status *self)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *failures;
+        struct nodereport_unfit *unfit = a ? copy_unfit(a, self) : NULL;
+        struct ip *unchecked = a ? arena_calloc(a, self->n_unchecked + 1, sizeof(*unchecked)) : NULL;
 
         for (size_t i = 0; v && i < self->n_blocked; i++) {
                 const struct failover_blocked_vip *blocked = &self->blocked[i];
@@ -201,16 +220,51 @@ static void update_self(struct node_reporter *nr, const struct dataplane_node_st
         failures = a ? arena_calloc(a, self->n_failures + 1, sizeof(*failures)) : NULL;
         for (size_t i = 0; failures && i < self->n_failures; i++)
                 failures[i] = convert_selftest_failure(nr, a, &self->failures[i]);
+        for (size_t i = 0; unchecked && i < self->n_unchecked; i++)
+                unchecked[i] = self->unchecked[i];
         if (!a || !arena_ok(a))
                 return;
+        nr->report.unfit = unfit;
+        nr->report.n_unfit = self->n_unfit;
+        nr->report.unchecked = unchecked;
+        nr->report.n_unchecked = self->n_unchecked;
         nr->report.blocked = v;
         nr->report.n_blocked = self->n_blocked;
         nr->selftest_failures = failures;
         nr->n_selftest_failures = self->n_failures;
         nr->report.joined = nr->conf.memberlist && self->joined;
         nr->report.leaving = self->leaving;
-        nr->report.failback_until_s = to_unix_s(nr, self->failback_until_ms);
+        nr->report.no_failback = self->failback_until_ms == UINT64_MAX;
+        nr->report.failback_until_s = nr->report.no_failback ? 0 : to_unix_s(nr, self->failback_until_ms);
         section_changed(nr, SECTION_SELF, TAKE(a));
+}
+
+/* If @ev is a move to this node, puts it at the head of the list of moves. A full list loses its oldest entry. */
+static void record_move(struct node_reporter *nr, const struct failover_event *ev)
+{
+        size_t n = MIN(nr->report.n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
+        CLEANUP(arena_freep) struct arena *a = NULL;
+        struct nodereport_move *v;
+
+        if (ev->type != FAILOVER_EVENT_ACQUIRED || ev->move == FAILOVER_MOVE_NONE)
+                return;
+        a = arena_new(2048);
+        v = a ? arena_calloc(a, n, sizeof(*v)) : NULL;
+        if (!v)
+                return;
+        v[0] = (struct nodereport_move){ .ip = ev->ip,
+                .from = ev->node ? ev->node : "",
+                .cause = failover_move_name(ev->move),
+                .at_s = (int64_t)time(NULL) };
+        for (size_t i = 1; i < n; i++)
+                v[i] = nr->report.moves[i - 1];
+        for (size_t i = 0; i < n; i++)
+                v[i].from = arena_dup(a, v[i].from);
+        if (!arena_ok(a))
+                return;
+        nr->report.moves = v;
+        nr->report.n_moves = n;
+        section_changed(nr, SECTION_MOVES, TAKE(a));
 }
 
 void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev)
@@ -221,8 +275,8 @@ void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dat
         case DATAPLANE_LINKS: update_ifaces(nr, ev->links, ev->n_links); break;
         case DATAPLANE_MEMBERS: update_members(nr, ev->members, ev->n_members); break;
         case DATAPLANE_NODE_STATUS: update_self(nr, ev->node_status); break;
+        case DATAPLANE_FAILOVER: record_move(nr, ev->failover); break;
         case DATAPLANE_PROBE_RESULTS:
-        case DATAPLANE_FAILOVER:
         case DATAPLANE_LEFT:
         case DATAPLANE_CHECK_API:
         case DATAPLANE_WARNING: break;
@@ -264,6 +318,10 @@ int node_reporter_new(struct node_reporter **ret, const struct node_reporter_con
         nr->report.version = VERSION;
         nr->report.has_memberlist = conf->memberlist;
         nr->report.ignore_exclude_lb = conf->ignore_exclude_lb;
+        nr->report.any_subnet = conf->any_subnet;
+        nr->report.forwarding = conf->forwarding == FAILOVER_FORWARDING_OFF ? NODEREPORT_FORWARDING_OFF
+                : conf->forwarding == FAILOVER_FORWARDING_WARN              ? NODEREPORT_FORWARDING_WARN
+                                                                            : NODEREPORT_FORWARDING_ACT;
         nr->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         nr->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
         (void)uv_timer_init(conf->loop, &nr->timer); /* Never fails. */

@@ -19,6 +19,8 @@ struct node_reporter_conf { /* The struct is copied. */
         uv_loop_t *loop;
         bool memberlist; /* Memberlist is enabled. */
         bool ignore_exclude_lb; /* --ignore-exclude-lb */
+        bool any_subnet; /* --require-subnet=off */
+        enum failover_forwarding_mode forwarding; /* --forwarding-check */
         unsigned debounce_ms; /* Delay from a change to the report; 0 means two seconds. */
         /* Receives each new report. @text is valid only during the call. */
         void (*write)(void *ctx, const char *text);
@@ -34,6 +36,6 @@ struct node_reporter_conf { /* The struct is copied. */
 int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf) MUST_CHECK;
 void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx);
 
-/* Updates the report from a dataplane event about interfaces, members or this node's own state. Other events
+/* Updates the report from a dataplane event about interfaces, members, moves or this node's own state. Other events
  * are ignored. If out of memory, the previous data is kept. */
 void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev);

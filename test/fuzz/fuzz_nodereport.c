@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the decoder of the node reports that speakers publish. A decoded report must encode within
  * NODEREPORT_MAX bytes and decode again. Unless the encoder dropped entries, the second decoded report must
- * have as many blocked VIPs, anomalies and interfaces as the first. With at most NODEREPORT_MEMBERS_MAX
+ * have as many entries in each list of VIPs, interfaces and moves as the first. With at most NODEREPORT_MEMBERS_MAX
  * members, it must then also encode to the same length. */
 #include <assert.h>
 #include <stdlib.h>
@@ -23,6 +23,11 @@ static void check_round_trip(struct nodereport *r)
         assert(copy.has_memberlist == r->has_memberlist && copy.failback_until_s == r->failback_until_s);
         assert(r->truncated || (copy.n_blocked == r->n_blocked && copy.n_anomalies == r->n_anomalies));
         assert(r->truncated || copy.n_links == r->n_links);
+        assert(r->truncated ||
+                (copy.n_unfit == r->n_unfit && copy.n_unchecked == r->n_unchecked &&
+                        copy.n_moves == r->n_moves));
+        assert(copy.any_subnet == r->any_subnet && copy.forwarding == r->forwarding &&
+                copy.no_failback == r->no_failback);
         if (r->truncated || r->n_members > NODEREPORT_MEMBERS_MAX)
                 return;
         nodereport_encode(&second, &copy);

@@ -10,8 +10,9 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-static const char full_report[] =
-        "{\"v\":1,\"ver\":\"1.2.3\",\"ring\":{\"joined\":true,\"withhold\":1700000000,\"alive\":2,\"dead\":1,"
+/* A report with every key of format 1, without its opening "v". */
+static const char format1_keys[] =
+        "\"ver\":\"1.2.3\",\"ring\":{\"joined\":true,\"withhold\":1700000000,\"alive\":2,\"dead\":1,"
         "\"members\":[{\"n\":\"n1\",\"s\":\"alive\",\"ip\":\"10.0.0.1\",\"ours\":true},"
         "{\"n\":\"n2\",\"s\":\"alive\",\"ip\":\"fd00::2\"},{\"n\":\"n3\",\"s\":\"dead\"}]},"
         "\"held\":[{\"ip\":\"192.0.2.9\",\"s\":\"conflict\",\"mac\":\"02:00:00:00:00:09\",\"if\":\"eth0\","
@@ -21,6 +22,19 @@ static const char full_report[] =
         "{\"ip\":\"192.0.2.11\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}],"
         "\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,"
         "\"nets\":[\"192.0.2.0/24\",\"2001:db8::/64\"]},{\"n\":\"eth1\",\"mac\":\"02:00:00:00:00:02\"}]}";
+
+static const char format2_report[] =
+        "{\"v\":2,\"anysubnet\":true,\"fwdcheck\":\"warn\",\"ring\":{\"joined\":true,\"nofailback\":true,\"left\":1,"
+        "\"members\":[{\"n\":\"n1\",\"s\":\"left\",\"ours\":true,\"awaited\":true}]},"
+        "\"unfit\":[{\"ip\":\"192.0.2.1\",\"s\":\"noLink\"},{\"ip\":\"192.0.2.2\",\"s\":\"cutOff\"}],"
+        "\"unchecked\":[\"192.0.2.3\",\"2001:db8::3\"],"
+        "\"moves\":[{\"ip\":\"192.0.2.5\",\"from\":\"n1\",\"cause\":\"nodeDown\",\"at\":1700000009},"
+        "{\"ip\":\"192.0.2.4\",\"cause\":\"preferred\",\"at\":1700000001}]}";
+
+static const char *full_report(struct arena *a, int format)
+{
+        return arena_printf(a, "{\"v\":%d,%s", format, format1_keys);
+}
 
 static struct ip ip(const char *text)
 {
@@ -41,13 +55,14 @@ static struct ip_prefix prefix(const char *text)
 /* The input lists are unsorted, so this test also checks that the encoder sorts them. */
 START_TEST(encodes_all_fields)
 {
+        CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct ip_prefix nets[] = { prefix("2001:db8::/64"), prefix("192.0.2.0/24") };
         struct nodereport_link links[] = { { "eth1", { 2, 0, 0, 0, 0, 2 }, false, NULL, 0 },
                 { "eth0", { 2, 0, 0, 0, 0, 1 }, true, nets, 2 } };
-        struct nodereport_member members[] = { { "n3", NODEREPORT_DEAD, { .family = IP_NONE }, false },
-                { "n2", NODEREPORT_ALIVE, ip("fd00::2"), false },
-                { "n1", NODEREPORT_ALIVE, ip("10.0.0.1"), true } };
+        struct nodereport_member members[] = { { "n3", NODEREPORT_DEAD, { .family = IP_NONE }, false, false },
+                { "n2", NODEREPORT_ALIVE, ip("fd00::2"), false, false },
+                { "n1", NODEREPORT_ALIVE, ip("10.0.0.1"), true, false } };
         struct nodereport_address blocked[] = { { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER,
                                                         { 2, 0, 0, 0, 0, 8 }, "", "n3", 0 },
                 { ip("192.0.2.9"), NODEREPORT_CONFLICT, { 2, 0, 0, 0, 0, 9 }, "eth0", "", 1700000001 } };
@@ -68,17 +83,20 @@ START_TEST(encodes_all_fields)
                 .n_links = 2 };
 
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report);
+        ck_assert_str_eq(buf_str(&b), full_report(a, 2));
 }
 END_TEST
 
+/* A report in format 1 decodes without loss. */
 START_TEST(decode_and_encode_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct nodereport r;
 
-        ck_assert_int_eq(nodereport_decode(&r, a, full_report), 0);
+        ck_assert_int_eq(nodereport_decode(&r, a, full_report(a, 1)), 0);
+        ck_assert(r.format == 1 && !r.any_subnet && !r.no_failback &&
+                r.n_unfit + r.n_unchecked + r.n_moves == 0);
         ck_assert_str_eq(r.version, "1.2.3");
         ck_assert(r.has_memberlist && r.joined && !r.leaving && !r.truncated);
         ck_assert_uint_eq(r.state_counts[NODEREPORT_ALIVE], 2);
@@ -92,7 +110,29 @@ START_TEST(decode_and_encode_round_trip)
         ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report);
+        ck_assert_str_eq(buf_str(&b), full_report(a, 2));
+}
+END_TEST
+
+START_TEST(format2_keys_round_trip)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(16);
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct nodereport_unfit unfit[] = { { ip("192.0.2.2"), "cutOff" }, { ip("192.0.2.1"), "noLink" } };
+        struct ip unchecked[] = { ip("2001:db8::3"), ip("192.0.2.3") };
+        struct nodereport r;
+
+        ck_assert_int_eq(nodereport_decode(&r, a, format2_report), 0);
+        ck_assert(r.format == 2 && r.any_subnet && r.no_failback && r.members[0].is_awaited);
+        ck_assert_int_eq(r.forwarding, NODEREPORT_FORWARDING_WARN);
+        ck_assert(r.n_unfit == 2 && r.n_unchecked == 2 && r.n_moves == 2);
+        ck_assert_str_eq(r.unfit[1].fitness, "cutOff");
+        ck_assert(ip_equal(&r.unchecked[1], &unchecked[0]));
+        ck_assert_str_eq(r.moves[1].from, "");
+        r.unfit = unfit; /* The same entries in another order must give the same text. */
+        r.unchecked = unchecked;
+        nodereport_encode(&b, &r);
+        ck_assert_str_eq(buf_str(&b), format2_report);
 }
 END_TEST
 
@@ -109,6 +149,9 @@ static const struct {
         { "empty", "", ERR_MALFORMED },
         { "a list", "[]", ERR_MALFORMED },
         { "wrong types", "{\"v\":1,\"ring\":[],\"held\":{},\"wrong\":7,\"links\":\"x\",\"cut\":\"yes\"}", 0 },
+        { "invalid values for the keys of format 2",
+                "{\"v\":2,\"fwdcheck\":\"x\",\"unfit\":[{\"s\":\"noLink\"},7],\"unchecked\":[\"x\",{},null],\"moves\":[{\"ip\":1},[]]}",
+                0 },
         { "entries that make no sense",
                 "{\"v\":1,\"held\":[{\"ip\":\"x\",\"s\":\"hold\"},{\"ip\":\"192.0.2.1\",\"s\":\"silent\"},7],"
                 "\"wrong\":[{\"ip\":\"192.0.2.1\",\"s\":\"hold\"}],\"links\":[{\"n\":\"\"},{\"n\":\"e\",\"mac\":\"2:3\"}],"
@@ -125,6 +168,7 @@ START_TEST(handles_unusual_input)
         if (unusual_cases[_i].want < 0)
                 return;
         ck_assert(r.n_blocked == 0 && r.n_anomalies == 0 && r.n_members == 0 && !r.truncated && r.version);
+        ck_assert(r.n_unfit + r.n_unchecked + r.n_moves == 0 && r.forwarding == NODEREPORT_FORWARDING_ACT);
         ck_assert_uint_eq(r.n_links, strstr(unusual_cases[_i].text, "more") ? 1 : 0);
 }
 END_TEST
@@ -140,7 +184,7 @@ static struct nodereport_member *members_new(size_t n, size_t n_dead)
                 (void)snprintf(name, sizeof(name), "node-%0150zu", i);
                 m[i] = (struct nodereport_member){ strdup(name),
                         i < n_dead ? NODEREPORT_DEAD : NODEREPORT_ALIVE, { IP_V4, { 10, 0, 0, (uint8_t)i } },
-                        true };
+                        true, false };
         }
         return m;
 }
@@ -204,6 +248,8 @@ END_TEST
 START_TEST(decode_survives_failing_allocations)
 {
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
+        CLEANUP(arena_freep) struct arena *texts = arena_new(16);
+        const char *text = _i == 0 ? full_report(texts, 1) : format2_report;
 
         cJSON_InitHooks(&hooks);
         for (unsigned n = 0;; n++) {
@@ -213,7 +259,7 @@ START_TEST(decode_survives_failing_allocations)
 
                 ck_assert_ptr_nonnull(a);
                 alloc_fault_arm(n);
-                code = nodereport_decode(&r, a, full_report);
+                code = nodereport_decode(&r, a, text);
                 if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(code, 0);
                         (void)arena_free(a);
@@ -237,7 +283,8 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, handles_unusual_input, 0, (int)ARRAY_LEN(unusual_cases));
         tcase_add_loop_test(tc, large_cluster_is_summarized, 0, (int)ARRAY_LEN(size_cases));
         tcase_add_test(tc, oversized_report_is_rejected);
-        tcase_add_test(tc, decode_survives_failing_allocations);
+        tcase_add_loop_test(tc, decode_survives_failing_allocations, 0, 2);
+        tcase_add_test(tc, format2_keys_round_trip);
         suite_add_tcase(s, tc);
         return s;
 }

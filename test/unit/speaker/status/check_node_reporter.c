@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/api/nodereport.h"
@@ -115,6 +116,86 @@ START_TEST(writes_one_report_per_change)
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 2);
         ck_assert_ptr_null(strstr(r.text, "held"));
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(reports_fitness_and_settings)
+{
+        const struct dataplane_member awaited = {
+                .name = "n2", .left = true, .native = true, .awaited = true
+        };
+        const struct dataplane_node_status self = { .joined = true,
+                .failback_until_ms = UINT64_MAX,
+                .unfit = { { { IP_V4, { 192, 0, 2, 9 } }, FITNESS_NOT_FORWARDING } },
+                .n_unfit = 1,
+                .unchecked = { { IP_V4, { 192, 0, 2, 8 } } },
+                .n_unchecked = 1 };
+        const struct dataplane_event status = { .type = DATAPLANE_NODE_STATUS, .node_status = &self };
+        struct fixture r = { .n_reports = 0 };
+        const struct node_reporter_conf conf = { .loop = &r.loop,
+                .memberlist = true,
+                .any_subnet = true,
+                .forwarding = _i == 0 ? FAILOVER_FORWARDING_WARN : FAILOVER_FORWARDING_OFF,
+                .write = on_write,
+                .ctx = &r };
+
+        ck_assert_int_eq(uv_loop_init(&r.loop), 0);
+        ck_assert_int_eq(node_reporter_new(&r.reporter, &conf), 0);
+        send_event(&r, status);
+        send_event(&r,
+                (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = &awaited, .n_members = 1 });
+        run_until_idle(&r);
+        ck_assert_ptr_nonnull(strstr(
+                r.text, _i == 0 ? "\"anysubnet\":true,\"fwdcheck\":\"warn\"" : "\"fwdcheck\":\"off\""));
+        ck_assert_ptr_nonnull(strstr(r.text,
+                "\"ring\":{\"joined\":true,\"nofailback\":true,\"left\":1,"
+                "\"members\":[{\"n\":\"n2\",\"s\":\"left\",\"ours\":true,\"awaited\":true}]},"
+                "\"unfit\":[{\"ip\":\"192.0.2.9\",\"s\":\"notForwarding\"}],\"unchecked\":[\"192.0.2.8\"]}"));
+        send_event(&r, status);
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 1);
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(reports_the_last_moves)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(4096);
+        char from[] = "n2";
+        struct failover_event move = {
+                .type = FAILOVER_EVENT_ACQUIRED, .ip = { IP_V4, { 192, 0, 2, 0 } }, .node = from
+        };
+        const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &move };
+        int64_t start_s = (int64_t)time(NULL);
+        struct nodereport got;
+        struct fixture r;
+
+        fixture_init(&r, true);
+        send_event(&r, ev); /* The first use of an IP is not a move. */
+        move.move = FAILOVER_MOVE_NODE_DOWN;
+        move.type = FAILOVER_EVENT_CONFLICT;
+        send_event(&r, ev);
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 0);
+
+        move.type = FAILOVER_EVENT_ACQUIRED;
+        for (int i = 0; i < NODEREPORT_MOVES_MAX; i++)
+                send_event(&r, ev);
+        from[0] = '?'; /* The reporter must have copied the name. */
+        move.node = NULL;
+        move.move = FAILOVER_MOVE_PREFERRED;
+        send_event(&r, ev);
+        run_until_idle(&r);
+        ck_assert_uint_eq(r.n_reports, 1);
+        ck_assert_int_eq(nodereport_decode(&got, a, r.text), 0);
+        ck_assert_uint_eq(got.n_moves, NODEREPORT_MOVES_MAX);
+        ck_assert(ip_equal(&got.moves[0].ip, &move.ip));
+        ck_assert(got.moves[0].at_s >= start_s && got.moves[0].at_s <= (int64_t)time(NULL));
+        ck_assert_str_eq(got.moves[0].from, "");
+        ck_assert_str_eq(got.moves[0].cause, "preferred");
+        ck_assert_str_eq(got.moves[1].from, "n2");
+        ck_assert_str_eq(got.moves[1].cause, "nodeDown");
         fixture_fini(&r);
 }
 END_TEST
@@ -302,7 +383,7 @@ START_TEST(reports_without_memberlist)
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LEFT });
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 1);
-        ck_assert_str_eq(r.text, "{\"v\":1,\"ver\":\"" VERSION "\",\"allnodes\":true}");
+        ck_assert_str_eq(r.text, "{\"v\":2,\"ver\":\"" VERSION "\",\"allnodes\":true}");
         fixture_fini(&r);
 }
 END_TEST
@@ -351,6 +432,8 @@ static Suite *suite(void)
         TCase *tc = tcase_create("node_reporter");
 
         tcase_add_test(tc, writes_one_report_per_change);
+        tcase_add_loop_test(tc, reports_fitness_and_settings, 0, 2);
+        tcase_add_test(tc, reports_the_last_moves);
         tcase_add_test(tc, large_cluster_spreads_reports_over_time);
         tcase_add_test(tc, used_interfaces_survive_truncation);
         tcase_add_test(tc, detects_kernel_arp_replies);
