@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `check` command, which looks for anything in the cluster that would prevent layer 2 mode from working
- * and prints one row per result. The pool ranges are checked in check_ranges.c. Pure: no I/O, clock or
+ * and prints one row per result. The pool ranges are checked in check_ranges.c, and the fitness of the nodes in check_fitness.c. Pure: no I/O, clock or
  * logging.
  *
  * Anything that the API cannot show is reported as unknown and is never guessed. */
@@ -330,8 +330,10 @@ int cli_cmd_check(
         }
         check_kube_proxy(&c);
         check_memberlist_port(&c);
-        if (!c.not_installed)
+        if (!c.not_installed) {
                 check_memberlist_connectivity(&c);
+                check_fitness(&c);
+        }
         check_exclude_label(&c);
         check_other_load_balancers(&c);
         check_ranges(&c);

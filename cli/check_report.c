@@ -8,9 +8,9 @@
 
 void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
 {
-        static const char *const labels[] = { "ok", "unknown", "warning", "FAIL" };
-        static const enum cli_color colors[] = { CLI_COLOR_GOOD, CLI_COLOR_DIM, CLI_COLOR_WARN,
-                CLI_COLOR_BAD };
+        static const char *const labels[] = { "ok", "note", "unknown", "warning", "FAIL" };
+        static const enum cli_color colors[] = { CLI_COLOR_GOOD, CLI_COLOR_NONE, CLI_COLOR_DIM,
+                CLI_COLOR_WARN, CLI_COLOR_BAD };
         struct err text;
         va_list ap;
 

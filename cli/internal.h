@@ -6,13 +6,14 @@
  *   1. main.c, cli.c: the entry point, which loads a snapshot and runs one command on it.
  *   2. options.c, fetch.c, load.c: the command line, the API server and files.
  *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c: one file per command (commands.h).
- *   4. plan_apply.c, check_ranges.c, diagnosis.c, missing_data.c, check_report.c: parts of the commands.
+ *   4. plan_apply.c, check_ranges.c, check_fitness.c, diagnosis.c, missing_data.c, check_report.c: parts of
+ *      the commands.
  *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c: output formats and static knowledge. */
 #include "cli/commands.h"
 
 /* ---- check_report.c ---- */
 
-enum check_level { CHECK_OK, CHECK_UNKNOWN, CHECK_WARN, CHECK_FAIL };
+enum check_level { CHECK_OK, CHECK_NOTE, CHECK_UNKNOWN, CHECK_WARN, CHECK_FAIL };
 
 struct check_report {
         struct model *model;
@@ -30,9 +31,30 @@ void check_add_row(struct check_report *c, enum check_level level, const char *t
 /* Checks that no pool overlaps IPs that the cluster uses, and that each range is in a subnet of a node. */
 void check_ranges(struct check_report *c);
 
+/* ---- check_fitness.c ---- */
+
+/* Reports the nodes that do not forward or are cut off, and the IPs that the forwarding check does not cover. */
+void check_fitness(struct check_report *c);
+
 /* ---- diagnosis.c ---- */
 
 enum cli_color cli_level_color(enum diagnose_level l);
 /* Prints all nodes with their status in the election for one IP, candidates first and in rank order. Prints
  * nothing if the IP is in no pool. Returns 0. */
 int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
+
+#define CLI_MOVES_MAX 8
+
+struct cli_move {
+        const struct nodereport_move *move;
+        const char *to;
+};
+
+struct cli_move_list { /* The newest moves, newest first. A zero-initialized list is empty. */
+        struct cli_move v[CLI_MOVES_MAX];
+        size_t n;
+};
+
+/* Merges the moves of the IP of @c from all node reports into @l. Moves from before the Service was created
+ * are left out, because another Service had the IP then. */
+void cli_collect_moves(struct cli_move_list *l, const struct model *m, const struct model_claim *c);

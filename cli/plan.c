@@ -280,12 +280,13 @@ static void compare_addresses(struct cli_plan *c, const struct model_service *s,
                         c, s, RENUMBERED, before, after, arena_printf(c->arena, "%s -> %s", before, after));
 }
 
-/* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. */
+/* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. Failback delays are
+ * ignored, because the plan shows the lasting effect of a change. */
 static int first_usable_candidate(struct model *m, const struct model_claim *c, const char **ret)
 {
         struct model_election e;
         uint32_t best = UINT32_MAX;
-        int r = model_elect(m, c->address, &e);
+        int r = model_elect(m, c->address, NULL, &e);
 
         *ret = NULL;
         if (r < 0 || model_claim_reason(&e, c) != ELECT_ANNOUNCED)

@@ -30,7 +30,9 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                                 state_names[i]);
         return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "nobody",
                 diagnose_is_joining(r) ? ", not joined" : "", r->leaving ? ", leaving" : "",
-                r->failback_until_s > m->snap->now_s ? ", waits after a start" : "");
+                r->no_failback                                 ? ", no failback"
+                        : r->failback_until_s > m->snap->now_s ? ", waits after a start"
+                                                               : "");
 }
 
 static const char *format_speaker_state(const struct model *m, const struct model_speaker *s)
@@ -39,6 +41,8 @@ static const char *format_speaker_state(const struct model *m, const struct mode
                 return "unknown";
         if (s->alive)
                 return "alive";
+        if (s->is_restarting)
+                return "restarting";
         if (!s->pod && !s->state)
                 return "none";
         return s->down_votes > s->alive_votes ? "not reached" : "not ready";

@@ -7,11 +7,13 @@
 #include <string.h>
 
 #include "cli/encode.h"
+#include "cli/internal.h"
 #include "common/api/event.h"
 #include "common/diagnose/l2adv.h"
 
-#define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
-#define PROBLEMS_MAX 25
+#define SERVICES_MAX   25 /* Maximum number of Services shown without -o wide. */
+#define CANDIDATES_MAX 3 /* Number of nodes shown from the failover order of an IP. */
+#define PROBLEMS_MAX   25
 
 struct cli_status_problem {
         enum diagnose_level level;
@@ -139,6 +141,9 @@ static void diagnose_components(struct cli_status *s)
 
                 if (isolation)
                         add_problem(s, DIAGNOSE_ERROR, "Speaker", x->node, isolation);
+                else if (x->is_restarting)
+                        add_problem(s, DIAGNOSE_WARNING, "Speaker", x->node,
+                                "it is restarting, and its node keeps its IPs for up to --restart-grace");
                 else if (!x->alive && (x->pod || x->state))
                         add_problem(s, DIAGNOSE_WARNING, "Speaker", x->node,
                                 x->down_votes > x->alive_votes ? "the other speakers do not reach it"
@@ -236,7 +241,7 @@ static const char *format_candidates(struct model *m, const struct diagnose_resu
         const struct model_election *e = result->n_addresses > 0 ? &result->addresses[0].election : NULL;
         const char *t = "";
 
-        for (uint32_t rank = 1; e && e->node_results && rank <= 3; rank++)
+        for (uint32_t rank = 1; e && e->node_results && rank <= CANDIDATES_MAX; rank++)
                 for (size_t i = 0; i < m->tables->n_nodes; i++)
                         if (e->node_results[i].rank == rank)
                                 t = arena_printf(
@@ -357,6 +362,41 @@ static void encode_controller(struct encode_doc *d, const struct cli_status *s)
         encode_close(d, '}');
 }
 
+static void encode_candidates(
+        struct encode_doc *d, const struct model *m, const struct diagnose_address_result *a)
+{
+        encode_open(d, "candidates", '[');
+        for (uint32_t rank = 1; a->election.node_results && rank <= CANDIDATES_MAX; rank++)
+                for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                        if (a->election.node_results[i].rank != rank)
+                                continue;
+                        encode_open(d, NULL, '{');
+                        encode_string(d, "node", m->speakers[i].node);
+                        encode_string(d, "fitness", diagnose_fitness_name(m, a, i));
+                        encode_close(d, '}');
+                }
+        encode_close(d, ']');
+}
+
+static void encode_moves(struct encode_doc *d, const struct model *m, const struct model_claim *c)
+{
+        struct cli_move_list moves = { .n = 0 };
+
+        cli_collect_moves(&moves, m, c);
+        encode_open(d, "moves", '[');
+        for (size_t i = 0; i < moves.n; i++) {
+                const struct nodereport_move *move = moves.v[i].move;
+
+                encode_open(d, NULL, '{');
+                encode_int(d, "unixTime", move->at_s);
+                encode_string(d, "from", move->from[0] ? move->from : NULL);
+                encode_string(d, "to", moves.v[i].to);
+                encode_string(d, "cause", move->cause);
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
+}
+
 static void encode_services(struct encode_doc *d, const struct cli_status *s)
 {
         static const char *const levels[] = { "good", "note", "warning", "bad" };
@@ -380,6 +420,8 @@ static void encode_services(struct encode_doc *d, const struct cli_status *s)
                         encode_string(d, "elected", a->elected[0] ? a->elected : NULL);
                         encode_string(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
                         encode_string(d, "reason", elect_reason_name(a->reason));
+                        encode_candidates(d, s->model, a);
+                        encode_moves(d, s->model, a->claim);
                         encode_close(d, '}');
                 }
                 encode_close(d, ']');

@@ -203,6 +203,56 @@ static int print_pools(struct cli_output *out, struct model *m, const struct dia
         return 0;
 }
 
+/* ---- Moves ---- */
+
+/* Puts the cause of a move (failover_move_name()) into words. An unknown cause is returned unchanged. */
+static const char *describe_cause(const char *cause)
+{
+        static const char *const texts[][2] = {
+                { "nodeDown", "the old node stopped answering" },
+                { "speakerDown", "the old node's speaker did not return in time" },
+                { "shutdown", "the old node's speaker shut down" },
+                { "linkDown", "the old node lost its link" },
+                { "notForwarding", "the old node did not forward traffic" },
+                { "cutOff", "the old node was cut off from the API server" },
+                { "ineligible", "the old node was no longer eligible" },
+                { "preferred", "the new node ranks higher (failback or a configuration change)" },
+        };
+
+        for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+                if (strcmp(cause, texts[i][0]) == 0)
+                        return texts[i][1];
+        return cause;
+}
+
+static void print_moves(struct cli_output *out, const struct model *m, const struct diagnose_result *result)
+{
+        static const char *const names[] = { "AGE", "IP", "FROM", "TO", "CAUSE" };
+        struct cli_table table = CLI_TABLE_INIT(out);
+        struct cli_move_list moves = { .n = 0 };
+        char age[CLI_AGE_MAX], ip[IP_TEXT_MAX];
+
+        for (size_t i = 0; i < result->n_addresses; i++)
+                cli_collect_moves(&moves, m, result->addresses[i].claim);
+        if (moves.n == 0)
+                return;
+        cli_table_add_header(&table, names, ARRAY_LEN(names));
+        for (size_t i = 0; i < moves.n; i++) {
+                const struct nodereport_move *move = moves.v[i].move;
+
+                cli_table_add_row(&table);
+                cli_table_add_cell(
+                        &table, CLI_COLOR_NONE, "%s", cli_format_age(m->snap->now_s - move->at_s, age));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", ip_format(&move->ip, ip));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", move->from[0] ? move->from : "-");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", moves.v[i].to);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", describe_cause(move->cause));
+        }
+        buf_addc(out->buf, '\n');
+        cli_print_line(out, CLI_COLOR_DIM, "LAST MOVES");
+        cli_table_print(&table, 0);
+}
+
 /* ---- Events ---- */
 
 static int by_time(const void *a, const void *b)
@@ -274,9 +324,10 @@ static int print_diagnosis(struct cli_output *out, struct model *m, const struct
                 r = print_pools(out, m, result, &q);
         for (size_t i = 0; i < result->n_addresses && r == 0; i++)
                 r = cli_print_candidates(out, m, &result->addresses[i]);
-        if (r == 0)
-                r = print_events(out, m, result->service->object);
-        return r;
+        if (r < 0)
+                return r;
+        print_moves(out, m, result);
+        return print_events(out, m, result->service->object);
 }
 
 /* Prints the conditions that the controller wrote on the Service, for a user who may not read the objects

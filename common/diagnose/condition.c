@@ -248,7 +248,7 @@ static bool is_split_brain(
         const struct announced_node *x = announced_find_node(speakers, a),
                                     *y = announced_find_node(speakers, b);
 
-        if (!x || !y ||
+        if (!x || !y || x->is_restarting || y->is_restarting ||
                 !model_is_partitioned(speakers->reachable, speakers->n_nodes, (size_t)(x - speakers->nodes),
                         (size_t)(y - speakers->nodes)))
                 return false;

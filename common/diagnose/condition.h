@@ -35,7 +35,7 @@ struct announced_lists { /* The input objects. They are borrowed until announced
 struct announced_result {
         const char *reason; /* Condition reason, one CamelCase word. */
         bool is_transient; /* A node is elected and may simply not have started to announce yet. */
-        /* A node is elected and may be announcing, but its speaker never reports what it announces. */
+        /* A node is elected and may be announcing, but its speaker is restarting or never reports what it announces. */
         bool is_unknown;
         char message[ANNOUNCED_TEXT_MAX]; /* One line of printable ASCII. */
 };
@@ -73,6 +73,7 @@ struct announced_selftest_failure {
 struct announced_node {
         const char *name;
         bool alive; /* The node's speaker is alive. */
+        bool is_restarting; /* See model_speaker.is_restarting. */
         bool ifaces_incomplete; /* The node has a speaker that has not reported all its interfaces. */
         struct str_list ifaces; /* Interfaces on which the node can announce. */
         struct ip_prefix *subnets; /* Subnets of those interfaces. */
@@ -103,6 +104,7 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
 void announced_speakers_fini(struct announced_speakers *s); /* Idempotent. */
 /* Returns the node called @name, or NULL. */
 const struct announced_node *announced_find_node(const struct announced_speakers *s, const char *name);
+/* Also true for a restarting speaker, because its node keeps its IPs. */
 bool announced_speaker_is_alive(const struct announced_speakers *s, const char *node);
 /* Checks the speakers' reports about a Service that @nodes announce. Returns true, and replaces the result of
  * announced_format_nodes(), if a self-test failed for one of its IPs or if two of the nodes announce it

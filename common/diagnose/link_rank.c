@@ -121,19 +121,6 @@ const char *link_rank_down_ifaces(
         return text;
 }
 
-const char *link_rank_successor(const struct model *m, const struct model_election *e, const struct ip *ip)
-{
-        size_t best = SIZE_MAX;
-
-        assert(e->result.chosen < m->tables->n_nodes);
-        for (size_t i = 0; i < m->tables->n_nodes && !m->speakers[e->result.chosen].is_legacy; i++)
-                if (e->node_results[i].rank > 0 && !m->speakers[i].is_legacy &&
-                        link_rank_classify(m, e, ip, i) < LINK_RANK_DOWN &&
-                        (best == SIZE_MAX || e->node_results[i].rank < e->node_results[best].rank))
-                        best = i;
-        return best == SIZE_MAX ? NULL : m->tables->nodes[best].name;
-}
-
 /* Returns true if a reported subnet contains @ip. If @ip is NULL, returns true if any subnet is reported. */
 static bool has_subnet(const struct nodereport *r, const struct ip *ip)
 {
@@ -169,44 +156,124 @@ bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip)
         return any_node_has_subnet(m, ip);
 }
 
-/* ---- Reordering the candidates ---- */
+/* ---- Fitness and failover order ---- */
 
-enum { GROUP_ON_SUBNET, GROUP_OFF_SUBNET, GROUP_LEGACY };
+/* Rates @node by its reported interfaces. With @assume_up, interfaces without carrier count as usable. */
+static enum fitness rate_links(const struct model *m, const struct model_election *e, const struct ip *ip,
+        size_t node, bool assume_up)
+{
+        const struct nodereport *r = m->speakers[node].report;
+        struct link_rank_counts s;
+        const size_t *usable = assume_up ? s.n : s.up;
+
+        if (!r || !nodereport_has_all_links(r))
+                return FITNESS_FIT;
+        s = count_ifaces(r, e, node, ip);
+        return fitness_of_links(usable[0] + usable[1] > 0, usable[1] > 0, !r->any_subnet);
+}
+
+enum fitness link_rank_fitness(
+        const struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
+{
+        /* The list of a speaker that has exited describes its shutdown, not its node. */
+        const struct nodereport *r = m->speakers[node].is_restarting ? NULL : m->speakers[node].report;
+
+        for (size_t i = 0; r && i < r->n_unfit; i++) {
+                if (!ip_equal(&r->unfit[i].ip, ip))
+                        continue;
+                for (enum fitness f = FITNESS_FIT; f < FITNESS_N; f++)
+                        if (strcmp(r->unfit[i].fitness, fitness_name(f)) == 0)
+                                return f;
+        }
+        return rate_links(m, e, ip, node, false);
+}
+
+static bool is_in_failback_delay(const struct model *m, size_t node)
+{
+        return m->speakers[node].report &&
+                nodereport_in_failback_delay(m->speakers[node].report, m->snap->now_s);
+}
+
+bool link_rank_is_held(const struct model *m, const struct model_election *e, size_t node)
+{
+        return e->owner != SIZE_MAX && e->owner != node && !m->speakers[e->owner].is_legacy &&
+                is_in_failback_delay(m, node);
+}
+
+/* Returns the fitness that decides the order. With --forwarding-check=warn, a failed check moves no IP. */
+static enum fitness ordering_fitness(
+        const struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
+{
+        enum fitness f = link_rank_fitness(m, e, ip, node);
+
+        return f == FITNESS_NOT_FORWARDING &&
+                        m->speakers[node].report->forwarding != NODEREPORT_FORWARDING_ACT
+                ? rate_links(m, e, ip, node, false)
+                : f;
+}
+
+/* Returns the position of the IP's owner among the @n candidates @nodes, or SIZE_MAX.
+ *
+ * A speaker's ServiceL2Status objects are deleted with its Pod. If no node reports announcing the Service, the
+ * owner is therefore taken to be the best restarting candidate, unless a better node is free to take the IP. */
+static size_t find_owner(const struct model *m, const struct model_election *e,
+        const struct model_service *service, const size_t *nodes, const struct fitness_candidate *candidates,
+        size_t n)
+{
+        const char *announcer = model_announcer(m, service, m->speakers[e->result.chosen].node);
+
+        for (size_t i = 0; i < n; i++) {
+                const struct model_speaker *s = &m->speakers[nodes[i]];
+
+                if (announcer[0] != '\0' ? strcmp(s->node, announcer) == 0 : s->is_restarting)
+                        return i;
+                if (announcer[0] == '\0' && candidates[i].fitness == FITNESS_FIT &&
+                        !is_in_failback_delay(m, nodes[i]))
+                        break;
+        }
+        return SIZE_MAX;
+}
 
 int link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
-        const struct ip *ip)
+        const struct ip *ip, const struct model_service *service)
 {
-        size_t n = m->tables->n_nodes, first = e->result.chosen, *by_rank;
-        uint32_t next = 1;
+        size_t n = e->result.n_candidates, *nodes, *order, n_order, owner;
+        struct fitness_candidate *candidates;
 
-        if (first == SIZE_MAX || m->speakers[first].is_legacy)
+        if (e->result.chosen == SIZE_MAX)
                 return 0;
-        by_rank = arena_calloc(m->arena, n + 1, sizeof(*by_rank));
-        if (!by_rank)
+        nodes = arena_calloc(m->arena, n, sizeof(*nodes)); /* The candidates in election order. */
+        order = arena_calloc(m->arena, n, sizeof(*order));
+        candidates = arena_calloc(m->arena, n, sizeof(*candidates));
+        if (!nodes || !order || !candidates)
                 return -ENOMEM;
-        for (size_t i = 0; i < n; i++)
-                by_rank[node_results[i].rank] = i; /* Non-candidates have rank 0; by_rank[0] is never read. */
-        for (int group = GROUP_ON_SUBNET; group <= GROUP_LEGACY; group++)
-                for (size_t rank = 1; rank <= e->result.n_candidates; rank++) {
-                        size_t i = by_rank[rank];
-                        enum link_rank_state l =
-                                m->speakers[i].is_legacy ? LINK_RANK_OK : link_rank_classify(m, e, ip, i);
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                if (node_results[i].rank > 0)
+                        nodes[node_results[i].rank - 1] = i;
+                node_results[i].rank = 0;
+        }
 
-                        if (l == LINK_RANK_NO_IFACE)
-                                node_results[i].rank = 0;
-                        if (l == LINK_RANK_NO_IFACE ||
-                                group !=
-                                        (m->speakers[i].is_legacy                   ? GROUP_LEGACY
-                                                        : l == LINK_RANK_OFF_SUBNET ? GROUP_OFF_SUBNET
-                                                                                    : GROUP_ON_SUBNET))
-                                continue;
-                        /* Legacy speakers defer to the election winner even if it cannot announce. */
-                        if (group == GROUP_LEGACY && next == 1)
-                                node_results[first].rank = next++;
-                        if (next == 1)
-                                e->result.chosen = i;
-                        node_results[i].status = next == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE;
-                        node_results[i].rank = next++;
-                }
+        /* The elected node is the one that would be first without any fault or failback delay. */
+        for (size_t i = 0; i < n; i++)
+                candidates[i] = (struct fitness_candidate){ .fitness = rate_links(m, e, ip, nodes[i], true),
+                        .member = true,
+                        .reachable = true,
+                        .legacy = m->speakers[nodes[i]].is_legacy };
+        if (fitness_order(candidates, n, SIZE_MAX, order) > 0) {
+                node_results[e->result.chosen].status = ELECT_ELIGIBLE;
+                e->result.chosen = nodes[order[0]];
+                node_results[e->result.chosen].status = ELECT_CHOSEN;
+        }
+
+        for (size_t i = 0; i < n; i++)
+                candidates[i].fitness = ordering_fitness(m, e, ip, nodes[i]);
+        owner = service ? find_owner(m, e, service, nodes, candidates, n) : SIZE_MAX;
+        e->owner = owner == SIZE_MAX ? SIZE_MAX : nodes[owner];
+        for (size_t i = 0; i < n; i++)
+                candidates[i].held = link_rank_is_held(m, e, nodes[i]);
+        n_order = fitness_order(candidates, n, owner, order);
+        for (size_t i = 0; i < n_order; i++)
+                node_results[nodes[order[i]]].rank = (uint32_t)i + 1;
+        e->first = n_order > 0 ? nodes[order[0]] : SIZE_MAX;
         return 0;
 }

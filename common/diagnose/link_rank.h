@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* link_rank - uses the interfaces in the speakers' reports to decide which election candidates can reach the
- * network of an IP. Pure: no I/O, clock or logging.
+/* link_rank - rates the election candidates of an IP from the speakers' reports, and orders them with the
+ * code that the speakers use (common/election/fitness.h). Pure: no I/O, clock or logging.
  *
- * The rules mirror those that the speakers apply (speaker/failover/failover.h). A node that has none of the
- * interfaces that the L2Advertisements allow is skipped, and a node on the IP's subnet ranks above a node
- * that is not. Legacy (MetalLB Go) speakers do not know these rules: a legacy speaker announces the IP if it
- * wins the election, and never otherwise. */
+ * A report lists only a limited number of IPs for which its node is not fit, and older speakers list none. For
+ * all other IPs, the fitness is derived from the reported interfaces. */
 #include "common/diagnose/model.h"
+#include "common/election/fitness.h"
 
+/* Returns the fitness of the candidate @node for @ip. @e is the election for that IP. A node without a report
+ * counts as fit. */
+enum fitness link_rank_fitness(
+        const struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
+/* True if the failback delay keeps @node from taking the IP from its owner. */
+bool link_rank_is_held(const struct model *m, const struct model_election *e, size_t node);
+
+/* The state of a node's interfaces, for explaining a fitness to the user. It does not affect the order. */
 enum link_rank_state {
         LINK_RANK_OK, /* An allowed interface is up on the IP's subnet, or the interfaces are unknown. */
         LINK_RANK_OFF_SUBNET, /* An allowed interface is up, but the IP is in none of its subnets. */
@@ -23,9 +30,6 @@ enum link_rank_state link_rank_classify(
  * otherwise "". The string is allocated in m->arena. */
 const char *link_rank_down_ifaces(
         struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
-/* Returns the node that takes over the IP when the chosen node has no carrier: the highest-ranked non-legacy
- * speaker with a working interface. Returns NULL if there is none. */
-const char *link_rank_successor(const struct model *m, const struct model_election *e, const struct ip *ip);
 /* Returns the interfaces that the L2Advertisements allow on any node ("eth7"), or "" if all interfaces are
  * allowed. The string is allocated in m->arena. */
 const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e);
@@ -40,8 +44,8 @@ bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip);
 bool link_rank_same_segment(
         const struct model_speaker *a, const struct model_speaker *b, const struct ip *ip);
 
-/* Applies the rules at the top of this file to the election @e: updates the ranks in @node_results and the
- * chosen node. A node with none of the allowed interfaces gets rank 0. If that applies to all candidates, the
- * original winner stays chosen although it cannot announce. Returns 0 or -ENOMEM. */
+/* Orders the candidates of the election @e by fitness: updates the elected node, e->owner, e->first and the
+ * ranks in @node_results. If no candidate has an allowed interface, the original winner stays elected although
+ * it cannot announce. See model_elect() for @service. Returns 0 or -ENOMEM. */
 int link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
-        const struct ip *ip) MUST_CHECK;
+        const struct ip *ip, const struct model_service *service) MUST_CHECK;

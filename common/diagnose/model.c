@@ -184,11 +184,13 @@ static int add_services(struct model *m)
 
 const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected)
 {
-        const char *best = "";
+        const char *best = "", *restarting = "";
 
         for (size_t i = 0; i < s->n_announcers; i++) {
                 const struct model_speaker *sp = model_find_speaker(m, s->announcers[i]);
 
+                if (sp && sp->is_restarting)
+                        restarting = sp->node;
                 if (!sp || (m->speakers_known && !sp->alive))
                         /* Skip a stale ServiceL2Status from a node that was deleted or whose speaker is
                          * down. */
@@ -196,7 +198,7 @@ const char *model_announcer(const struct model *m, const struct model_service *s
                 if (best[0] == '\0' || strcmp(s->announcers[i], elected) == 0)
                         best = s->announcers[i];
         }
-        return best;
+        return best[0] != '\0' ? best : restarting;
 }
 
 /* ---- Building the model ---- */

@@ -4,8 +4,8 @@
  * (have it in their status), which node is elected for it, which node reports that it announces it, what the
  * speakers report, and what the allocator would do. Pure: no I/O, clock or logging.
  *
- * The model runs the same election code (common/election) as the speaker and the same allocation code
- * (common/ipam) as the controller. Only the link ranking (link_rank.h) is a copy of the speaker's rules. */
+ * The model runs the same election and fitness code (common/election) as the speaker, and the same
+ * allocation code (common/ipam) as the controller. */
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool.h"
@@ -70,6 +70,8 @@ struct model_speaker { /* What is known about the speaker on one node. */
         /* Number of other running speakers that see this speaker as alive, and as dead or left. */
         unsigned alive_votes, down_votes;
         bool alive; /* Best estimate, from is_running, alive_votes and down_votes. */
+        /* The speaker is not alive, but a peer expects it back. The node keeps its IPs and stays a candidate. */
+        bool is_restarting;
         bool is_legacy; /* The speaker is MetalLB's Go speaker. */
 };
 
@@ -105,15 +107,24 @@ struct model_address *model_find_address(const struct model *m, const struct ip 
 
 struct model_election {
         const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
+        /* result.chosen is the elected node: the one that owns the IP once all faults and failback delays have
+         * ended. */
         struct elect_result result;
-        const struct elect_node_result *node_results; /* One ranked result per node; NULL if pool is NULL. */
+        /* One result per node; NULL if pool is NULL. The ranks are the failover order at this moment, and a
+         * candidate that cannot announce the IP has rank 0. */
+        const struct elect_node_result *node_results;
+        size_t first; /* The node with rank 1, or SIZE_MAX. */
+        /* The node that has the IP as far as is known, or SIZE_MAX. Failback delays apply only if there is one. */
+        size_t owner;
         const struct elect_claim *claims; /* In the same order as model_address.claims. */
         size_t n_claims;
 };
 
-/* Runs the speaker's election for @address, including the link ranking of link_rank.h. The result is
+/* Runs the speaker's election for @address and orders the candidates by fitness (link_rank.h). The node that
+ * announces @service counts as the IP's owner; if @service is NULL, the IP has no owner. The result is
  * allocated in the model's arena. Returns 0 or -ENOMEM. */
-int model_elect(struct model *m, const struct model_address *address, struct model_election *ret) MUST_CHECK;
+int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
+        struct model_election *ret) MUST_CHECK;
 /* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
  * it. */
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
@@ -132,8 +143,8 @@ int model_simulate_allocation(struct model *m) MUST_CHECK;
 /* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */
 int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
 
-/* Returns a node that reports announcing the Service, preferring @elected if there are several. Returns "" if
- * there is none. */
+/* Returns a node that reports announcing the Service, preferring @elected if there are several. A node
+ * whose speaker is restarting counts only if there is no other. Returns "" if there is none. */
 const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected);
 
 /* Returns the speaker entry of @node, or NULL if there is no such Node. */

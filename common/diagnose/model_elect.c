@@ -45,7 +45,8 @@ static int fill_claims(struct model *m, const struct model_address *address, con
         return 0;
 }
 
-int model_elect(struct model *m, const struct model_address *address, struct model_election *ret)
+int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
+        struct model_election *ret)
 {
         struct elect_input in = { .nodes = m->tables->nodes, .n_nodes = m->tables->n_nodes };
         struct elect_node_result *node_results;
@@ -59,6 +60,8 @@ int model_elect(struct model *m, const struct model_address *address, struct mod
         *ret = (struct model_election){
                 .pool = claim_find_pool(m->cluster, &address->ip, next_service, &at),
                 .result = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
+                .first = SIZE_MAX,
+                .owner = SIZE_MAX,
         };
         if (!ret->pool)
                 return 0;
@@ -76,7 +79,7 @@ int model_elect(struct model *m, const struct model_address *address, struct mod
         ret->node_results = node_results;
         ret->claims = claims;
         ret->n_claims = n;
-        return r == 0 ? link_rank_reorder(m, ret, node_results, &address->ip) : r;
+        return r == 0 ? link_rank_reorder(m, ret, node_results, &address->ip, service) : r;
 }
 
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c)

@@ -71,6 +71,7 @@ static void count_votes(struct model *m, const struct model_speaker *from)
 
                 if (!s || s == from)
                         continue;
+                s->is_restarting |= r->members[k].is_awaited;
                 s->is_legacy |= !r->members[k].is_native && r->members[k].state == NODEREPORT_ALIVE;
                 if (r->members[k].state == NODEREPORT_ALIVE || r->members[k].state == NODEREPORT_SUSPECT) {
                         s->alive_votes += total <= r->n_members;
@@ -191,10 +192,11 @@ int model_read_speakers(struct model *m)
                 struct model_speaker *s = &m->speakers[i];
 
                 s->alive = s->is_running ? s->down_votes <= s->alive_votes : s->down_votes < s->alive_votes;
+                s->is_restarting &= !s->alive;
                 if (s->alive && s->report && s->report->has_memberlist)
                         build_reachable(m, i);
                 m->n_alive_speakers += s->alive;
-                m->tables->nodes[i].has_speaker = s->alive || !m->speakers_known;
+                m->tables->nodes[i].has_speaker = s->alive || s->is_restarting || !m->speakers_known;
                 m->tables->nodes[i].excluded &= !m->ignore_exclude;
                 /* An unready Node is not demoted to a last resort here, because has_speaker already reflects
                  * the readiness of the Node and of its speaker Pod. */

@@ -174,6 +174,14 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
                 allowed);
 }
 
+static bool has_legacy_candidate(const struct model *m, const struct model_election *e)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                if (m->speakers[i].is_legacy && e->node_results[i].status <= ELECT_ELIGIBLE)
+                        return true;
+        return false;
+}
+
 /* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
 static const char *describe_link_problem(
         struct model *m, const struct diagnose_address_result *a, size_t node)
@@ -181,14 +189,25 @@ static const char *describe_link_problem(
         const char *down, *name = m->tables->nodes[node].name;
 
         if (link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
-                /* A node without an allowed interface can still have a rank, because legacy speakers do not
-                 * skip such nodes. */
-                return a->election.node_results[node].rank > 0
+                /* Name all candidates only if none can announce. Legacy speakers report no interfaces. */
+                return a->election.first != SIZE_MAX || has_legacy_candidate(m, &a->election)
                         ? arena_printf(m->arena, "node %s has none of the interfaces it may use", name)
                         : arena_printf(m->arena, "%s%s",
                                   a->announcer[0] ? "" : "no node can: ", describe_no_interface(m, a));
         down = link_rank_down_ifaces(m, &a->election, &a->claim->ip, node);
         return down[0] ? arena_printf(m->arena, "link %s of node %s is down", down, name) : NULL;
+}
+
+/* Describes the fault that makes @node unfit for the IP, or returns NULL. Being off the IP's subnet is not a
+ * fault, because a pool may be routed. */
+static const char *describe_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        const char *link = describe_link_problem(m, a, node);
+        enum fitness f = link_rank_fitness(m, &a->election, &a->claim->ip, node);
+
+        if (link || f <= FITNESS_OFF_SUBNET)
+                return link;
+        return arena_printf(m->arena, "node %s %s", m->tables->nodes[node].name, fitness_message(f));
 }
 
 /* Formats a MAC address together with the node and interface that own it, or marks it as belonging to a
@@ -444,6 +463,28 @@ static bool starts_with_address(const char *message, const char *address)
         return message && strncmp(message, address, n) == 0 && message[n] == ' ';
 }
 
+/* Describes an IP whose announcer has no fault, and says why the announcer is not the elected node. */
+static const char *describe_announced(struct model *m, const struct diagnose_address_result *a)
+{
+        const struct model_election *e = &a->election;
+        const char *text = arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer);
+
+        if (e->first != SIZE_MAX && e->first != e->owner && !m->speakers[e->first].is_restarting)
+                return arena_printf(m->arena, "%s, ahead of %s, which is first in line", text,
+                        m->speakers[e->first].node);
+        if (!link_rank_is_held(m, e, e->result.chosen))
+                return text;
+        if (m->speakers[e->result.chosen].report->no_failback)
+                return arena_printf(
+                        m->arena, "%s; %s does not take it back (--failback-delay=never)", text, a->elected);
+        return arena_printf(m->arena, "%s until the failback delay of %s ends", text, a->elected);
+}
+
+static bool owner_is_restarting(const struct model *m, const struct model_election *e)
+{
+        return e->owner != SIZE_MAX && m->speakers[e->owner].is_restarting;
+}
+
 /* Diagnoses an IP for which a node was elected, by checking whether that node really announces it.
  *
  * These messages can end up in the Announced condition, which is parsed back: infer_announcers() in model.c
@@ -453,7 +494,9 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
 {
         struct model *m = ctx->model;
         const struct model_speaker *s = model_find_speaker(m, a->elected);
-        const char *link = describe_link_problem(m, a, a->election.result.chosen);
+        const struct model_election *e = &a->election;
+        const char *fault = describe_fault(m, a, e->result.chosen);
+        const char *owner_fault = e->owner != SIZE_MAX ? describe_fault(m, a, e->owner) : NULL;
         const char *conflict = describe_conflict(m, &a->claim->ip, a->announcer);
         const char *failure = describe_worst_selftest_failure(
                 m, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
@@ -461,8 +504,13 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
         bool announcers_known =
                 snapshot_knows(m->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
 
-        if (link)
-                successor = link_rank_successor(m, &a->election, &a->claim->ip);
+        if (fault && e->first != SIZE_MAX && e->first != e->result.chosen)
+                successor = m->speakers[e->first].node;
+        if (owner_fault) /* A fault of the owner affects clients, so it takes precedence. */
+                fault = owner_fault;
+        /* A node that is first in spite of its fault still starts to announce, unless its link is down. */
+        if (a->announcer[0] == '\0' && e->first == e->result.chosen)
+                fault = describe_link_problem(m, a, e->first);
 
         if (peer)
                 add_finding(ctx, DIAGNOSE_ERROR,
@@ -479,19 +527,23 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
                         arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected, failure));
         else if (starts_with_address(ctx->result->service->network_problem, a->text))
                 add_finding(ctx, DIAGNOSE_ERROR, ctx->result->service->network_problem);
+        else if (owner_is_restarting(m, e))
+                add_finding(ctx, DIAGNOSE_OK,
+                        arena_printf(m->arena, "%s stays on %s while the speaker on that node restarts",
+                                a->text, m->speakers[e->owner].node));
         else if (a->announcer[0] == '\0' && successor && announcers_known)
                 add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s, so it belongs to %s, but %s", a->text, link,
+                        arena_printf(m->arena, "%s: %s, so it belongs to %s, but %s", a->text, fault,
                                 successor,
                                 describe_delay(m, model_find_speaker(m, successor)->report, &a->claim->ip)));
         else if (a->announcer[0] == '\0' && successor)
                 add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena,
                                 "%s: %s, so it belongs to %s; whether %s announces it is not known", a->text,
-                                link, successor, successor));
-        else if (a->announcer[0] == '\0' && link)
+                                fault, successor, successor));
+        else if (a->announcer[0] == '\0' && fault)
                 add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, link));
+                        arena_printf(m->arena, "%s is not announced: %s", a->text, fault));
         else if (a->announcer[0] == '\0' && lacks_status_reporting(m, s))
                 add_finding(ctx, DIAGNOSE_OK,
                         arena_printf(m->arena,
@@ -504,26 +556,22 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
         else if (a->announcer[0] == '\0')
                 add_finding(
                         ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s belongs to %s", a->text, a->elected));
-        else if (strcmp(a->announcer, a->elected) == 0 && !link)
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer));
-        else if (link)
+        else if (fault)
                 add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer, link));
+                        arena_printf(
+                                m->arena, "%s is announced by %s, but %s", a->text, a->announcer, fault));
         else
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s is announced by %s, ahead of %s, which is first in line",
-                                a->text, a->announcer, a->elected));
+                add_finding(ctx, DIAGNOSE_OK, describe_announced(m, a));
 }
 
-/* Adds notes about nodes that would be candidates if they were not excluded, down or without a link. */
+/* Adds notes about nodes that would be candidates if they were not excluded, down or unfit. */
 static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE,
                 ELECT_NO_SPEAKER };
         struct model *m = ctx->model;
-        struct diagnose_name_list without_link = { .model = m };
-        const char *link = NULL;
+        struct diagnose_name_list without_link = { .model = m }, unfit = { .model = m };
+        const char *link = NULL, *fault = NULL;
 
         for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
                 struct diagnose_name_list l = nodes_with_status(m, a->election.node_results, statuses[i]);
@@ -533,17 +581,27 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
         }
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct elect_node_result *p = &a->election.node_results[i];
-                const char *text =
-                        p->status == ELECT_ELIGIBLE && p->rank > 0 ? describe_link_problem(m, a, i) : NULL;
+                const char *text;
 
-                if (text)
+                if (p->status != ELECT_ELIGIBLE || i == a->election.owner ||
+                        link_rank_classify(m, &a->election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
+                        continue;
+                text = describe_link_problem(m, a, i);
+                if (text) {
                         add_name(&without_link, m->tables->nodes[i].name);
-                link = text ? text : link;
+                        link = text;
+                } else if ((text = describe_fault(m, a, i))) {
+                        add_name(&unfit, m->tables->nodes[i].name);
+                        fault = text;
+                }
         }
+        if (unfit.n > 1)
+                fault = arena_printf(m->arena, "%s are not fit to take it over", names_text(&unfit));
         if (without_link.n > 1)
                 link = arena_printf(
                         m->arena, "%s have no link that could carry it", names_text(&without_link));
         add_finding(ctx, DIAGNOSE_NOTE, link);
+        add_finding(ctx, DIAGNOSE_NOTE, fault);
 }
 
 static const char *const condition_reasons[ELECT_N_REASONS] = {
@@ -559,6 +617,8 @@ static const char *condition_reason(const struct model *m, const struct diagnose
 {
         if (a->announcer[0] != '\0')
                 return "Announced";
+        if (a->reason == ELECT_ANNOUNCED && owner_is_restarting(m, &a->election))
+                return "SpeakerRestarting";
         if (a->reason == ELECT_NO_CANDIDATE && m->speakers_known && m->n_alive_speakers == 0)
                 return "NoSpeaker";
         return condition_reasons[a->reason] ? condition_reasons[a->reason] : "Unknown";
@@ -596,7 +656,7 @@ static int diagnose_address(
         a->claim = c;
         a->text = arena_dup(m->arena, ip_format(&c->ip, text));
         a->elected = a->announcer = "";
-        r = model_elect(m, c->address, &a->election);
+        r = model_elect(m, c->address, ctx->result->service, &a->election);
         if (r < 0)
                 return r;
         a->reason = model_claim_reason(&a->election, c);
@@ -626,20 +686,40 @@ static int diagnose_address(
 const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const struct elect_node_result *p = &a->election.node_results[node];
-        const char *link, *text;
+        const struct model_speaker *s = &m->speakers[node];
+        const char *fault, *text = p->rank == 1 ? "first in line" : p->rank == 2 ? "next in line" : "in line";
 
-        switch (p->status) {
-        case ELECT_CHOSEN: text = "first in line"; break;
-        case ELECT_ELIGIBLE: text = p->rank == 2 ? "next in line" : "in line"; break;
-        case ELECT_EXCLUDED: text = "excluded by label " NODE_EXCLUDE_LABEL; break;
-        default: text = elect_node_status_message(p->status); break;
-        }
-        if (p->status <= ELECT_ELIGIBLE && p->rank == 0)
+        if (p->status == ELECT_EXCLUDED)
+                return "excluded by label " NODE_EXCLUDE_LABEL;
+        if (p->status > ELECT_ELIGIBLE)
+                text = elect_node_status_message(p->status);
+        else if (p->rank == 0 && s->is_legacy)
+                return "runs MetalLB's speaker, which announces only if it wins the election";
+        else if (p->rank == 0 &&
+                link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
                 return "has none of the interfaces it may use";
-        link = p->status <= ELECT_ELIGIBLE ? describe_link_problem(m, a, node) : NULL;
+        else if (p->rank == 0)
+                return describe_fault(m, a, node);
         if (p->score != 0)
                 text = arena_printf(m->arena, "%s, preferred with %" PRId64, text, p->score);
-        return link ? arena_printf(m->arena, "%s, but %s", text, link) : text;
+        if (p->rank == 0)
+                return text;
+        if (s->is_restarting)
+                text = arena_printf(m->arena, "%s, its speaker is restarting", text);
+        else if (link_rank_is_held(m, &a->election, node) && !s->report->no_failback)
+                text = arena_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
+                        s->report->failback_until_s - m->snap->now_s);
+        fault = describe_fault(m, a, node);
+        return fault ? arena_printf(m->arena, "%s, but %s", text, fault) : text;
+}
+
+const char *diagnose_fitness_name(const struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        if (a->election.node_results[node].status > ELECT_ELIGIBLE)
+                return NULL;
+        if (!m->speakers[node].report || m->speakers[node].is_legacy)
+                return "unknown";
+        return fitness_name(link_rank_fitness(m, &a->election, &a->claim->ip, node));
 }
 
 /* ---- Diagnosing the allocation ---- */

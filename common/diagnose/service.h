@@ -52,9 +52,14 @@ const char *diagnose_claim_summary(struct model *m, const struct diagnose_result
         const struct model_claim *c, enum diagnose_level *ret);
 
 /* Describes the status of @node in the election for the IP, such as "next in line" or "excluded by label
- * ...". Link problems that its speaker reports are included. The string is allocated in m->arena. */
+ * ...". Faults that its speaker reports are included. The string is allocated in m->arena. */
 const char *diagnose_describe_candidate(
         struct model *m, const struct diagnose_address_result *a, size_t node);
+
+/* Returns the static name of the fitness of @node for the IP, such as "fit" or "noLink". Returns "unknown" if
+ * the node's speaker publishes no report, and NULL if the node is not a candidate. */
+const char *diagnose_fitness_name(
+        const struct model *m, const struct diagnose_address_result *a, size_t node);
 
 /* Describes a failed self-test (a missing or wrong reply for an IP) from the node report of @s as a clause,
  * such as "foreign MAC ... answers for it too (heard by n2 on eth0)". The string is allocated in m->arena. */

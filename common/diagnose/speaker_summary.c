@@ -83,7 +83,9 @@ static int collect_nodes(struct announced_speakers *to, const struct model *m)
                 struct announced_node *n = &to->nodes[to->n_nodes];
                 bool has_speaker = s->pod || s->state || !snapshot_knows(m->snap, SNAP_POD);
 
-                *n = (struct announced_node){ .name = arena_dup(to->arena, s->node), .alive = s->alive };
+                *n = (struct announced_node){ .name = arena_dup(to->arena, s->node),
+                        .alive = s->alive,
+                        .is_restarting = s->is_restarting };
                 n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
                 to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
                 r = s->report ? copy_ifaces(to, n, s->report) : 0;
@@ -159,5 +161,5 @@ bool announced_speaker_is_alive(const struct announced_speakers *s, const char *
 {
         const struct announced_node *n = announced_find_node(s, node);
 
-        return !s->nodes || (n && n->alive);
+        return !s->nodes || (n && (n->alive || n->is_restarting));
 }

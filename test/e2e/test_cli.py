@@ -107,9 +107,30 @@ def test_why_reports_missing_endpoints(web: Lab) -> None:
 def test_why_reports_a_link_that_is_down(web: Lab) -> None:
     node = next(n for n in web.nodes if n.name == announcer(web))
     node.unplug()
-    wait_why(web, f"link eth0 of node {node.name} is down")
+    text = wait_why(web, f"link eth0 of node {node.name} is down")
+    assert re.search(rf"(?m)^\S+ +{node.name} +(noLink|offSubnet) ", text), text
     node.plug()
     wait_why(web, "is announced by")
+
+
+def test_why_shows_the_last_moves(web: Lab) -> None:
+    """The two moves are in the reports of different nodes, and `why` lists the newer one first."""
+    old = announcer(web)
+    new = next(n.name for n in web.nodes if n.name != old)
+
+    def wait_moves(*rows: str) -> None:
+        pattern = r"\nLAST MOVES\nAGE +IP +FROM +TO +CAUSE\n" + "".join(rf"\w+ +10\.4\.8\.70 +{row}.*\n" for row in rows)
+        web.wait_for(f"`why` lists {rows}", lambda: bool(re.search(pattern, t := plugin_output(web, "why", "web"))) or NotYet(t), 40, 0.3)
+    away = f"{old} +{new} +the old node was no longer eligible"
+    try:
+        set_exclude_label(web, old, "")
+        wait_moves(away)
+    finally:
+        set_exclude_label(web, old, None)
+    wait_moves(f"{new} +{old} +the new node ranks higher", away)
+    address = json.loads(plugin_output(web, "status", "-o", "json"))["services"][0]["addresses"][0]
+    assert [(m["from"], m["to"], m["cause"]) for m in address["moves"][:2]] == [(new, old, "preferred"), (old, new, "ineligible")], address
+    assert address["candidates"][0] == {"node": old, "fitness": "fit"}, address
 
 
 def test_why_reports_a_full_pool(web: Lab) -> None:
@@ -155,9 +176,9 @@ endpoints   node1: 1 ready, node2: 1 ready
 POOL   ADDRESSES             IN USE   FOR THIS SERVICE
 lan    10.4.8.70-10.4.8.71   1 of 2   gave the address
 
-RANK   NODE    FOR 10.4.8.70
-1      A   announces; first in line
-2      B   next in line
+RANK   NODE    FITNESS   FOR 10.4.8.70
+1      A   fit       announces; first in line
+2      B   fit       next in line
 
 LAST EVENTS
 """
@@ -250,7 +271,7 @@ def test_plan_predicts_the_effect_of_a_pool_change(web: Lab) -> None:
 def test_check_reports_pool_overlaps(web: Lab) -> None:
     text = plugin_output(web, "check")
     for row in (r"ok +RBAC", r"ok +controller +1 ready", r"ok +speakers +2 of 2 ready", r"ok +port 7946",
-                r"ok +exclude label", r"ok +other controllers", r"ok +ranges", r"ok +subnets"):
+                r"ok +forwarding", r"ok +exclude label", r"ok +other controllers", r"ok +ranges", r"ok +subnets"):
         assert re.search(f"(?m)^{row}", text), text
     web.pool("wrong", f"{web.nodes[0].ip}/32", "10.96.0.1/32", "203.0.113.0/24")
     text = plugin_output(web, "check", code=2)

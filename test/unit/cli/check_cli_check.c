@@ -31,11 +31,39 @@
                 "{\"v\":1,\"ring\":{\"joined\":true,\"alive\":1,\"members\":[{\"n\":\"n" n \
                 "\",\"s\":\"alive\"}]}}")
 #define CONTACTED_REPORT "{\"v\":1,\"ring\":{\"joined\":false,\"alive\":2}}"
+#define JOINED           "\"ring\":{\"joined\":true,\"alive\":2},"
+#define UNCHECKED        "\"unchecked\":[\"192.168.1.240\",\"192.168.1.99\"],"
+#define UDP_SERVICE(name, ip) \
+        "---\napiVersion: v1\nkind: Service\n" SHOP_META( \
+                name) "spec: {type: LoadBalancer, clusterIP: 10.96.0.6, ports: [{port: 53, protocol: UDP}]}\n" INGRESS_IP(ip)
+#define FORWARDING_OK_ROW "ok        forwarding          no speaker reports a failed forwarding check\n"
 
 static const struct {
         const char *name, *objects, *row;
         int code;
 } cases[] = {
+        { "forwarding is checked", REPORT_WITH("1", JOINED), FORWARDING_OK_ROW, CLI_EXIT_OK },
+        { "an IP has never answered", REPORT_WITH("1", JOINED UNCHECKED) REPORT_WITH("2", JOINED UNCHECKED),
+                "note      forwarding          not checked for 192.168.1.240: no SYN has ever been answered",
+                CLI_EXIT_OK },
+        { "an IP has no TCP port", REPORT_WITH("1", JOINED) UDP_SERVICE("dns", "192.168.1.241"),
+                "note      forwarding          not checked for 192.168.1.241: the check needs a TCP port\n",
+                CLI_EXIT_OK },
+        { "a UDP Service shares its IP with a TCP Service",
+                REPORT_WITH("1", JOINED) UDP_SERVICE("dns", "192.168.1.240"),
+                FORWARDING_OK_ROW "ok        exclude label", CLI_EXIT_OK },
+        { "the forwarding check is off", REPORT_WITH("2", JOINED "\"fwdcheck\":\"off\","),
+                "note      forwarding          not checked by n2 (--forwarding-check=off)", CLI_EXIT_OK },
+        { "the forwarding check only warns", REPORT_WITH("2", JOINED "\"fwdcheck\":\"warn\","),
+                "note      forwarding          a failed check moves no IP on n2 (--forwarding-check=warn)\n",
+                CLI_EXIT_OK },
+        { "a node does not forward", REPORT_WITH("2", JOINED UNFIT("notForwarding")),
+                "FAIL      forwarding          n2 does not forward traffic for 192.168.1.240. Check kube-proxy",
+                CLI_EXIT_FINDINGS },
+        { "a node is cut off", REPORT_WITH("2", JOINED UNFIT("cutOff")),
+                "FAIL      API server          n2 is cut off from the API server", CLI_EXIT_FINDINGS },
+        { "a node is on another subnet", REPORT_WITH("2", JOINED UNFIT("offSubnet")), FORWARDING_OK_ROW,
+                CLI_EXIT_OK },
         { "kube-vip for Services", KUBE_VIP(", {name: svc_enable, value: 'true'}", ""), OTHER_LB_ROW,
                 CLI_EXIT_FINDINGS },
         { "kube-vip by a flag", KUBE_VIP("", ", --services"), OTHER_LB_ROW, CLI_EXIT_FINDINGS },

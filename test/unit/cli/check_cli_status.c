@@ -33,6 +33,13 @@ static const struct {
         { "who is elected does not announce", L2STATUS("''"),
                 { "no speaker says yet that it announces it", "1 of type LoadBalancer, 0 announced" },
                 "no problems" },
+        { "an owner keeps its IP with --failback-delay=never",
+                ALL_PODS("True", "") L2STATUS("n2")
+                        REPORT_WITH("1", "\"ring\":{\"alive\":2,\"nofailback\":true},"),
+                { "no problems\n", "2 alive, no failback" }, "waits" },
+        { "a speaker restarts", ALL_PODS("True", "") REPORT_WITH("2", N1_AWAITED),
+                { "it is restarting, and its node keeps its IPs", "1 of type LoadBalancer, 1 announced" },
+                "is elected" },
         { "port 7946 is closed",
                 MEMBER_COUNTS("n1", "\"alive\":1,\"dead\":1") MEMBER_COUNTS("n2", "\"alive\":1"),
                 { "Speaker   n1   it hears 0 of 1 other speakers: TCP and UDP 7946 open?\n",
@@ -82,6 +89,30 @@ START_TEST(status_prints_expected_text)
 }
 END_TEST
 
+/* "elected" ignores faults, and "candidates" does not. The second move is older than the Service. */
+START_TEST(document_has_fitness_and_moves)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        struct snapshot s;
+
+        fixture_build(&s,
+                L2STATUS("n2") REPORT_WITH("1", UNFIT("notForwarding")) REPORT_WITH("2",
+                        "\"moves\":[" MOVE("192.168.1.240", "n1", "notForwarding", "1799999990") "," MOVE(
+                                "192.168.1.240", "n1", "nodeDown", "1700000000") "],"));
+        ck_assert_int_eq(run_status(&out, &s, CLI_FORMAT_YAML), 0);
+        ck_assert_msg(strstr(buf_str(&out), "    elected: \"n1\"\n    announcedBy: \"n2\"\n") &&
+                        strstr(buf_str(&out),
+                                "    candidates:\n"
+                                "    - node: \"n2\"\n      fitness: \"fit\"\n"
+                                "    - node: \"n1\"\n      fitness: \"notForwarding\"\n"
+                                "    moves:\n"
+                                "    - unixTime: 1799999990\n      from: \"n1\"\n      to: \"n2\"\n      cause: \"notForwarding\"\n"
+                                "pools:"),
+                "%s", buf_str(&out));
+        snapshot_fini(&s);
+}
+END_TEST
+
 static int run_status_in_format(struct buf *out, const struct snapshot *s, int i)
 {
         return run_status(out, s, i == 0 ? CLI_FORMAT_WIDE : CLI_FORMAT_JSON);
@@ -103,6 +134,7 @@ static Suite *suite(void)
         TCase *tc = tcase_create("cli_status");
 
         tcase_add_loop_test(tc, status_prints_expected_text, 0, (int)ARRAY_LEN(cases));
+        tcase_add_test(tc, document_has_fitness_and_moves);
         tcase_add_loop_test(tc, status_handles_allocation_failure, 0, 2);
         suite_add_tcase(s, tc);
         return s;

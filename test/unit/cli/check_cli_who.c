@@ -35,8 +35,8 @@ static const struct {
         { "the other is not", DUAL_STACK L2ADV("ad", "ipAddressPools: [six]"), "192.168.1.240",
                 "shop/web: 192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\"\n"
                 "  " OFF_SUBNET_NOTE "\n  fd00::1 is announced by n1\n\n"
-                "RANK   NODE   FOR 192.168.1.240\n"
-                "-      n1     able, but the address is not announced at all\n" },
+                "RANK   NODE   FITNESS   FOR 192.168.1.240\n"
+                "-      n1     -         able, but the address is not announced at all\n" },
         { "a Service of another class",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: x, namespace: a}\n"
                 "spec: {type: LoadBalancer, loadBalancerClass: p/q}\n" INGRESS_IP("192.168.1.241"),

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/commands.h"
+#include "speaker/failover/event.h"
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
@@ -35,6 +36,14 @@
         "192.168.1.240: link eth0 of node n1 is down, so it belongs to n2, but no speaker says yet that it announces it"
 #define PODS(one, two) \
         COMPONENT_POD("s1", "speaker", "n1", one, "") COMPONENT_POD("s2", "speaker", "n2", two, "")
+#define N1_OFF_SUBNET(keys) \
+        SPEAKER("n1", \
+                "{\"v\":2," keys \
+                "\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"10.0.0.0/8\"]}]}")
+#define FAILBACK_AT(time) "\"ring\":{\"joined\":true,\"withhold\":" time "},"
+#define NO_FAILBACK       "\"ring\":{\"joined\":true,\"nofailback\":true},"
+#define N1_RESTARTS       PODS("False", "True") REPORT_WITH("2", N1_AWAITED)
+#define STAYS_ON_N1       "192.168.1.240 stays on n1 while the speaker on that node restarts"
 
 static const struct {
         const char *name, *objects, *summary;
@@ -140,6 +149,37 @@ static const struct {
                 SPEAKER("n1",
                         "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"10.0.0.0/8\"]}]}")
                         L2STATUS("n2"),
+                "192.168.1.240 is announced by n2" },
+        { "--require-subnet=off", N1_OFF_SUBNET("\"anysubnet\":true,"), "192.168.1.240 is announced by n1" },
+        { "--require-subnet=auto", N1_OFF_SUBNET(""),
+                "192.168.1.240 is announced by n1, ahead of n2, which is first in line" },
+        { "the elected node does not forward", REPORT_WITH("1", UNFIT("notForwarding")) L2STATUS("n2"),
+                "192.168.1.240 is announced by n2, but node n1 does not forward traffic" },
+        { "the owner does not forward", REPORT_WITH("2", UNFIT("notForwarding")) L2STATUS("n2"),
+                "192.168.1.240 is announced by n2, but node n2 does not forward traffic" },
+        { "only the owner lacks the allowed interface",
+                L2ADV("ad", "interfaces: [eth1]") SPEAKER("n2", TWO_LINKS),
+                "192.168.1.240 is announced by n1, but node n1 has none of the interfaces it may use" },
+        { "a standby is cut off", REPORT_WITH("2", UNFIT("cutOff")),
+                "192.168.1.240 is announced by n1; node n2 is cut off from the API server" },
+        { "the elected node does not know the IP", REPORT_WITH("1", UNFIT("unknownIP")) L2STATUS("''"),
+                "192.168.1.240: node n1 does not know the IP, so it belongs to n2, but no speaker says yet that it announces it" },
+        { "no node forwards, so the elected node stays first",
+                REPORT_WITH("1", UNFIT("notForwarding")) REPORT_WITH("2", UNFIT("notForwarding"))
+                        L2STATUS("''"),
+                "192.168.1.240: n1 is elected, but no speaker says yet that it announces it" },
+        { "failback delay", REPORT_WITH("1", FAILBACK_AT("1800000020")) L2STATUS("n2"),
+                "192.168.1.240 is announced by n2 until the failback delay of n1 ends" },
+        { "failback delay has ended", REPORT_WITH("1", FAILBACK_AT("1799999999")) L2STATUS("n2"),
+                "192.168.1.240 is announced by n2, ahead of n1, which is first in line" },
+        { "no failback", REPORT_WITH("1", NO_FAILBACK) REPORT_WITH("2", NO_FAILBACK) L2STATUS("n2"),
+                "192.168.1.240 is announced by n2; n1 does not take it back (--failback-delay=never)" },
+        { "graceful restart", N1_RESTARTS, STAYS_ON_N1 },
+        { "graceful restart, and the ServiceL2Status was deleted with the Pod", N1_RESTARTS L2STATUS("''"),
+                STAYS_ON_N1 },
+        { "graceful restart ignores the last report of the old speaker",
+                N1_RESTARTS REPORT_WITH("1", UNFIT("leaving")), STAYS_ON_N1 },
+        { "graceful restart, but this IP has moved", N1_RESTARTS L2STATUS_NAMED("l2-b", "n2"),
                 "192.168.1.240 is announced by n2" },
         { "no subnet that any node is on",
                 POOL("lan", "addresses: [10.7.0.1/32]") SERVICE("web", INGRESS_IP("10.7.0.1"), "")
@@ -415,6 +455,82 @@ START_TEST(why_works_without_l2status)
 }
 END_TEST
 
+#define CANDIDATES "RANK   NODE   FITNESS"
+#define MOVES_OF_TWO_NODES \
+        REPORT_WITH("1", \
+                "\"moves\":[" MOVE("192.168.1.240", "n2", "preferred", "1799999995") "," MOVE( \
+                        "192.168.1.241", "n2", "cutOff", "1799999994") "," MOVE("192.168.1.240", "", \
+                        "later", "1799999900") "],") \
+        REPORT_WITH("2", "\"moves\":[" MOVE("192.168.1.240", "n1", "nodeDown", "1799999950") "],")
+
+static const struct {
+        const char *name, *objects, *table;
+} table_cases[] = {
+        { "all nodes are fit", "",
+                CANDIDATES "   FOR 192.168.1.240\n"
+                           "1      n1     fit       announces; first in line\n"
+                           "2      n2     fit       next in line\n" },
+        { "a node without a report", SPEAKER("n2", ""), "2      n2     unknown   next in line\n" },
+        { "a node that is not a candidate", EXCLUDED("n2"), "-      n2     -         excluded by label" },
+        { "a node without a link", N1_DOWN L2STATUS("n2"),
+                "1      n2     fit       announces; first in line\n"
+                "-      n1     noLink    link eth0 of node n1 is down\n" },
+        { "a node on another subnet", N1_OFF_SUBNET(""), "2      n1     offSubnet   " },
+        { "a node that does not forward", REPORT_WITH("1", UNFIT("notForwarding")) L2STATUS("n2"),
+                "2      n1     notForwarding   next in line, but node n1 does not forward traffic\n" },
+        { "--forwarding-check=warn keeps the order",
+                REPORT_WITH("1", "\"fwdcheck\":\"warn\"," UNFIT("notForwarding")),
+                "1      n1     notForwarding   announces; first in line, but node n1 does not forward traffic\n" },
+        { "failback delay", REPORT_WITH("1", FAILBACK_AT("1800000020")) L2STATUS("n2"),
+                "1      n2     fit       announces; first in line\n"
+                "2      n1     fit       next in line, failback delay ends in 20s\n" },
+        { "the failback delay does not apply without an owner", REPORT_WITH("1", NO_FAILBACK) L2STATUS("''"),
+                "1      n1     fit       first in line\n" },
+        { "graceful restart", N1_RESTARTS,
+                "1      n1     fit       announces; first in line, its speaker is restarting\n" },
+        { "a legacy speaker that is not first", N1_SEES("alive"),
+                "-      n2     unknown   runs MetalLB's speaker, which announces only if it wins the election\n" },
+        { "moves are merged, newest first", MOVES_OF_TWO_NODES,
+                "LAST MOVES\n"
+                "AGE    IP              FROM   TO   CAUSE\n"
+                "5s     192.168.1.240   n2     n1   the new node ranks higher (failback or a configuration change)\n"
+                "50s    192.168.1.240   n1     n2   the old node stopped answering\n"
+                "100s   192.168.1.240   -      n1   later\n" },
+};
+
+START_TEST(why_prints_fitness_and_moves)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        struct snapshot s;
+
+        fixture_build(&s, table_cases[_i].objects);
+        ck_assert_int_eq(run_why(&out, &s), 0);
+        ck_assert_msg(
+                strstr(buf_str(&out), table_cases[_i].table), "%s:\n%s", table_cases[_i].name, buf_str(&out));
+        snapshot_fini(&s);
+}
+END_TEST
+
+/* Each cause that a speaker can report is put into words, and only the newest moves are printed. */
+START_TEST(why_explains_every_cause_of_a_move)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT, moves = BUF_INIT, objects = BUF_INIT;
+        const char *cause = failover_move_name((enum failover_move)_i);
+        struct snapshot s;
+
+        for (int age = 20; age > 0; age--)
+                buf_addf(&moves, MOVE("192.168.1.240", "n2", "%s", "%d") "%s", cause, 1800000000 - age,
+                        age > 1 ? "," : "");
+        buf_addf(&objects, REPORT_WITH("1", "\"moves\":[%s],"), buf_str(&moves));
+        fixture_build(&s, buf_str(&objects));
+        ck_assert_int_eq(run_why(&out, &s), 0);
+        ck_assert_msg(strstr(buf_str(&out), "CAUSE\n1s    192.168.1.240   n2     n1   the ") &&
+                        strstr(buf_str(&out), "\n8s ") && !strstr(buf_str(&out), "\n9s "),
+                "%s:\n%s", cause, buf_str(&out));
+        snapshot_fini(&s);
+}
+END_TEST
+
 static int run_why_case(struct buf *out, const struct snapshot *s, int i)
 {
         (void)i;
@@ -438,6 +554,8 @@ static Suite *suite(void)
 
         tcase_add_loop_test(tc, why_names_the_cause, 0, (int)ARRAY_LEN(causes));
         tcase_add_loop_test(tc, why_works_without_l2status, 0, (int)ARRAY_LEN(no_l2status_cases));
+        tcase_add_loop_test(tc, why_prints_fitness_and_moves, 0, (int)ARRAY_LEN(table_cases));
+        tcase_add_loop_test(tc, why_explains_every_cause_of_a_move, FAILOVER_MOVE_NONE + 1, FAILOVER_N_MOVES);
         tcase_add_loop_test(tc, why_handles_allocation_failure, 0, 3);
         suite_add_tcase(s, tc);
         return s;

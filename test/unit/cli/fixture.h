@@ -48,8 +48,15 @@
         "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}," \
         "{\"n\":\"eth1\",\"mac\":\"02:00:00:00:01:02\",\"up\":true,\"nets\":[\"192.168.1.0/24\"]}]}"
 #define HEALTHY_REPORT(mac) "{\"v\":1," LINK("true", mac) "}"
-#define EXCLUDE_LABEL       "node.kubernetes.io/exclude-from-external-load-balancers"
-#define EXCLUDED(n)         NODE("metadata: {name: " n ", labels: {" EXCLUDE_LABEL ": ''}}\n")
+/* The report of node n@n, whose link is up. @keys are further JSON members, each followed by a comma. */
+#define REPORT_WITH(n, keys) SPEAKER("n" n, "{\"v\":2," keys LINK("true", "02:00:00:00:00:0" n) "}")
+#define UNFIT(fitness)       "\"unfit\":[{\"ip\":\"192.168.1.240\",\"s\":\"" fitness "\"}],"
+#define MOVE(ip, from, cause, at) \
+        "{\"ip\":\"" ip "\",\"from\":\"" from "\",\"cause\":\"" cause "\",\"at\":" at "}"
+#define N1_AWAITED \
+        "\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n1\",\"s\":\"left\",\"ours\":true,\"awaited\":true}]},"
+#define EXCLUDE_LABEL "node.kubernetes.io/exclude-from-external-load-balancers"
+#define EXCLUDED(n)   NODE("metadata: {name: " n ", labels: {" EXCLUDE_LABEL ": ''}}\n")
 
 #define COMPONENT_POD(name, component, node, ready, args) \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: " name \

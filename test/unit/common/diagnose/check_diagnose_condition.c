@@ -223,6 +223,12 @@ static const struct {
                 { "node 'name':'n1'", "state n1 {^v^:1,^ring^:{^joined^:true,^withhold^:101}," LINKS "}",
                         ENDPOINT, POOL, L2ADV, SVC },
                 "NotTaken", "10.0.0.1: n1 is elected, but its speaker has just started and waits" },
+        { "the owner's speaker restarts",
+                { "node 'name':'n1'", "node 'name':'n2'", "state n1 {^v^:2," LINKS "}",
+                        "state n2 {^v^:2,^ring^:{^members^:[{^n^:^n1^,^s^:^left^,^awaited^:true}]}," LINKS
+                        "}",
+                        ENDPOINT, POOL, L2ADV, SVC },
+                "SpeakerRestarting", "10.0.0.1 stays on n1 while the speaker on that node restarts" },
         { "it has waited",
                 { "node 'name':'n1'", "state n1 {^v^:1,^ring^:{^joined^:true,^withhold^:99}," LINKS "}",
                         ENDPOINT, POOL, L2ADV, SVC },
@@ -249,7 +255,9 @@ START_TEST(explains_why_service_is_not_announced)
         ck_assert_int_eq(announced_diagnose(a, service_of(s.v[0][0]), &result), 0);
         ck_assert_str_eq(result.message, cases[_i].message);
         ck_assert_str_eq(result.reason, cases[_i].reason);
-        ck_assert(result.is_unknown == (strncmp(result.message, NOT_REPORTING, strlen(NOT_REPORTING)) == 0));
+        ck_assert(result.is_unknown ==
+                (strncmp(result.message, NOT_REPORTING, strlen(NOT_REPORTING)) == 0 ||
+                        strcmp(result.reason, "SpeakerRestarting") == 0));
         fixture_fini(&s);
 }
 END_TEST
@@ -454,6 +462,28 @@ START_TEST(detects_split_brain)
 }
 END_TEST
 
+/* The node of a restarting speaker keeps its IPs. If one of them moves anyway, the ServiceL2Status that the old
+ * speaker left behind is not a split brain. */
+START_TEST(restarting_speaker_counts_as_announcing)
+{
+        static const char *const lines[] = { SVC, "node 'name':'n1'", "node 'name':'n2'", "state n1 {^v^:2}",
+                "state n2 {^v^:2,^ring^:{^members^:[{^n^:^n1^,^s^:^left^,^awaited^:true}]}}" };
+        static const char *const nodes[] = { "n1", "n2" };
+        struct announced_speakers speakers;
+        struct announced_result result;
+        struct fixture s;
+
+        fixture_init(&s);
+        for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+                add_object(&s, lines[i]);
+        ck_assert_int_eq(announced_collect_speakers(&speakers, &s.l), 0);
+        ck_assert(announced_speaker_is_alive(&speakers, "n1"));
+        ck_assert(!announced_check_network(&result, service_of(s.v[0][0]), &speakers, nodes, 2));
+        announced_speakers_fini(&speakers);
+        fixture_fini(&s);
+}
+END_TEST
+
 START_TEST(lists_announcing_nodes)
 {
         static const char *const nodes[] = { "n1", "n2", "n3" };
@@ -573,6 +603,7 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, estimates_speaker_liveness, 0, (int)ARRAY_LEN(liveness_cases));
         tcase_add_loop_test(tc, detects_split_brain, 0, (int)ARRAY_LEN(split_brain_cases));
         tcase_add_loop_test(tc, reports_selftest_failures, 0, (int)ARRAY_LEN(selftest_cases));
+        tcase_add_test(tc, restarting_speaker_counts_as_announcing);
         tcase_add_test(tc, lists_announcing_nodes);
         tcase_add_loop_test(tc, reports_partly_announced_service, 0, (int)ARRAY_LEN(partial_cases));
         tcase_add_test(tc, diagnosis_handles_allocation_failure);
