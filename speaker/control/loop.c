@@ -761,6 +761,8 @@ static int open_writers(struct control *c, const struct control_conf *conf)
                 &(struct node_reporter_conf){ .loop = c->loop,
                         .memberlist = c->use_memberlist,
                         .ignore_exclude_lb = conf->ignore_exclude,
+                        .any_subnet = conf->any_subnet,
+                        .forwarding = conf->forwarding,
                         .write = write_report,
                         .unannounced_ips = get_inactive_vips,
                         .reg = conf->reg,
