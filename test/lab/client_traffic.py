@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Client traffic that measures the impact of a failover: new TCP connections, a UDP stream and one long-lived connection."""
+"""Client traffic that measures the impact of a failover: new TCP connections, a UDP stream and long-lived connections."""
 from __future__ import annotations
 
 import contextlib
@@ -33,11 +33,12 @@ def bind_unused_port(s: socket.socket) -> None:
 
 
 class TcpProber:
-    """Opens a new TCP connection every 20 ms until stop()."""
+    """Opens a new TCP connection every `interval` seconds until stop()."""
 
     INTERVAL, TIMEOUT = 0.02, 0.95  # seconds; the timeout is shorter than the kernel's SYN retransmission delay
 
-    def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
+    def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT, interval: float = INTERVAL) -> None:
+        self._interval = interval
         self._sandbox, self._host, self._to, self._ended = sandbox, host, (ip, port), threading.Event()
         self.good: list[float] = []  # start times of the established connections
         self.failed: list[float] = []
@@ -51,12 +52,15 @@ class TcpProber:
             while waiting.get_map() or not self._ended.is_set():
                 if not self._ended.is_set() and time.perf_counter() >= due:
                     self._begin(waiting)
-                    due = max(due + self.INTERVAL, time.perf_counter())
-                left = due - time.perf_counter() if not self._ended.is_set() else self.INTERVAL
-                ready = [key for key, _ in waiting.select(max(left, 0))]
-                for key in list(waiting.get_map().values()):
-                    if key in ready or time.perf_counter() - key.data > self.TIMEOUT:
-                        self._finish(waiting, key, key in ready)
+                    due = max(due + self._interval, time.perf_counter())
+                now = time.perf_counter()
+                left = due - now if not self._ended.is_set() else self._interval
+                for key, _ in waiting.select(max(left, 0)):
+                    self._finish(waiting, key, True)
+                # The map is in order of registration, so the expired attempts come first.
+                for key in list(itertools.takewhile(lambda k, now=now: now - k.data > self.TIMEOUT,  # type: ignore[misc]
+                                                    waiting.get_map().values())):
+                    self._finish(waiting, key, False)
 
     def _begin(self, waiting: selectors.BaseSelector) -> None:
         s = socket.socket(socket.AF_INET6 if ":" in self._to[0] else socket.AF_INET)
@@ -81,8 +85,22 @@ class TcpProber:
         """Returns the longest time between two established connections, in seconds."""
         return longest_gap(self.good, since, until)
 
-    def stop(self) -> None:
+    def longest_failure(self) -> float:
+        """Returns the longest time from a failed attempt to the next successful one, in seconds. Unlike outage(), this is 0 if no attempt
+        failed, and infinite if the last attempt failed."""
+        longest, since = 0.0, None
+        for at, good in sorted([(t, True) for t in self.good] + [(t, False) for t in self.failed]):
+            if not good and since is None:
+                since = at
+            elif good and since is not None:
+                longest, since = max(longest, at - since), None
+        return longest if since is None else float("inf")
+
+    def stop(self, wait: bool = True) -> None:
+        """Makes no further attempts. With `wait`, also waits for the pending ones."""
         self._ended.set()
+        if not wait:
+            return
         self._thread.join()
 
 
@@ -173,6 +191,65 @@ class LongConnection:
     def stop(self) -> None:
         self._ended.set()
         self._thread.join()
+
+
+class EstablishedConnections:
+    """Keeps `count` TCP connections open until stop(), and counts those that break. The connections take turns to send a request, so that
+    even a short move of the IP meets one of them."""
+
+    INTERVAL = 0.01  # seconds between two requests, over all connections
+
+    def __init__(self, sandbox: Sandbox, ip: str, count: int = 20, port: int = 80, host: network.Host = network.CLIENT) -> None:
+        self._ended = threading.Event()
+        self.resets = 0
+        self._open: list[socket.socket] = []
+        self._unanswered: set[socket.socket] = set()
+        for _ in range(count):
+            with sandbox.in_netns(host.name):
+                s = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET)
+            s.settimeout(5)
+            bind_unused_port(s)
+            s.connect((ip, port))
+            s.setblocking(False)
+            self._open.append(s)
+        self._thread = threading.Thread(target=self._run, daemon=True)
+        self._thread.start()
+
+    def _run(self) -> None:
+        while self._open and not self._ended.wait(self.INTERVAL):
+            self._open.append(self._open.pop(0))
+            self._poll(self._open[-1], send=True)
+
+    def _poll(self, s: socket.socket, send: bool) -> None:
+        """Reads the pending response, if any. With `send`, then sends the next request."""
+        try:
+            with contextlib.suppress(BlockingIOError):
+                if not s.recv(65536):
+                    raise ConnectionResetError
+                self._unanswered.discard(s)
+            if send:
+                s.send(b"GET / HTTP/1.1\r\nHost: lab\r\n\r\n")
+                self._unanswered.add(s)
+        except OSError:
+            self.resets += 1
+            self._open.remove(s)
+            self._unanswered.discard(s)
+            s.close()
+
+    def stop(self, timeout: float = 0) -> int:
+        """Closes the connections. Returns how many of them got neither a response nor a reset within `timeout` seconds."""
+        self._ended.set()
+        self._thread.join()
+        deadline = time.monotonic() + timeout
+        while True:
+            for s in list(self._unanswered):
+                self._poll(s, send=False)
+            if not self._unanswered or time.monotonic() > deadline:
+                break
+            time.sleep(self.INTERVAL)
+        for s in self._open:
+            s.close()
+        return len(self._unanswered)
 
 
 @dataclass(frozen=True)

@@ -8,12 +8,13 @@ import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from test.lab.client_traffic import ClientImpact, ClientTraffic
 from test.lab.election import winner
 from test.lab.lab import API_PORT, Lab, Node, Pod
-from test.lab.process import NotYet
+from test.lab.process import NotYet, wait_until
 
 FAILBACK_S = 2
 SPEAKER_ARGS = [f"--failback-delay={FAILBACK_S}", "--metrics-plain-http", "--port=9120"]
@@ -47,9 +48,12 @@ class Observation:
 class Observer:
     """Runs test/lab/probe.c on the client. stop() returns its results by IP."""
 
-    def __init__(self, lab: Lab, *addresses: str, ms: float = 600000) -> None:
-        argv = [str(lab.build / "lab/probe"), "watch", "eth0", f"{ms:g}", str(PROBE_INTERVAL_MS), *addresses]
+    def __init__(self, lab: Lab, *addresses: str, ms: float = 600000, interval_ms: float = PROBE_INTERVAL_MS) -> None:
+        argv = [str(lab.build / "lab/probe"), "watch", "eth0", f"{ms:g}", f"{interval_ms:g}", *addresses]
         self._child = lab.sandbox.popen(argv, netns=lab.client.host.name, stdout=subprocess.PIPE, text=True)
+
+    def wait_started(self) -> None:
+        wait_until(lambda: Path(f"/proc/{self._child.pid}/comm").read_text() == "probe\n", "the observer runs", 10, 0.01)
 
     def stop(self, now: bool = True) -> dict[str, Any]:
         if now:
@@ -58,9 +62,28 @@ class Observer:
         return {t["address"]: t for t in json.loads(out)["targets"]}
 
 
-def start_programs(lab: Lab) -> None:
-    """Starts the programs with SPEAKER_ARGS and waits until every speaker knows all the others."""
-    lab.start_programs(SPEAKER_ARGS)
+def start_programs(lab: Lab, *args: str) -> None:
+    """Starts the programs with SPEAKER_ARGS and `args`, and waits until every speaker knows all the others."""
+    lab.start_programs([*SPEAKER_ARGS, *args])
+    wait_members(lab)
+
+
+def restart_speakers(lab: Lab, args: list[str], nodes: list[Node] | None = None) -> None:
+    """Kills all speakers, so that none remembers an earlier fault. Then starts those of `nodes` (default: all) with an empty state
+    directory. `args` also apply to later starts."""
+    for s in lab.speakers.values():
+        s.kill()
+        s.clear_state()
+        s.extra_args = args
+    speakers = [lab.speakers[n.name] for n in nodes or lab.nodes]
+    for s in speakers:
+        lab.wait_for(f"{s.name} can be mounted", s.secrets_exist, 30)
+        s.start()
+    for s in speakers:
+        lab.wait_for(f"{s.name} is ready", lambda s=s: lab.program_ready(s), 30)
+
+
+def wait_members(lab: Lab) -> None:
     for s in lab.speakers.values():
         lab.wait_for("all members are known", lambda s=s: members(lab, s) == len(lab.nodes) or NotYet(members(lab, s)), 30)
 
@@ -162,6 +185,7 @@ def drained(lab: Lab, node: Node) -> Restore:
 
 
 FAULTS = (power_off, power_off_without_api, link_pulled, split, killed, stopped, ended, drained)
+SPEAKER_FAULTS = (killed, stopped, ended)  # these move an IP at once only with --restart-grace=0
 
 
 def cut_gossip(node: Node, *hooks: str) -> Restore:

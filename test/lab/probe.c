@@ -11,6 +11,11 @@
  * unanswered request to the next reply. Replies carry the kernel's receive timestamp, so scheduling delays of
  * this program do not count as silence.
  *
+ * The MAC of a reply is its ARP sender hardware address or its NDP target link-layer address, because a
+ * standby may reply on the owner's behalf from its own Ethernet address. An address moves when a request is
+ * answered, but not by the MAC that the address resolved to before. A handover during which both nodes reply
+ * is therefore one move.
+ *
  *   probe load IF MS RATE ADDR...
  * Sends RATE requests per second, cycling through the addresses, and reports how many were answered.
  *
@@ -36,12 +41,18 @@
 
 #define ADDRS_MAX  2048
 #define EVENTS_MAX 256
-#define MACS_MAX   4
+#define MACS_MAX   16
 
 struct addr {
         bool v6;
         uint8_t b[16];
         char text[INET6_ADDRSTRLEN];
+};
+
+struct responder { /* What one MAC has claimed for one address. */
+        uint8_t mac[6];
+        uint64_t replies, announcements;
+        uint64_t first_at, last_at; /* Times in ns of the first and the latest reply or announcement. */
 };
 
 struct target {
@@ -69,6 +80,12 @@ struct target {
         size_t n_events;
         uint8_t current_mac[6];
         uint64_t unsolicited;
+        struct responder responders[MACS_MAX];
+        size_t n_responders;
+        /* The MAC that the address resolves to, and the first other MAC that answered the current request. */
+        const struct responder *owner, *challenger;
+        bool owner_replied; /* The owner has answered the current request. */
+        uint64_t moves, last_move_at;
 };
 
 static int fd, ifindex;
@@ -195,11 +212,26 @@ static size_t build_request(uint8_t *f, const struct addr *a)
         return 86;
 }
 
+/* Counts a move if the current request was answered, but not by the owner. */
+static void finish_request(struct target *t)
+{
+        if (t->challenger && !t->owner_replied) {
+                if (t->owner) {
+                        t->moves++;
+                        t->last_move_at = t->challenger->last_at;
+                }
+                t->owner = t->challenger;
+        }
+        t->challenger = NULL;
+        t->owner_replied = false;
+}
+
 static void send_request(struct target *t)
 {
         uint8_t f[128];
         size_t len = build_request(f, &t->addr);
 
+        finish_request(t);
         if (t->has_reply && !t->has_duplicate)
                 t->duplicate_since = 0;
         t->sent++;
@@ -219,8 +251,34 @@ static struct target *find(bool v6, const uint8_t *b)
         return NULL;
 }
 
+static void record_responder(struct target *t, const uint8_t *mac, bool unsolicited, uint64_t at)
+{
+        struct responder *r = t->responders;
+
+        while (r < t->responders + t->n_responders && memcmp(r->mac, mac, 6) != 0)
+                r++;
+        if (r == t->responders + MACS_MAX)
+                return;
+        if (r == t->responders + t->n_responders) {
+                t->n_responders++;
+                memcpy(r->mac, mac, 6);
+                r->first_at = at;
+        }
+        r->last_at = at;
+        if (unsolicited) {
+                r->announcements++;
+                return;
+        }
+        r->replies++;
+        if (r == t->owner)
+                t->owner_replied = true;
+        else if (!t->challenger)
+                t->challenger = r;
+}
+
 static void record_reply(struct target *t, const uint8_t *mac, bool unsolicited, uint64_t at)
 {
+        record_responder(t, mac, unsolicited, at);
         if (memcmp(t->current_mac, mac, 6) != 0 || unsolicited) {
                 if (t->n_events < EVENTS_MAX) {
                         t->events[t->n_events].at = at;
@@ -343,6 +401,27 @@ static double ms(uint64_t ns)
         return (double)ns / 1e6;
 }
 
+/* Returns the time since the start of the run, or -1 for the time 0, which stands for "never". */
+static double elapsed_ms(uint64_t at)
+{
+        return at ? ms(at - start_ns) : -1.0;
+}
+
+static void print_responders(const struct target *t)
+{
+        printf("\"started_ms\": %.3f, \"moves\": %lu, \"last_move_ms\": %.3f, \"macs\": {", ms(start_ns),
+                t->moves, elapsed_ms(t->last_move_at));
+        for (size_t i = 0; i < t->n_responders; i++) {
+                const struct responder *r = &t->responders[i];
+
+                printf("%s", i ? ", " : "");
+                print_mac(r->mac);
+                printf(": {\"replies\": %lu, \"announcements\": %lu, \"first_ms\": %.3f, \"last_ms\": %.3f}",
+                        r->replies, r->announcements, elapsed_ms(r->first_at), elapsed_ms(r->last_at));
+        }
+        printf("}");
+}
+
 static void print_targets(uint64_t rounds, uint64_t longest_pause)
 {
         printf("{\"rounds\": %lu, \"longest_pause_ms\": %.3f, \"targets\": [", rounds, ms(longest_pause));
@@ -365,7 +444,9 @@ static void print_targets(uint64_t rounds, uint64_t longest_pause)
                         print_mac(t->events[e].mac);
                         printf("}");
                 }
-                printf("]}");
+                printf("], ");
+                print_responders(t);
+                printf("}");
         }
         printf("]}\n");
 }
