@@ -7,7 +7,11 @@ import hashlib
 from collections.abc import Iterable
 
 
-def winner(nodes: Iterable[str], ip: str, scores: dict[str, int] | None = None) -> str:
-    """Returns the node with the highest score. Ties go to the smallest SHA-256 of "node#ip", compared as bytes."""
+def ranking(nodes: Iterable[str], ip: str, scores: dict[str, int] | None = None) -> list[str]:
+    """Sorts the nodes by score, highest first. Ties go to the smallest SHA-256 of "node#ip", compared as bytes."""
     score = (scores or {}).get
-    return min(nodes, key=lambda node: (-score(node, 0), hashlib.sha256(f"{node}#{ip}".encode()).digest()))
+    return sorted(nodes, key=lambda node: (-score(node, 0), hashlib.sha256(f"{node}#{ip}".encode()).digest()))
+
+
+def winner(nodes: Iterable[str], ip: str, scores: dict[str, int] | None = None) -> str:
+    return ranking(nodes, ip, scores)[0]

@@ -55,8 +55,8 @@ def arp(src: str, sender: str, target: str, *, op: int = 1, dst: str = BROADCAST
                     mac(tha or "00:00:00:00:00:00") + ip(target))
 
 
-def checksum(src: bytes, dst: bytes, icmp: bytes) -> int:
-    data = src + dst + struct.pack("!II", len(icmp), 58) + icmp + b"\0" * (len(icmp) % 2)
+def checksum(src: bytes, dst: bytes, icmp: bytes, protocol: int = 58) -> int:
+    data = src + dst + struct.pack("!II", len(icmp), protocol) + icmp + b"\0" * (len(icmp) % 2)
     total = sum(struct.unpack(f"!{len(data) // 2}H", data))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)
@@ -88,6 +88,27 @@ def advertisement(eth_src: str, src: str, target: str, *, flags: int = 0x20, dst
         options = b"\2\1" + mac(eth_src)
     return ipv6(eth_src, eth_dst or group_mac(dst), src, dst,
                 bytes([136, 0, 0, 0, flags, 0, 0, 0]) + ip(target) + options, **kw)  # type: ignore[arg-type]
+
+
+def transport(frame: bytes) -> tuple[int, int]:
+    """Returns the IP protocol number and the offset of its header, or (0, 0) if the frame is not an IP packet."""
+    if frame[12:14] == b"\x08\0":
+        return frame[23], 14 + 4 * (frame[14] & 15)
+    return (frame[20], 54) if frame[12:14] == b"\x86\xdd" else (0, 0)
+
+
+def with_checksum(frame: bytes) -> bytes:
+    """Fills in the TCP or UDP checksum. A frame captured on a veth has none, because the kernel leaves the checksum to the NIC."""
+    protocol, start = transport(frame)
+    if protocol not in (socket.IPPROTO_TCP, socket.IPPROTO_UDP):
+        return frame
+    if frame[12:14] == b"\x08\0":
+        src, dst, end = frame[26:30], frame[30:34], 14 + int.from_bytes(frame[16:18], "big")
+    else:
+        src, dst, end = frame[22:38], frame[38:54], 54 + int.from_bytes(frame[18:20], "big")
+    at = start + (16 if protocol == socket.IPPROTO_TCP else 6)
+    value = checksum(src, dst, frame[start:at] + bytes(2) + frame[at + 2:end], protocol)
+    return frame[:at] + struct.pack("!H", value or 0xFFFF) + frame[at + 2:]
 
 
 def tagged(frame: bytes, vlan: int) -> bytes:

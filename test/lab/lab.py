@@ -110,6 +110,7 @@ class Lab:
     mgmt               gives every node a second link, to the API server
     gossip_on_mgmt     implies mgmt and also moves node traffic, including gossip, to that link, leaving the first to the Services
     cp_proxy           runs kube-proxy next to the API server, which webhooks need
+    proxy_mode         the mode of kube-proxy: "nftables" or "iptables"
     webhooks           keeps the ValidatingWebhookConfiguration, which is otherwise removed because nothing would serve it
     api_args           extra kube-apiserver arguments
     build              directory of the programs (default: $LAB_BUILD or build/)
@@ -121,8 +122,8 @@ class Lab:
     def __init__(self, nodes: int = 3, *, mgmt: bool = False, gossip_on_mgmt: bool = False, cp_proxy: bool = False,
                  webhooks: bool = False, api_args: list[str] | None = None, build: Path | str | None = None,
                  manifests: Path | None = ROOT / "manifests/metallb.yaml", namespace: str = NAMESPACE,
-                 prefix: str = "") -> None:
-        self.namespace, self.prefix = namespace, prefix
+                 prefix: str = "", proxy_mode: str = "nftables") -> None:
+        self.namespace, self.prefix, self.proxy_mode = namespace, prefix, proxy_mode
         self.mgmt, self.gossip_on_mgmt, self.cp_proxy = mgmt or gossip_on_mgmt, gossip_on_mgmt, cp_proxy
         self.api_args, self.manifests = api_args or [], manifests
         self.webhooks = webhooks
@@ -258,10 +259,10 @@ class Lab:
         pki.write_kubeconfig(kubeconfig, f"https://{self.cp.mgmt_ip if self.mgmt else self.cp.ip}:{API_PORT}", self.ca,
                              self.tokens["kube-proxy"])
         config.write_text(json.dumps({
-            "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": "nftables",
+            "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": self.proxy_mode,
             "clientConnection": {"kubeconfig": str(kubeconfig)}, "hostnameOverride": hostname,
             "clusterCIDR": f"{network.PODS4},{network.PODS6}", "conntrack": {"maxPerCore": 0, "min": 0},
-            "nftables": {"minSyncPeriod": "100ms"}, "metricsBindAddress": "127.0.0.1:10249",
+            self.proxy_mode: {"minSyncPeriod": "100ms"}, "metricsBindAddress": "127.0.0.1:10249",
             "healthzBindAddress": "0.0.0.0:10256"}))
         return [tool("kube-proxy"), f"--config={config}"]
 

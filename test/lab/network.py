@@ -38,6 +38,10 @@ class Host:
         return f"172.30.0.{self.number}"
 
     @property
+    def mgmt_ip6(self) -> str:
+        return f"fd00:172:30::{self.number}"
+
+    @property
     def mac(self) -> str:
         return f"02:00:0a:04:00:{self.number:02x}"
 
@@ -99,7 +103,7 @@ def lan_link(host: Host, hosts: list[Host], device: str = "eth0") -> list[str]:
     return commands
 
 
-def _host_commands(host: Host, hosts: list[Host], mgmt: bool) -> list[str]:
+def host_commands(host: Host, hosts: list[Host], mgmt: bool) -> list[str]:
     n = host.name
     commands = [f"ip netns add {n}", f"ip netns exec {n} sh -e <<'EOF'", SYSCTLS + (FORWARD if host.is_node else ""),
                 "EOF", f"ip -n {n} link set lo up", *lan_link(host, hosts)]
@@ -116,5 +120,5 @@ def script(hosts: list[Host], mgmt: bool) -> str:
         commands += [f"ip -n {SWITCH} link add {bridge} type bridge stp_state 0 mcast_snooping 0 forward_delay 0",
                      f"ip -n {SWITCH} link set {bridge} up"]
     for host in hosts:
-        commands += _host_commands(host, hosts, mgmt)
+        commands += host_commands(host, hosts, mgmt)
     return "\n".join(commands) + "\n"

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import secrets
 import shutil
+import time
 from pathlib import Path
 from typing import Any
 
@@ -87,6 +89,21 @@ class Program(Process):
 
     def delete_pod(self) -> None:
         self.api.call("DELETE", f"{CORE}/{self.namespace}/pods/{self.pod_name}", {"gracePeriodSeconds": 0})
+
+    def clear_state(self) -> None:
+        """Empties the state directory, as in a new Pod."""
+        shutil.rmtree(self._pod_dir / "state", ignore_errors=True)
+
+    def replace_pod(self, gap: float) -> None:
+        """Replaces the Pod as a rolling update does. The program is down for `gap` seconds, and starts with a new Pod name and no state."""
+        self.api.delete(f"{CORE}/{self.namespace}/pods/{self.pod_name}")
+        self.stop()
+        self.delete_pod()
+        self.clear_state()
+        self.pod_name = f"{self._workload}-{secrets.token_hex(3)}"
+        self.create_pod()
+        time.sleep(gap)
+        self.start()
 
     # ---- starting ----
 

@@ -1,0 +1,291 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sets up a failover scenario and measures it as a client would: outage, moves and resets. situations.py has the faults.
+
+    with Labs() as labs:
+        s = labs.scenario()
+        s.serve()
+        print(s.measure(lambda: s.power_off(s.owner), seconds=2))
+
+In every scenario node1 is the owner and the last node runs the backend Pod, so that no measurement includes traffic to a dead Pod."""
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import re
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from test.lab import failover, network
+from test.lab.client_traffic import EstablishedConnections, TcpProber
+from test.lab.election import ranking
+from test.lab.lab import Lab, Node
+from test.lab.process import NotYet
+
+POOL4, POOL6 = ipaddress.ip_network("10.4.8.0/21"), ipaddress.ip_network("fd00:10:4:0:fa::/112")
+SHORT_FAILBACK = "--failback-delay=1"
+METRICS_ARGS = ["--metrics-plain-http", "--port=9120"]
+SETTLE_S = 1.5  # longer than SHORT_FAILBACK, and than one round of the forwarding check
+CONNECTIONS = 20  # established connections per IP
+NEVER = float("inf")
+MOVES_METRIC = "metallb_layer2_moves_total"
+
+
+@dataclass(frozen=True)
+class Responder:
+    """What one MAC claimed for an IP. Times are in seconds since the fault began."""
+
+    replies: int
+    announcements: int  # gratuitous ARP frames or unsolicited neighbor advertisements
+    first: float
+    last: float
+
+
+@dataclass(frozen=True)
+class Measurement:
+    """What the client saw of one IP. Times are in seconds. The last four fields are 0 if the client opened no connections."""
+
+    moves: int  # changes of the MAC that the IP resolves to
+    silence: float  # longest time without an ARP or NDP reply
+    split_brain: float  # longest time in which two MACs replied to each request
+    responders: dict[str, Responder]  # by node name, or by MAC for other hosts
+    final: list[str]  # the responders that still replied at the end
+    outage: float = 0  # longest time in which no connection could be opened; NEVER if that lasted until the end
+    failed: int = 0  # connections that could not be opened
+    resets: int = 0  # established connections that broke
+    hung: int = 0  # established connections that were still waiting for a response at the end
+
+    def __str__(self) -> str:
+        who = ", ".join(f"{name} {r.first:.2f}..{r.last:.2f} s ({r.announcements} announcements)" for name, r in self.responders.items())
+        return (f"outage {self.outage:.3f} s, {self.moves} moves, {self.resets} resets, {self.hung} hung, silence {self.silence:.3f} s, "
+                f"split brain {self.split_brain:.3f} s; {who or 'no replies'}")
+
+
+@dataclass
+class Outcome:
+    """The measurements of one fault, by IP."""
+
+    scenario: Scenario = field(repr=False)
+    ips: dict[str, Measurement]
+
+    def worst(self, key: str) -> float:
+        return max(getattr(m, key) for m in self.ips.values())
+
+    def __repr__(self) -> str:
+        return "\n".join(f"{ip}: {m}" for ip, m in self.ips.items())
+
+
+class Scenario:
+    """Freshly started speakers in a lab, their Services, and the steps that undo the injected faults."""
+
+    def __init__(self, lab: Lab, args: Sequence[str]) -> None:
+        self.lab, self.args = lab, [*METRICS_ARGS, *args]
+        self.owner, self.standby, self.backend = lab.nodes[0], lab.nodes[1], lab.web[0].node
+        self.services: dict[str, list[str]] = {}  # the IPs of each Service
+        self.undo = contextlib.ExitStack()
+        self.reusable = True  # False: the next scenario needs a new lab
+
+    @property
+    def ips(self) -> list[str]:
+        return [ip for ips in self.services.values() for ip in ips]
+
+    def order(self) -> list[Node]:
+        """Returns the nodes in the election order of the first Service."""
+        by_name = {n.name: n for n in self.lab.nodes}
+        return [by_name[name] for name in ranking(by_name, self.ips[0])]
+
+    # ---- setting up ----
+
+    def start_speakers(self) -> None:
+        failover.restart_speakers(self.lab, self.args)
+        failover.wait_members(self.lab)
+
+    def reserve(self, owner: Node | None = None) -> str:
+        """Chooses unused IPs for a dual-stack Service, for which `owner` is elected. Any other node ranks above the backend's node.
+        Returns the name for create()."""
+        owner = owner or self.owner
+        while True:
+            n = next(self.lab.blocks) + 1
+            order = ranking((node.name for node in self.lab.nodes), str(POOL4[n]))
+            if order[0] == owner.name and self.backend.name in (order[0], order[-1]):
+                self.services[f"web{n}"] = [str(POOL4[n]), str(POOL6[n])]
+                return f"web{n}"
+
+    def create(self, name: str) -> None:
+        self.lab.service(name, self.lab.web, annotations={"metallb.io/loadBalancerIPs": ",".join(self.services[name])},
+                         ipFamilyPolicy="RequireDualStack")
+        self.undo.callback(lambda: self.reusable and self.lab.delete_service(name))
+
+    def serve(self, *owners: Node, settle: float = SETTLE_S) -> None:
+        """Starts the speakers and creates one Service for each of `owners` (default: the owner). Returns when the cluster is at rest."""
+        self.start_speakers()
+        self.add_services(*owners or [self.owner])
+        time.sleep(settle)
+
+    def add_services(self, *owners: Node) -> None:
+        """Creates one Service for each of `owners`, and waits until the client can connect through these nodes."""
+        names = [self.reserve(owner) for owner in owners]
+        for name in names:
+            self.create(name)
+        for name, owner in zip(names, owners):
+            self.wait_owner(owner, self.services[name])
+        for node in self.lab.nodes:
+            self.wait_rules(node)
+        for ip in self.ips:
+            self.lab.wait_for(f"{ip} leads to the Pod", lambda ip=ip: self.lab.client.tcp(ip))
+
+    def wait_owner(self, node: Node, ips: list[str] | None = None, timeout: float = 30) -> None:
+        for ip in ips or self.ips:
+            self.lab.wait_for(f"only {node.name} answers for {ip}",
+                              lambda ip=ip: (m := self.lab.client.who_has(ip, 0.03)) and set(m) == {node.mac} or NotYet(m), timeout)
+
+    def wait_rules(self, node: Node) -> None:
+        """Waits until kube-proxy on the node has rules for all IPs."""
+        command = "nft list ruleset" if self.lab.proxy_mode == "nftables" else "iptables-save; ip6tables-save"
+        self.lab.wait_for(f"kube-proxy on {node.name} has written its rules",
+                          lambda: set(self.ips) <= set(re.findall(r"[0-9a-f.:]+", node.exec("sh", "-c", command))), 30)
+
+    # ---- common faults ----
+
+    def shell(self, netns: str, script: str, undo: str = "") -> None:
+        """Runs a shell script in a host's or the switch's namespace. The script `undo` runs there when the scenario ends."""
+        self.lab.sandbox.run(["sh", "-ec", script], netns=netns, timeout=120)
+        if undo:
+            self.undo.callback(self.shell, netns, undo)
+
+    def power_off(self, *nodes: Node) -> None:
+        """Takes the links of all the nodes down at the same moment, and kills their speakers."""
+        ports = [n.name + suffix for n in nodes for suffix in ("", "-m")[:1 + self.lab.mgmt]]
+        self.lab.sandbox.run(["ip", "-n", network.SWITCH, "-batch", "-"], input="".join(f"link set {port} down\n" for port in ports))
+        self.undo.callback(self.shell, network.SWITCH, "\n".join(f"ip link set {port} up" for port in ports))
+        for node in nodes:
+            self.lab.speakers[node.name].kill()
+
+    def power_on(self, node: Node) -> None:
+        node.exec("conntrack", "-F")
+        node.power_on()
+
+    def label(self, node: Node, key: str, value: str | None = "") -> None:
+        """Sets a label of the Node until the scenario ends. The value None removes the label."""
+        self.lab.api.patch(node.path(), {"metadata": {"labels": {key: value}}})
+        self.undo.callback(self.lab.api.patch, node.path(), {"metadata": {"labels": {key: None}}})
+
+    # ---- measuring ----
+
+    def measure(self, fault: Callable[[], Any], seconds: float, *, connect: bool = True, interval: float = 0.01,
+                patience: float = 0.2) -> Outcome:
+        """Measures all IPs from shortly before `fault` is called until `seconds` after it returns.
+
+        connect   False: the client only sends ARP and NDP requests
+        interval  seconds between two requests or connection attempts, which is the resolution of the times
+        patience  seconds for which an established connection may wait for its last response"""
+        lab, ips = self.lab, self.ips
+        observer = failover.Observer(lab, *ips, interval_ms=interval * 1000)
+        established: dict[str, EstablishedConnections] = {}
+        probers: dict[str, TcpProber] = {}
+        try:
+            for ip in ips if connect else []:
+                established[ip] = EstablishedConnections(lab.sandbox, ip, CONNECTIONS)
+                probers[ip] = TcpProber(lab.sandbox, ip, interval=interval)
+            observer.wait_started()
+            time.sleep(0.2)
+            began = time.monotonic()
+            fault()
+            time.sleep(seconds)
+        finally:
+            ended = time.monotonic()
+            for prober in probers.values():
+                prober.stop(wait=False)
+            lan = observer.stop()
+            hung = {ip: connections.stop(patience) for ip, connections in established.items()}
+            for prober in probers.values():
+                prober.stop()
+        names = {n.mac: n.name for n in lab.nodes}
+        outcome = Outcome(self, {})
+        for ip, seen in lan.items():
+            offset = seen["started_ms"] / 1000 - began
+            responders = {names.get(mac, mac): Responder(r["replies"], r["announcements"], offset + r["first_ms"] / 1000,
+                                                         offset + r["last_ms"] / 1000) for mac, r in seen["macs"].items()}
+            final = sorted(name for name, r in responders.items() if r.replies and r.last > ended - began - 0.25)
+            clients = (probers[ip].longest_failure(), len(probers[ip].failed), established[ip].resets, hung[ip]) if connect else (0, 0, 0, 0)
+            outcome.ips[ip] = Measurement(seen["moves"], seen["longest_silence_ms"] / 1000, seen["longest_double_ms"] / 1000, responders,
+                                          final, *clients)
+        return outcome
+
+    def events(self, reason: str, ip: str) -> list[dict[str, Any]]:
+        """Returns the events with this reason that name the IP. An event that was repeated is returned once for each occurrence."""
+        service = next(name for name, ips in self.services.items() if ip in ips)
+        named = re.compile(rf"(?<![\w.:]){re.escape(ip)}(?!\w)")
+        return [e for e in self.lab.events(service) if e["reason"] == reason and named.search(e["message"])
+                for _ in range(e.get("count") or 1)]
+
+    def counted_moves(self) -> dict[tuple[str, ...], float]:
+        """Returns the running speakers' move counters that are not 0, by (the speaker's node, from, to, cause)."""
+        counts: dict[tuple[str, ...], float] = {}
+        for node, speaker in self.lab.speakers.items():
+            for series, value in self.lab.metrics(speaker).items() if speaker.alive else []:
+                if series.startswith(MOVES_METRIC + "{") and value:
+                    labels = dict(re.findall(r'(\w+)="([^"]*)"', series))
+                    counts[node, labels["from"], labels["to"], labels["cause"]] = value
+        return counts
+
+
+class Labs:
+    """Provides scenarios, one at a time. Consecutive scenarios share a lab if they ask for the same one, because a lab is slow to start."""
+
+    def __init__(self) -> None:
+        self.lab: Lab | None = None
+        self._options: dict[str, Any] = {}
+        self._scenario: Scenario | None = None
+
+    def __enter__(self) -> Labs:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._scenario:
+            self._scenario.reusable = False
+        self.end_scenario()
+        self._close_lab()
+
+    def scenario(self, *args: str, default_failback: bool = False, **options: Any) -> Scenario:
+        """Ends the previous scenario and returns a new one, in which no speaker runs yet. `args` are speaker arguments, and `options` are
+        arguments for Lab. Unless `default_failback` is set, the failback delay is short, so that the cluster is soon at rest."""
+        self.end_scenario()
+        if not self.lab or options != self._options:
+            self._close_lab()
+            self.lab, self._options = Lab(**options), options
+            self._prepare(self.lab)
+        self._scenario = Scenario(self.lab, [*([] if default_failback else [SHORT_FAILBACK]), *args])
+        return self._scenario
+
+    def end_scenario(self) -> None:
+        """Kills the speakers and undoes the faults."""
+        scenario, self._scenario = self._scenario, None
+        if not scenario:
+            return
+        try:
+            for speaker in scenario.lab.speakers.values():
+                speaker.kill()
+            scenario.undo.close()
+        except BaseException:
+            scenario.reusable = False
+            raise
+        finally:
+            if not scenario.reusable:
+                self._close_lab()
+
+    @staticmethod
+    def _prepare(lab: Lab) -> None:
+        lab.prepare_programs()
+        assert lab.controller
+        lab.controller.start()
+        lab.web = [lab.pod("web", len(lab.nodes))]
+        lab.pool("pool", str(POOL4), str(POOL6))
+        lab.advertisement("ad")
+        lab.wait_for("the controller counts the pool", lambda: lab.pool_status("pool").get("availableIPv4"), 30)
+
+    def _close_lab(self) -> None:
+        if self.lab:
+            self.lab.close()
+        self.lab = None

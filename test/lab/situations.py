@@ -1,0 +1,465 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The failover situations that the tests assert on and the benchmarks report. Each function sets up a scenario, injects one kind of fault
+and returns what the client measured. `args` are extra speaker arguments. The scenario stays up until the next one starts."""
+from __future__ import annotations
+
+import random
+import socket
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from test.lab import failover, frames, lan, network
+from test.lab.api import METALLB, STRATEGIC
+from test.lab.capture import Capture
+from test.lab.lab import NAMESPACE, Node
+from test.lab.process import NotYet
+from test.lab.scenario import SETTLE_S, Labs, Outcome, Scenario
+
+FORWARDING_SETTLE_S = 3  # the forwarding check only judges an owner that has answered before
+GOSSIP_PORT = 7946
+
+# ---- the owner keeps serving ----
+
+
+def rolling_update(labs: Labs, nodes: int = 3) -> Outcome:
+    """Replaces the speaker Pods one by one. The first, the second and the last node each own a Service."""
+    s = labs.scenario(default_failback=True, **size(nodes))
+    s.serve(s.owner, s.standby, s.backend)
+
+    def update() -> None:
+        for speaker in s.lab.speakers.values():
+            speaker.replace_pod(gap=1)
+            s.lab.wait_for(f"{speaker.name} is ready", lambda p=speaker: s.lab.program_ready(p), 30)
+    return s.measure(update, 2, patience=3)
+
+
+def size(nodes: int) -> dict[str, Any]:
+    """Returns the Lab arguments for a cluster of this size, in a form that lets scenarios share the default lab."""
+    return {} if nodes == 3 else {"nodes": nodes}
+
+
+def speaker_restart(labs: Labs, graceful: bool = False, down: float = 2) -> Outcome:
+    """The owner's speaker gets SIGKILL, or SIGTERM if `graceful`. It starts again in the same Pod after `down` seconds."""
+    s = labs.scenario()
+    s.serve()
+    speaker = s.lab.speakers[s.owner.name]
+
+    def restart() -> None:
+        (speaker.stop if graceful else speaker.kill)()
+        time.sleep(down)
+        speaker.start()
+        s.lab.wait_for("the speaker is ready", lambda: s.lab.program_ready(speaker), 30)
+    return s.measure(restart, 2.5, patience=3)
+
+
+def speaker_pause(labs: Labs, seconds: float) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    speaker = s.lab.speakers[s.owner.name]
+
+    def pause() -> None:
+        speaker.pause()
+        time.sleep(seconds)
+        speaker.resume()
+    return s.measure(pause, 2.5, patience=3)
+
+
+def short_link_loss(labs: Labs) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    return s.measure(lambda: lan.interrupt(s, s.owner, (0.5, 0)), 2, patience=3)
+
+
+def standby_cut_off(labs: Labs) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    return s.measure(lambda: lan.interrupt(s, s.standby, *((down, 1.2) for down in (0.4, 0.7, 0.9, 1.2, 1.5))), 0.5, patience=3)
+
+
+def slow_link(labs: Labs, delay: float) -> Outcome:
+    """The owner's link suddenly delays each frame by `delay` seconds, in both directions."""
+    s = labs.scenario()
+    set_delay = lan.insert_relay(s, s.owner)
+    s.serve()
+    return s.measure(lambda: set_delay(delay), 6, patience=5)
+
+
+def reboot_without_kube_proxy(labs: Labs) -> tuple[Outcome, Outcome]:
+    """The former owner boots, at first without kube-proxy. Returns the outcomes before and after kube-proxy starts."""
+    s = labs.scenario()
+    s.serve(settle=FORWARDING_SETTLE_S)
+    proxy = s.owner.kube_proxy
+    assert proxy
+    s.power_off(s.owner)
+    proxy.kill()
+    s.undo.callback(lambda: proxy.alive or proxy.start())
+    s.owner.exec("nft", "flush", "ruleset")
+    s.wait_owner(s.standby)
+    time.sleep(SETTLE_S)
+
+    def start_proxy() -> None:
+        proxy.start()
+        s.wait_rules(s.owner)
+        s.wait_owner(s.owner)
+    return s.measure(lambda: s.power_on(s.owner), 7, patience=3), s.measure(start_proxy, 0.5)
+
+
+# ---- the owner stops serving ----
+
+
+def power_loss(labs: Labs, rounds: int, *args: str) -> Iterator[Outcome]:
+    """The owner loses power, once for each round. Between the rounds it boots and takes its IPs back."""
+    s = labs.scenario(*args)
+    s.serve()
+
+    def lose_power() -> None:
+        s.power_off(s.owner)
+        s.wait_owner(s.standby)
+    for n in range(rounds):
+        if n:
+            s.power_on(s.owner)
+            s.wait_owner(s.owner, timeout=60)
+            s.standby.exec("conntrack", "-F")  # the entries of moved connections would block their source ports
+            time.sleep(0.5 + random.random() / 4)  # vary the phase between the fault and the speakers' timers
+        yield s.measure(lose_power, 0.3, interval=0.005, patience=0)
+
+
+def shutdown(labs: Labs, notice: str = "none") -> Outcome:
+    """The owner's speaker gets SIGTERM, and the node goes down when the speaker has exited. `notice` is what the Node object shows
+    beforehand: "cordoned", "not-ready" (the kubelet's graceful node shutdown) or "none"."""
+    s = labs.scenario()
+    s.serve()
+    api, path = s.lab.api, s.owner.path()
+
+    def set_ready(status: str, reason: str, message: str) -> None:
+        api.patch(f"{path}/status", {"status": {"conditions": [{"type": "Ready", "status": status, "reason": reason, "message": message}]}},
+                  STRATEGIC)
+
+    def shut_down() -> None:
+        if notice == "cordoned":
+            api.patch(path, {"spec": {"unschedulable": True}})
+            s.undo.callback(api.patch, path, {"spec": {"unschedulable": None}})
+        elif notice == "not-ready":
+            set_ready("False", "KubeletNotReady", "node is shutting down")
+            s.undo.callback(set_ready, "True", "KubeletReady", "")
+        time.sleep(0.3)
+        s.lab.speakers[s.owner.name].stop()
+        s.power_off(s.owner)
+    return s.measure(shut_down, 2.5)
+
+
+def several_nodes_die(labs: Labs, dead: int, nodes: int) -> Outcome:
+    """The owner and the next candidates, `dead` nodes in all, lose power together."""
+    s = labs.scenario(**size(nodes))
+    s.serve(settle=3)
+    return s.measure(lambda: s.power_off(*s.order()[:dead]), 5)
+
+
+def power_loss_behind_proxy(labs: Labs) -> Outcome:
+    """The owner loses power, and the network keeps answering ARP and NDP for it."""
+    s = labs.scenario()
+    s.serve()
+    lan.caching_fabric(s, dict.fromkeys([*s.ips, s.owner.ip, s.owner.ip6], s.owner.mac))
+    return s.measure(lambda: s.power_off(s.owner), 4)
+
+
+def power_loss_without_api(labs: Labs) -> Outcome:
+    """The API server goes down and the standby's speaker restarts. 40 s later the owner loses power."""
+    s = labs.scenario(default_failback=True)
+    s.serve(settle=3)
+    s.reusable = False
+    s.lab.apiserver.kill()
+    s.lab.speakers[s.standby.name].kill()
+    s.lab.speakers[s.standby.name].start()
+    time.sleep(40)
+    return s.measure(lambda: s.power_off(s.owner), 3)
+
+
+def cluster_link_loss(labs: Labs, carrier: bool) -> Outcome:
+    """The owner loses the link for the API server, gossip and Pod traffic, but keeps the link for the Services. With `carrier`, the switch
+    port only stops forwarding."""
+    s = labs.scenario(gossip_on_mgmt=True)
+    lan.route_pods_over_mgmt(s)
+    s.serve(settle=FORWARDING_SETTLE_S)
+    port = f"{s.owner.name}-m"
+    if carrier:
+        return s.measure(lambda: lan.block_port(s, port), 6)
+    return s.measure(lambda: s.shell(network.SWITCH, f"ip link set {port} down", undo=f"ip link set {port} up"), 6)
+
+
+def carrier_loss(labs: Labs, more_interfaces: int = 0) -> Outcome:
+    """The owner's cable to the Services' LAN is pulled. Gossip uses the management LAN."""
+    s = labs.scenario(gossip_on_mgmt=True)
+    for n in range(more_interfaces):
+        s.shell(s.owner.name, f"ip link add net{n} type veth peer name {s.owner.name}-x{n} netns {network.SWITCH}; ip link set net{n} up; "
+                f"ip -n {network.SWITCH} link set {s.owner.name}-x{n} up; ip addr add 192.168.{n}.1/24 dev net{n}; "
+                f"ip addr add fd00:192:168:{n}::1/64 dev net{n} nodad", undo=f"ip link delete net{n}")
+    s.serve()
+    s.undo.callback(s.owner.plug)
+    return s.measure(s.owner.unplug, 3)
+
+
+def flapping_uplink(labs: Labs) -> Outcome:
+    """The owner's link drops all frames for 2 s in every 4, six times. The carrier stays up."""
+    s = labs.scenario(default_failback=True)
+    s.serve()
+    return s.measure(lambda: lan.interrupt(s, s.owner, *[(2, 2)] * 6), 0)
+
+
+def exclude_label(labs: Labs) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    return s.measure(lambda: s.label(s.owner, failover.EXCLUDE), 2)
+
+
+def speaker_stays_down(labs: Labs, grace: int, graceful: bool) -> Outcome:
+    """The owner's speaker gets SIGKILL, or SIGTERM if `graceful`, and does not return within --restart-grace."""
+    s = labs.scenario(f"--restart-grace={grace}")
+    s.serve()
+    speaker = s.lab.speakers[s.owner.name]
+    return s.measure(speaker.stop if graceful else speaker.kill, grace + 3)
+
+
+def prefer(s: Scenario, node: Node) -> None:
+    """Makes the L2Advertisement prefer the node."""
+    path = f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad"
+    s.lab.api.patch(path, {"spec": {"preferredNodeSelectors": [
+        {"weight": 100, "preference": {"matchLabels": {"kubernetes.io/hostname": node.name}}}]}})
+    s.undo.callback(s.lab.api.patch, path, {"spec": {"preferredNodeSelectors": None}})
+
+
+# ---- the owner's speaker runs, but its node does not forward ----
+
+
+def flush_rules(s: Scenario) -> None:
+    """Removes kube-proxy's rules. In iptables mode the chains stay, because kube-proxy repairs its rules if a chain is deleted."""
+    proxy = s.owner.kube_proxy
+    assert proxy
+    s.undo.callback(proxy.start)
+    s.undo.callback(proxy.kill)
+    s.shell(s.owner.name, "nft flush ruleset" if s.lab.proxy_mode == "nftables" else "iptables -t nat -F; ip6tables -t nat -F")
+
+
+def disable_ipv4_forwarding(s: Scenario) -> None:
+    s.shell(s.owner.name, "sysctl -w net.ipv4.ip_forward=0", undo="sysctl -w net.ipv4.ip_forward=1")
+
+
+def disable_ipv6_forwarding(s: Scenario) -> None:
+    s.shell(s.owner.name, "sysctl -w net.ipv6.conf.all.forwarding=0", undo="sysctl -w net.ipv6.conf.all.forwarding=1")
+
+
+def remove_vlan(s: Scenario) -> None:
+    lan.block_port(s, s.owner.name)
+
+
+def unplug_bridge_uplink(s: Scenario) -> None:
+    s.owner.unplug()
+
+
+FORWARDING_FAULTS = (flush_rules, disable_ipv4_forwarding, disable_ipv6_forwarding, remove_vlan, unplug_bridge_uplink)
+
+
+def forwarding_fault(labs: Labs, fault: Callable[[Scenario], None], *args: str, proxy_mode: str = "nftables", nodes: int = 3) -> Outcome:
+    """Injects one of FORWARDING_FAULTS. Gossip uses the management LAN, so the speakers stay in contact."""
+    s = labs.scenario(*args, gossip_on_mgmt=True, proxy_mode=proxy_mode, nodes=nodes)
+    if fault is unplug_bridge_uplink:
+        lan.put_on_bridge(s, s.owner)
+    s.serve(settle=FORWARDING_SETTLE_S)
+    return s.measure(lambda: fault(s), 5.5)
+
+
+def all_pods_dead(labs: Labs, verdict: str, proxy_mode: str = "nftables") -> Outcome:
+    """The only Pod stops serving, but stays in the EndpointSlice. `verdict` is what happens to a SYN: "drop" or "reject with tcp reset"."""
+    s = labs.scenario(gossip_on_mgmt=True, proxy_mode=proxy_mode, nodes=3)
+    s.serve(settle=FORWARDING_SETTLE_S)
+    return s.measure(lambda: filter_input(s, s.backend.name, f"tcp dport {s.lab.web[0].port} {verdict}"), 5.5)
+
+
+def filter_input(s: Scenario, host: str, *rules: str) -> None:
+    s.shell(host, "nft 'add table inet fault; add chain inet fault in { type filter hook input priority 0; }; "
+            + "".join(f"add rule inet fault in {rule}; " for rule in rules) + "'", undo="nft delete table inet fault")
+
+
+# ---- the speakers cannot hear each other ----
+
+
+def handover_on_isolated_ports(labs: Labs) -> Outcome:
+    """The nodes reach the client but not each other on the Services' LAN (a private VLAN). The owner gets the exclude label."""
+    s = labs.scenario(gossip_on_mgmt=True)
+    lan.route_pods_over_mgmt(s)
+    for node in s.lab.nodes:
+        s.shell(network.SWITCH, f"bridge link set dev {node.name} isolated on", undo=f"bridge link set dev {node.name} isolated off")
+    s.serve(settle=FORWARDING_SETTLE_S)
+    return s.measure(lambda: s.label(s.owner, failover.EXCLUDE), 5)
+
+
+def power_loss_without_gossip(labs: Labs, drop_probes: bool = False) -> Outcome:
+    """The gossip port is closed on all nodes, each link has 1 ms of delay, and the owner of 16 IPs loses power. With `drop_probes`, the
+    switch drops ARP probes and their NDP counterpart."""
+    s = labs.scenario()
+    lab = s.lab
+    for node in lab.nodes:
+        s.undo.callback(failover.cut_gossip(node, "in", "out"))
+        lan.insert_relay(s, node, drop_probes)(0.001)
+    failover.restart_speakers(lab, s.args, [s.owner])  # the other speakers start later, so that one node owns all IPs
+    s.add_services(*[s.owner] * 8)
+    for node in lab.nodes[1:]:
+        lab.speakers[node.name].start()
+    for speaker in lab.speakers.values():
+        lab.wait_for(f"{speaker.name} is ready", lambda p=speaker: lab.program_ready(p), 30)
+    time.sleep(5)
+    return s.measure(lambda: s.power_off(s.owner), 10, connect=False, interval=0.05)
+
+
+# ---- first use of an IP ----
+
+
+def first_use(labs: Labs, prepare: Callable[[Scenario], Any], seconds: float) -> Outcome:
+    """Calls `prepare`, which can read the future IPs from the scenario, and then creates the Service. Times count from the creation."""
+    s = labs.scenario()
+    s.start_speakers()
+    time.sleep(SETTLE_S)
+    name = s.reserve()
+    prepare(s)
+    return s.measure(lambda: s.create(name), seconds, connect=False)
+
+
+def cut_owner_from_api(s: Scenario) -> None:
+    s.undo.callback(failover.block_api_responses(s.owner))
+
+
+def stale_entry(s: Scenario) -> None:
+    lan.caching_fabric(s, dict.fromkeys(s.ips, "02:00:de:ad:00:01"))
+
+
+def proxy_arp_gateway(s: Scenario) -> None:
+    lan.proxy_arp_router(s, s.lab.cp)  # the nodes' default gateway
+
+
+def proxy_arp_host(s: Scenario) -> None:
+    lan.proxy_arp_router(s, lan.add_host(s))
+
+
+def real_host(s: Scenario) -> network.Host:
+    """Adds a host that has the scenario's IPs."""
+    host = lan.add_host(s)
+    s.shell(host.name, "\n".join(f"ip addr add {ip}/64 dev eth0 nodad" if ":" in ip else f"ip addr add {ip}/20 dev eth0" for ip in s.ips))
+    return host
+
+
+def firewalled_host(s: Scenario) -> None:
+    """Adds a host that has the scenario's IPs and drops all IP traffic except NDP."""
+    filter_input(s, real_host(s).name, "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept", "drop")
+
+
+def changes_after_yielding(labs: Labs) -> Outcome:
+    """Another host claims the IPs until the owner yields them. Then several changes make the speakers evaluate their IPs again."""
+    s = labs.scenario("--conflict-probe=off", "--conflict-policy=yield")
+    s.serve()
+    lab, (ip4, ip6) = s.lab, s.ips
+    host = real_host(s)
+    with frames.RawSocket(lab.sandbox, host) as link:
+        def yielded() -> bool | NotYet:
+            link.send(frames.arp(host.mac, ip4, ip4))
+            link.send(frames.advertisement(host.mac, ip6, ip6))
+            macs = {mac for ip in s.ips for mac in lab.client.who_has(ip, 0.1)}
+            return macs == {host.mac} or NotYet(macs)
+        lab.wait_for("only the other host answers", yielded, 10)
+
+    def change() -> None:
+        s.label(s.standby, "example.com/rack", "a")
+        lab.api.patch(f"/api/v1/namespaces/default/services/{next(iter(s.services))}", {"metadata": {"labels": {"changed": "yes"}}})
+        s.create(s.reserve())
+        time.sleep(1)
+        s.label(s.backend, failover.EXCLUDE)
+        time.sleep(1)
+        lab.speakers[s.backend.name].restart()
+    return s.measure(change, 3, connect=False)
+
+
+# ---- traffic at rest, and replayed traffic ----
+
+
+def record(s: Scenario, bpf_filter: str, during: Callable[[], Any]) -> list[tuple[float, bytes]]:
+    """Returns the time and content of the matching frames that cross the switch while `during` runs."""
+    capture = Capture(s.lab, network.Host(network.SWITCH, 0), "br0", bpf_filter)
+    during()
+    capture.stop()
+    return capture.timed_frames()
+
+
+def packets_at_rest(labs: Labs, services: int) -> tuple[float, float]:
+    """Returns the packets per second between the owner and the standby, first without Services and then with `services` of them. Their
+    broadcasts count too. The periodic announcements and the self-test are off, because they have their own rate per IP."""
+    s = labs.scenario("--refresh-interval=0", "--self-test-interval=0")
+    a, b, seconds = s.owner.mac, s.standby.mac, 8
+
+    def rate() -> float:
+        seen = record(s, f"(ether host {a} and ether host {b}) or (ether multicast and (ether src {a} or ether src {b}))",
+                      lambda: time.sleep(seconds + 0.5))
+        now = time.time()
+        return sum(now - seconds - 0.25 <= at < now - 0.25 for at, _ in seen) / seconds
+    s.start_speakers()
+    time.sleep(2)
+    idle = rate()
+    s.add_services(*[s.owner] * services)
+    time.sleep(6)  # a new IP is announced repeatedly for 5 s
+    return idle, rate()
+
+
+def replay(s: Scenario, recorded: list[tuple[float, bytes]], rate: float = 200) -> None:
+    """Sends the frames again and again from another host, `rate` a second, until the scenario ends."""
+    assert recorded, "there are no frames to replay"
+    copies = [frames.with_checksum(frame) for _, frame in recorded if len(frame) <= 1514]
+    started, sent = time.monotonic(), 0
+
+    def due(_: list[bytes]) -> list[bytes]:
+        nonlocal sent
+        first, sent = sent, int((time.monotonic() - started) * rate)
+        return [copies[n % len(copies)] for n in range(first, sent)]
+    lan.run_device(s, lan.add_host(s, spoofs=True), due, 0.01)
+
+
+def replayed_handovers(labs: Labs) -> Outcome:
+    """Records the gossip of a handover, a failback and a restart, and replays it to the healthy cluster."""
+    s = labs.scenario()
+    s.serve()
+
+    def hand_over_and_back() -> None:
+        s.label(s.owner, failover.EXCLUDE)
+        s.wait_owner(s.standby)
+        s.label(s.owner, failover.EXCLUDE, None)
+        s.wait_owner(s.owner)
+        s.lab.speakers[s.owner.name].restart()
+        s.lab.wait_for("the speaker is ready", lambda: s.lab.program_ready(s.lab.speakers[s.owner.name]), 30)
+        time.sleep(SETTLE_S)
+        s.wait_owner(s.owner)
+    recorded = record(s, f"udp port {GOSSIP_PORT}", hand_over_and_back)
+    time.sleep(1)
+    return s.measure(lambda: replay(s, recorded), max(4, len(recorded) / 100), patience=3)
+
+
+def power_loss_with_replay(labs: Labs) -> Outcome:
+    """The owner loses power, while another host replays all that the owner had sent to the other nodes."""
+    s = labs.scenario()
+    s.serve()
+    peers = " or ".join(f"ether dst {n.mac}" for n in s.lab.nodes[1:])
+    replay(s, record(s, f"ether src {s.owner.mac} and ({peers})", lambda: time.sleep(3)))
+    return s.measure(lambda: s.power_off(s.owner), 3)
+
+
+def flushed_rules_with_forged_replies(labs: Labs) -> Outcome:
+    """The owner's rules are flushed, while another host sends SYN-ACKs from the owner's MAC: copies of earlier replies to the forwarding
+    check, and copies with other acknowledgment numbers."""
+    s = labs.scenario()
+    s.serve()
+    sources = " or ".join(f"src host {ip}" for ip in s.ips)
+    recorded = record(s, f"ether src {s.owner.mac} and tcp and ({sources})", lambda: time.sleep(FORWARDING_SETTLE_S))
+    for at, frame in list(recorded):
+        protocol, start = frames.transport(frame)
+        assert protocol == socket.IPPROTO_TCP
+        number = int.from_bytes(frame[start + 8:start + 12], "big")
+        recorded += [(at, frame[:start + 8] + ((number + step) % 2**32).to_bytes(4, "big") + frame[start + 12:]) for step in range(1, 9)]
+    replay(s, recorded)
+    return s.measure(lambda: flush_rules(s), 5.5)
