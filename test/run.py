@@ -47,7 +47,7 @@ LONG: dict[str, Part] = {
     "rights": e2e("rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
     "speaker": e2e("link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
-    "failover": e2e("failover"),
+    "failover": e2e("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts"),
     "faults": e2e("api_faults"),
     "coming": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "released": e2e("previous_release"),
