@@ -3,11 +3,15 @@
 
 The faults: a node loses power or a link; a speaker is killed, frozen, shut down or drained; the LAN is partitioned; gossip is cut.
 Meanwhile an observer sends ARP/NDP requests every few milliseconds, and a client opens connections, streams datagrams and keeps one
-connection open. The tests assert which nodes reply, and generous time limits. `make bench` measures the real figures."""
+connection open. The tests assert which nodes reply, and generous time limits. `make bench` measures the real figures, and
+the other test_failover_*.py files assert the exact limits."""
 from __future__ import annotations
 
+import contextlib
+import ipaddress
 import os
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -15,12 +19,13 @@ import pytest
 
 from test.lab import failover
 from test.lab.api import METALLB
+from test.lab.election import winner
 from test.lab.failover import Observation, fail_and_return, members, observe, owner, responders, wait_moved, wait_owner
 from test.lab.lab import NAMESPACE, Lab, Node
 from test.lab.process import NotYet
 
 ROUNDS = int(os.environ.get("RING_ROUNDS", "3"))
-WORST_MS = 3000  # a failover takes a third of a second on an idle machine
+WORST_MS = 3000  # a failover takes under a second on an idle machine
 DOUBLE_MS = 1500
 RESET_MS = 10000  # TCP retransmits after 0.2, 0.4, 0.8 ... seconds
 LAB: dict[str, Any] = {"gossip_on_mgmt": True}
@@ -31,6 +36,19 @@ HANDOVERS = (failover.ended, failover.drained)
 @pytest.fixture(scope="module", autouse=True)
 def speakers(shared_lab: Lab) -> None:
     failover.start_programs(shared_lab)
+
+
+@pytest.fixture
+def no_restart_grace(lab: Lab) -> Iterator[None]:
+    """Runs the speakers with --restart-grace=0, so that an IP moves as soon as its speaker is down."""
+    def restart(*args: str) -> None:
+        failover.restart_speakers(lab, [*failover.SPEAKER_ARGS, *args])
+        failover.wait_members(lab)
+    try:
+        restart("--restart-grace=0")
+        yield
+    finally:
+        restart()
 
 
 @pytest.fixture
@@ -66,11 +84,40 @@ def check_failover_and_failback(lab: Lab, service: tuple[Node, list[str]], fault
 
 
 @pytest.mark.parametrize("fault", [
-    pytest.param(f, id=f.__name__, marks=[pytest.mark.gate] if f in (failover.power_off, failover.ended) else [])
-    for f in failover.FAULTS if f is not failover.link_pulled])
+    pytest.param(f, id=f.__name__, marks=[pytest.mark.gate] if f is failover.power_off else [])
+    for f in failover.FAULTS if f not in (failover.link_pulled, *failover.SPEAKER_FAULTS)])
 def test_failover_and_failback(lab: Lab, service: tuple[Node, list[str]], fault: Any) -> None:
     for _ in range(ROUNDS):
         check_failover_and_failback(lab, service, fault)
+
+
+@pytest.mark.usefixtures("no_restart_grace")
+@pytest.mark.parametrize("fault", failover.SPEAKER_FAULTS)
+def test_speaker_fault_without_restart_grace(lab: Lab, service: tuple[Node, list[str]], fault: Any) -> None:
+    for _ in range(ROUNDS):
+        check_failover_and_failback(lab, service, fault)
+
+
+@pytest.mark.gate
+def test_graceful_restart_moves_no_ip(lab: Lab, service: tuple[Node, list[str]]) -> None:
+    """While the owner's speaker is down, the standby replies with the owner's MAC."""
+    primary, ips = service
+    speaker = lab.speakers[primary.name]
+
+    def restart(_: Any) -> None:
+        speaker.stop()
+        time.sleep(1)  # longer than the failover time
+        for ip in ips:
+            assert responders(lab, ip) == [primary.mac]
+        speaker.start()
+        lab.wait_for("the speaker is ready", lambda: lab.program_ready(speaker), 30)
+        time.sleep(1)
+    time.sleep(1)  # the standby must have learned who the owner is
+    observation = observe(lab, ips, restart)
+    print(observation)
+    assert observation.macs == {primary.mac} and observation.worst("longest_silence_ms") < WORST_MS, observation
+    for impact in observation.clients.values():
+        assert impact.refused == 0 and impact.reset_after is None and not impact.hung, observation
 
 
 def test_node_that_lost_its_link_hands_over(lab: Lab, service: tuple[Node, list[str]]) -> None:
@@ -84,11 +131,13 @@ def test_node_that_lost_its_link_hands_over(lab: Lab, service: tuple[Node, list[
     assert takeovers(lab, "handed") > handed
 
 
+@pytest.mark.usefixtures("no_restart_grace")
 def test_failback_delay_grows_with_repeated_restarts(lab: Lab, service: tuple[Node, list[str]]) -> None:
     """The restart count persists in the Pod's state directory. The delays are 2, 2, 4 and 8 seconds."""
     primary, ips = service
     speaker = lab.speakers[primary.name]
     speaker.kill()
+    wait_moved(lab, ips[0], primary)
     file = speaker.file("/var/lib/metallb/announced.starts")
     file.unlink(missing_ok=True)
     speaker.keep_restart_count = True
@@ -106,33 +155,62 @@ def test_failback_delay_grows_with_repeated_restarts(lab: Lab, service: tuple[No
         speaker.keep_restart_count = False
 
 
-def test_owner_keeps_the_ip_until_its_successor_is_informed(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """The owner learns from the API server that another node is elected, while the other two nodes learn it later."""
-    primary, ips = service
-    speaker = lab.speakers[primary.name]
-    restore = [failover.block_api_responses(n) for n in lab.nodes if n is not primary]
+def select_nodes(lab: Lab, *without: Node) -> None:
+    """Makes the L2Advertisement select all nodes except these."""
+    expressions = [{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [n.name]} for n in without]
+    lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": [{"matchExpressions": expressions}]}})
 
-    def select(*how: Any) -> None:
-        lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": [{"matchExpressions": how}]}})
+
+def test_successor_with_a_late_api_view_accepts_the_ip(lab: Lab, service: tuple[Node, list[str]]) -> None:
+    """The owner learns from the API server that another node is elected, while the other two nodes get no API updates."""
+    primary, ips = service
+    restore = [failover.block_api_responses(n) for n in lab.nodes if n is not primary]
 
     def drain(_: Any) -> None:
         try:
-            select({"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [primary.name]})
+            select_nodes(lab, primary)
             for ip in ips:
-                lab.wait_for(f"{ip} is kept", lambda ip=ip: speaker.lines(event="announceKept", ip=ip), 30)
+                wait_moved(lab, ip, primary)
+            time.sleep(1)
         finally:
             for m in restore:
                 m()
-        for ip in ips:
-            wait_moved(lab, ip, primary)
     observation = observe(lab, ips, drain)
     print(observation)
-    select()
+    select_nodes(lab)
     assert observation.worst("longest_silence_ms") < WORST_MS and observation.worst("longest_double_ms") < DOUBLE_MS, observation
-    assert observation.worst_impact("outage") < WORST_MS, observation
-    assert any(e["reason"] == "announceKept" for e in lab.events("web"))
+    assert observation.worst("moves") == 1 and observation.worst_impact("outage") < WORST_MS, observation
+    assert not any(e["reason"] == "announceKept" for e in lab.events("web"))
     for ip in ips:
         wait_owner(lab, ip, primary)
+
+
+def test_owner_keeps_the_ip_until_a_successor_can_take_it(lab: Lab, service: tuple[Node, list[str]]) -> None:
+    """The owner learns from the API server that another node is elected, while the other two nodes do not know the Service yet."""
+    primary, (ip4, _) = service
+    speaker = lab.speakers[primary.name]
+    block = ipaddress.ip_network(f"{ip4}/28", strict=False)
+    ip = next(str(a) for a in block if str(a) != ip4 and winner(lab.speakers, str(a)) == primary.name)
+    with contextlib.ExitStack() as blocked:
+        for n in lab.nodes:
+            if n is not primary:
+                blocked.callback(failover.block_api_responses(n))
+        lab.service("late", lab.web[:2], annotations={"metallb.io/loadBalancerIPs": ip})
+        wait_owner(lab, ip, primary)
+        lab.wait_for(f"{ip} leads to a pod", lambda: lab.client.tcp(ip))
+
+        def drain(_: Any) -> None:
+            select_nodes(lab, primary)
+            lab.wait_for(f"{ip} is kept", lambda: speaker.lines(event="announceKept", ip=ip), 30)
+            blocked.close()
+            wait_moved(lab, ip, primary)
+        observation = observe(lab, [ip], drain)
+    print(observation)
+    select_nodes(lab)
+    assert observation.worst("longest_silence_ms") < WORST_MS and observation.worst("longest_double_ms") < DOUBLE_MS, observation
+    assert observation.worst_impact("outage") < WORST_MS, observation
+    assert any(e["reason"] == "announceKept" for e in lab.events("late"))
+    wait_owner(lab, ip, primary)
 
 
 def test_excluded_node_informs_its_peers_through_memberlist(lab: Lab, service: tuple[Node, list[str]]) -> None:
@@ -145,6 +223,7 @@ def test_excluded_node_informs_its_peers_through_memberlist(lab: Lab, service: t
             m()
 
 
+@pytest.mark.usefixtures("no_restart_grace")
 def test_graceful_shutdown_is_a_handover(lab: Lab, service: tuple[Node, list[str]]) -> None:
     """The owner notifies its successor, which takes over without probing."""
     primary, ips = service
