@@ -51,9 +51,10 @@ def test_slow_link(labs: Labs, delay_ms: int) -> None:
 
 
 def test_rebooted_node_gets_no_ip_until_it_forwards(labs: Labs) -> None:
-    without_proxy, with_proxy = situations.reboot_without_kube_proxy(labs)
+    without_proxy = situations.reboot_without_kube_proxy(labs)
     assert_stayed(without_proxy)
     assert without_proxy.worst("failed") == 0, without_proxy
+    with_proxy = situations.start_kube_proxy(without_proxy.scenario)
     for m in with_proxy.ips.values():
         assert m.moves == 1 and m.failed == 0 and m.final == [with_proxy.scenario.owner.name], with_proxy
 

@@ -208,7 +208,7 @@ class Scenario:
             responders = {names.get(mac, mac): Responder(r["replies"], r["announcements"], offset + r["first_ms"] / 1000,
                                                          offset + r["last_ms"] / 1000) for mac, r in seen["macs"].items()}
             final = sorted(name for name, r in responders.items() if r.replies and r.last > ended - began - 0.25)
-            clients = (probers[ip].longest_failure(), len(probers[ip].failed), established[ip].resets, hung[ip]) if connect else (0, 0, 0, 0)
+            clients = (probers[ip].longest_failure(), len(probers[ip].failed), established[ip].resets, hung[ip]) if connect else ()
             outcome.ips[ip] = Measurement(seen["moves"], seen["longest_silence_ms"] / 1000, seen["longest_double_ms"] / 1000, responders,
                                           final, *clients)
         return outcome

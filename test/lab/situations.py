@@ -78,15 +78,24 @@ def standby_cut_off(labs: Labs) -> Outcome:
 
 
 def slow_link(labs: Labs, delay: float) -> Outcome:
-    """The owner's link suddenly delays each frame by `delay` seconds, in both directions."""
+    """The owner's link suddenly delays each frame by `delay` seconds, in both directions. The onset is the critical moment, so it
+    occurs four times."""
     s = labs.scenario()
     set_delay = lan.insert_relay(s, s.owner)
     s.serve()
-    return s.measure(lambda: set_delay(delay), 6, patience=5)
+
+    def slow_down() -> None:
+        for _ in range(3):
+            set_delay(delay)
+            time.sleep(1)
+            set_delay(0)
+            time.sleep(0.53)
+        set_delay(delay)
+    return s.measure(slow_down, 4, patience=5)
 
 
-def reboot_without_kube_proxy(labs: Labs) -> tuple[Outcome, Outcome]:
-    """The former owner boots, at first without kube-proxy. Returns the outcomes before and after kube-proxy starts."""
+def reboot_without_kube_proxy(labs: Labs) -> Outcome:
+    """The former owner boots without kube-proxy. start_kube_proxy() continues the scenario."""
     s = labs.scenario()
     s.serve(settle=FORWARDING_SETTLE_S)
     proxy = s.owner.kube_proxy
@@ -97,12 +106,16 @@ def reboot_without_kube_proxy(labs: Labs) -> tuple[Outcome, Outcome]:
     s.owner.exec("nft", "flush", "ruleset")
     s.wait_owner(s.standby)
     time.sleep(SETTLE_S)
+    return s.measure(lambda: s.power_on(s.owner), 7, patience=3)
 
-    def start_proxy() -> None:
-        proxy.start()
+
+def start_kube_proxy(s: Scenario) -> Outcome:
+    def start() -> None:
+        assert s.owner.kube_proxy
+        s.owner.kube_proxy.start()
         s.wait_rules(s.owner)
         s.wait_owner(s.owner)
-    return s.measure(lambda: s.power_on(s.owner), 7, patience=3), s.measure(start_proxy, 0.5)
+    return s.measure(start, 0.5)
 
 
 # ---- the owner stops serving ----
