@@ -305,6 +305,7 @@ static int open_control(struct speaker *s)
                 .lb_class = s->opt.lb_class,
                 .ignore_exclude = s->opt.ignore_exclude_lb,
                 .any_subnet = strcmp(s->opt.require_subnet, "off") == 0,
+                .forwarding = speaker_options_forwarding(&s->opt),
                 .grace_ms = (uint32_t)s->opt.api_grace_ms,
                 .state_file_path = s->opt.state_file,
                 .members = &s->members,
