@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #define PAD_BLOCK_LEN 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
@@ -27,8 +28,23 @@ static struct aes_key select_variant(const struct keyring_key *key, bool use_sha
                                              : (struct aes_key){ key->bytes, key->n };
 }
 
+/* For keys of 16, 24 and 32 bytes. OpenSSL would otherwise look the cipher up by name for every message. */
+static EVP_CIPHER *ciphers[3];
+
+static void fetch_ciphers(void)
+{
+        ciphers[0] = EVP_CIPHER_fetch(NULL, "AES-128-GCM", NULL);
+        ciphers[1] = EVP_CIPHER_fetch(NULL, "AES-192-GCM", NULL);
+        ciphers[2] = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+}
+
 static const EVP_CIPHER *cipher_of(struct aes_key aes)
 {
+        static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+        const size_t i = aes.n == 16 ? 0 : aes.n == 24 ? 1 : 2;
+
+        if (CRYPTO_THREAD_run_once(&once, fetch_ciphers) == 1 && ciphers[i])
+                return ciphers[i];
         return aes.n == 16 ? EVP_aes_128_gcm() : aes.n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
 }
 

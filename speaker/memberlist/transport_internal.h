@@ -79,6 +79,8 @@ struct memberlist {
         /* The plaintext of an outgoing user message, and the result of memberlist_unseal(). They are separate
          * from scratch, which is in use while the user callback runs. */
         struct buf user_out, unsealed;
+        uint8_t nonces[64][PACKET_NONCE_LEN]; /* random; the first n_nonces are unused */
+        size_t n_nonces;
         struct memberlist_conn *conns;
         size_t n_inbound, n_outbound;
         size_t buffered; /* total bytes in the connections' buffers */

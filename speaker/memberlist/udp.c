@@ -126,11 +126,20 @@ static void count_message(void *ctx, const uint8_t *bytes, size_t n)
         memberlist_metrics_count_message(ctx, 1, bytes, n);
 }
 
+/* Returns an unused random nonce, or NULL if OpenSSL fails. Nonces are generated in batches, because each call of
+ * RAND_bytes() has a high fixed cost. */
+static const uint8_t *next_nonce(struct memberlist *ml)
+{
+        if (ml->n_nonces == 0 && RAND_bytes((uint8_t *)ml->nonces, sizeof(ml->nonces)) == 1)
+                ml->n_nonces = ARRAY_LEN(ml->nonces);
+        return ml->n_nonces > 0 ? ml->nonces[--ml->n_nonces] : NULL;
+}
+
 void memberlist_udp_send(
         struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
         struct packet_conf layers = memberlist_packet_conf_for(ml, &to->ip);
-        uint8_t nonce[PACKET_NONCE_LEN];
+        const uint8_t *nonce;
         struct sockaddr_storage sa;
         unsigned n_malformed = 0;
         uv_buf_t b;
@@ -142,7 +151,8 @@ void memberlist_udp_send(
                 layers.compress =
                         false; /* User messages are small and frequent, so it is not worth the CPU time. */
         buf_reset(&ml->udp_out);
-        if (RAND_bytes(nonce, sizeof(nonce)) == 1)
+        nonce = next_nonce(ml);
+        if (nonce)
                 r = packet_encode(&ml->udp_out, &layers, bytes, n, crc, nonce);
         if (r == 0) {
                 memberlist_addr_to_sockaddr(&sa, to);
@@ -195,13 +205,14 @@ static struct packet_conf sealed_layers(const struct memberlist *ml)
 int memberlist_seal(struct memberlist *ml, const uint8_t *bytes, size_t n, struct buf *out)
 {
         const struct packet_conf layers = sealed_layers(ml);
-        uint8_t nonce[PACKET_NONCE_LEN];
+        const uint8_t *nonce;
 
         if (!can_seal(ml))
                 return -ENOKEY;
         if (!build_user_message(ml, bytes, n))
                 return -ENOMEM;
-        if (RAND_bytes(nonce, sizeof(nonce)) != 1)
+        nonce = next_nonce(ml);
+        if (!nonce)
                 return -EIO;
         return packet_encode(out, &layers, (const uint8_t *)ml->user_out.p, ml->user_out.len, false, nonce);
 }

@@ -287,6 +287,24 @@ START_TEST(unseal_accepts_only_encrypted_user_messages)
 }
 END_TEST
 
+START_TEST(nonces_are_not_reused)
+{
+        CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
+        struct loopback_members r;
+
+        loopback_members_init(&r);
+        r.keys = one_key('a');
+        loopback_members_open(&r, 0);
+        for (unsigned i = 0; i < 200; i++) {
+                size_t before = sealed.len;
+
+                ck_assert_int_eq(memberlist_seal(r.m[0].g, user_message, 1, &sealed), 0);
+                ck_assert_ptr_null(memmem(sealed.p, before, sealed.p + before, sealed.len - before));
+        }
+        loopback_members_fini(&r);
+}
+END_TEST
+
 /* ---- Keys ---- */
 
 static bool warned(struct loopback_members *r, const void *arg)
@@ -883,6 +901,7 @@ int main(void)
         tcase_add_test(tc, late_and_restarted_peers_join);
         tcase_add_loop_test(tc, user_message_is_delivered_and_counted, 0, (int)ARRAY_LEN(transport_configs));
         tcase_add_test(tc, unseal_accepts_only_encrypted_user_messages);
+        tcase_add_test(tc, nonces_are_not_reused);
         tcase_add_loop_test(tc, wrong_key_or_label_cannot_join, 0, 5);
         tcase_add_test(tc, warnings_are_rate_limited_per_kind);
         tcase_add_test(tc, key_rotation_drops_no_packets);
