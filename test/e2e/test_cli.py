@@ -185,6 +185,7 @@ LAST EVENTS
 
 
 def test_why_golden(web: Lab) -> None:
+    web.wait_for("both speakers have published a report", lambda: " unknown " not in (t := plugin_output(web, "why", "web")) or NotYet(t))
     text = wait_why(web, "is announced by")
     want = WHY.replace("node1", "A" if announcer(web) == "node1" else "B").replace(
         "node2", "A" if announcer(web) == "node2" else "B")
