@@ -290,8 +290,6 @@ void failover_events_report(struct failover_events *fe, struct view *view, const
         case FAILOVER_EVENT_ACQUIRED:
                 if (ev->move != FAILOVER_MOVE_NONE)
                         report_move(fe, ev);
-                if (ev->cause == FAILOVER_CAUSE_RESUMED && view_is_active(view, &ev->ip))
-                        break; /* This node never stopped answering. */
                 series_add(metrics_with(fe->acquired, failover_cause_name(ev->cause)), 1);
                 if (ev->cause != FAILOVER_CAUSE_OWNER_DIED)
                         break;

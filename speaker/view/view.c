@@ -466,14 +466,6 @@ void view_each_active_vip(
         }
 }
 
-bool view_is_active(const struct view *v, const struct ip *ip)
-{
-        const struct view_vip *vip;
-
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
-        return vip && vip->active;
-}
-
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip)
 {
         struct view_service *s = key_fits(ns, name) ? get_service(v, ns, name, false) : NULL;

@@ -148,8 +148,6 @@ struct view_active_vip { /* One VIP that this node answers for, and one Service 
  * consecutive. @fn must not update the view. */
 void view_each_active_vip(
         const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *active), void *ctx);
-/* True between view_set_active() and view_set_inactive() for @ip. */
-bool view_is_active(const struct view *v, const struct ip *ip);
 /* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip);
 

@@ -1066,7 +1066,7 @@ START_TEST(move_is_one_event_per_service_and_one_count)
         }
         ck_assert_uint_eq(logged(&r, "192.168.1.200", ""), 2); /* One line for each Service. */
         ck_assert(has_metric(&r, "metallb_layer2_moves_total{from=\"n2\",to=\"n1\",cause=\"nodeDown\"} 1\n"));
-        ck_assert(has_metric(&r, "metallb_layer2_taken_total{cause=\"resumed\"} 0\n"));
+        ck_assert(has_metric(&r, "metallb_layer2_taken_total{cause=\"resumed\"} 1\n"));
         ck_assert(has_metric(&r, "metallb_layer2_takeover_detection_seconds_bucket{le=\"0.9\"} 1\n"));
 
         /* The same move again raises the count of the existing event. */
