@@ -29,7 +29,9 @@ def in_pool6(ip: str) -> bool:
 
 def sent_by_speaker(f: DissectedFrame) -> bool:
     """Matches frames from a node about a pool IP, which no kernel owns. Excludes the ICMPv6 redirects and errors that a kernel sends for a
-    unicast solicitation, which quote that solicitation."""
+    unicast solicitation, which quote that solicitation, and a kernel's own ARP requests, which it sends to reset a forwarding check."""
+    if f.kind == "request" and f.arp_spa.startswith("10.4.0."):
+        return False
     return bool(f.kind) and f.eth_src.startswith("02:00:0a:04:00:0") and (
         in_pool4(f.arp_spa) or in_pool4(f.arp_tpa) or in_pool6(f.target))
 
@@ -188,9 +190,10 @@ def test_zz_tshark_finds_no_malformed_frame(lab: Lab, capture: Capture) -> None:
     for f in kinds["reply"]:
         assert f.arp_sha == f.eth_src and f.len == "60", f
         assert f.eth_dst in ("ff:ff:ff:ff:ff:ff", f.arp_tha), f
+    requesters = [lab.client.host.mac, *(n.mac for n in lab.nodes)]
     for f in kinds["advert"]:
         solicited = f.ip6_dst != "ff02::1"
         flags = tuple(v in ("1", "True") for v in (f.r, f.s, f.o))
         assert flags == (False, solicited, True), f"router off, solicited if asked, override on: {f}"
         assert (f.hops, f.code, f.sum_status, f.lladdr) == ("255", "0", "1", f.eth_src), f
-        assert f.ip6_src == f.target and f.eth_dst == ("33:33:00:00:00:01" if not solicited else lab.client.host.mac), f
+        assert f.ip6_src == f.target and f.eth_dst in (requesters if solicited else ["33:33:00:00:00:01"]), f
