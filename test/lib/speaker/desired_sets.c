@@ -61,6 +61,9 @@ void desired_sets_apply(
                 ck_assert(!failover || failover_begin_partial(failover, d) == 0);
                 for (size_t i = 0; i < d->n; i++)
                         apply_vip(*current, &d->vips[i], failover, now_ms);
+                (*current)->node_ineligible = d->node_ineligible;
+                (*current)->node_draining = d->node_draining;
+                (*current)->incomplete = d->incomplete;
                 if (failover)
                         failover_finish_partial(failover);
                 (void)desired_free(d);
