@@ -163,9 +163,6 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         (void)uv_prepare_start(&e->prepare, on_prepare);
         (void)uv_check_start(&e->check, on_check);
         engine_failover_tick_soon(e);
-        r = engine_reach_new(e);
-        if (r < 0)
-                return abort_start(TAKE(e), err_set(err, r, "no memory"));
         if (conf->gossip) {
                 r = engine_membership_new(e, conf->gossip, err);
                 if (r < 0)
@@ -202,8 +199,6 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
         engine_close_sockets(e);
         if (e->membership)
                 membership_close(TAKE(e->membership), engine_on_child_closed, e);
-        if (e->reach)
-                reach_close(TAKE(e->reach), engine_on_child_closed, e);
         netlink_monitor_close(e->links, engine_on_child_closed, e);
         mcast_close(TAKE(e->groups), engine_on_child_closed, e);
         for (size_t i = 0; i < ARRAY_LEN(handles); i++) {

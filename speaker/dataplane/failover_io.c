@@ -103,10 +103,13 @@ static void on_event(void *ctx, const struct failover_event *ev)
 {
         struct failover_event copy = *ev;
         struct engine *e = ctx;
+        struct engine_vip *vip = NULL;
+        const struct engine_iface *iface =
+                engine_find_vip(e, &ev->ip, &vip) ? engine_find_iface(e, vip->claim_ifindex) : NULL;
 
         notify_probe_result(e, ev);
-        if (e->rx_iface)
-                memcpy(copy.link, e->rx_iface->name, sizeof(copy.link));
+        if (iface)
+                memcpy(copy.link, iface->name, sizeof(copy.link));
         if (e->conf.on_failover)
                 e->conf.on_failover(e->conf.ctx, &copy);
 }
@@ -251,9 +254,8 @@ void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, con
                 dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
                 series_add(e->vips[vip].metrics.conflicts, 1);
         }
-        e->rx_iface = iface;
+        e->vips[vip].claim_ifindex = iface->index;
         failover_on_claim(e->failover, vip, info->sender_mac, info->eth_src, uv_now(e->loop));
-        e->rx_iface = NULL;
         engine_failover_on_input(e);
 }
 

@@ -245,6 +245,7 @@ void engine_sync_ifaces(struct engine *e)
                                 (fam->socket || fam->iface->running) && needs_socket(e, fam->iface, f));
                 }
         }
+        engine_set_reach_wanted(e, e->desired->n > 0);
         if (engine_has_many_sockets(e) != e->pass_all_requests)
                 engine_rebuild_filters(e);
         engine_sync_schedule(e);
@@ -257,6 +258,7 @@ void engine_sync_ifaces(struct engine *e)
 
 void engine_close_sockets(struct engine *e)
 {
+        engine_set_reach_wanted(e, false);
         for (size_t i = 0; i < e->n_ifaces; i++)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
                         set_socket_wanted(&e->ifaces[i]->family[f], f, false);

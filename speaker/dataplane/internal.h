@@ -76,6 +76,7 @@ struct engine_iface {
 
 struct engine_vip { /* The engine's state for the VIP at the same index in desired->vips. */
         struct dataplane_vip_metrics metrics;
+        unsigned claim_ifindex; /* The interface on which another host last claimed the VIP; 0 if none. */
         bool answering; /* This node answers for the VIP. Otherwise this node is only a candidate. */
         bool proxying; /* This node answers on behalf of the owner, whose speaker is away. */
         bool requests_pass; /* The packet filters pass every request for the VIP. */
@@ -106,7 +107,7 @@ struct engine {
         struct failover *failover;
         struct selftest *selftest; /* NULL if the self-test is disabled. */
         struct membership *membership; /* NULL if memberlist is disabled. */
-        struct reach *reach; /* NULL once the engine is closing. */
+        struct reach *reach; /* NULL while there are no VIPs. */
         bool leaving, cluster_left;
         bool links_changed; /* The failover state machine has not acted on a change of the links yet. */
         /* The self-test's failures have changed since the last call of on_node_status. */
@@ -121,8 +122,6 @@ struct engine {
         size_t n_vips[ENGINE_N_FAMILIES]; /* Number of VIPs in the desired set, per address family. */
         /* Number of VIPs with `answering` set, and with `requests_pass` set. */
         size_t n_owned, n_requests_pass;
-        /* The receiving interface, set only while a frame is being processed. */
-        const struct engine_iface *rx_iface;
         struct dataplane_metrics metrics;
         struct engine_conf conf;
         uv_thread_t thread; /* The only thread that may use the engine. */
@@ -286,7 +285,8 @@ bool engine_any_socket_opening(const struct engine *e);
 void engine_failover_on_ifaces(struct engine *e);
 
 /* ---- reach_io.c; all but the first function are callbacks of the failover state machine ---- */
-int engine_reach_new(struct engine *e) MUST_CHECK;
+/* Opens or closes the sockets for checks and messages. Their filters see every packet of the node. */
+void engine_set_reach_wanted(struct engine *e, bool want);
 bool engine_send_check(void *engine, const struct failover_check *c);
 bool engine_is_gateway(void *engine, size_t vip, const uint8_t mac[static 6]);
 void engine_send_message(void *engine, const struct failover_route *to, const uint8_t *bytes, size_t n);

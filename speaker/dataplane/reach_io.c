@@ -28,12 +28,16 @@ static void on_message(
         engine_failover_on_input(e);
 }
 
-int engine_reach_new(struct engine *e)
+void engine_set_reach_wanted(struct engine *e, bool want)
 {
-        int r = reach_new(&e->reach, e->loop, &(struct reach_conf){ on_reply, on_message, e });
-
-        e->n_open += r == 0;
-        return r;
+        if (!want && e->reach)
+                reach_close(TAKE(e->reach), engine_on_child_closed, e);
+        if (!want || e->reach)
+                return;
+        if (reach_new(&e->reach, e->loop, &(struct reach_conf){ on_reply, on_message, e }) < 0)
+                engine_retry_later(e);
+        else
+                e->n_open++;
 }
 
 /* Returns NULL if the interface cannot be used. */

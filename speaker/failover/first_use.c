@@ -161,7 +161,7 @@ static void step_probing(
                 !failover_is_witnessed(d, now_ms) && now_ms - v->since_ms < BLIND_MS) {
                 v->probes_sent = 0;
                 failover_wake_vip(d, v, now_ms + 1);
-        } else if (failover_is_confirmed(d, v) && v->link.lan != 0) {
+        } else if (failover_is_confirmed(d, v)) {
                 take(d, v, now_ms);
         }
 }

@@ -338,7 +338,7 @@ START_TEST(socket_is_open_only_while_vips_exist)
         ck_assert_int_eq(packet_sockets(), 0);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
-        ck_assert_int_eq(packet_sockets(), 1); /* No socket is opened for IPv6. */
+        ck_assert_int_eq(packet_sockets(), 1 + 4); /* One for ARP, none for NDP, and four of net/reach.h. */
         ck_assert_double_ge(
                 dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
         ck_assert_double_ge(

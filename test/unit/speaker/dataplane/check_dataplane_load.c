@@ -251,7 +251,7 @@ START_TEST(partial_set_carries_node_eligibility)
 
                 d->node_ineligible = out;
                 engine_set_desired(b.engine, d);
-                (void)failover_get_flags(b.engine->failover, &flags);
+                flags = failover_get_flags(b.engine->failover);
                 ck_assert_int_eq(flags.ineligible, out);
         }
         dataplane_fixture_stop(&b);

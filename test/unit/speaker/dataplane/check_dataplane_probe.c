@@ -82,6 +82,7 @@ START_TEST(blocks_when_another_host_answers)
         until_probe_results(&b, 2);
         ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 1);
+        ck_assert(eth_mac_is_unicast(b.probe_mac));
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[1]), A0);
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, ips[0], ips[1]), 0);
         ck_assert_uint_eq(b.n_conflicts, 0);
@@ -217,14 +218,15 @@ START_TEST(failed_socket_does_not_delay_probes)
 }
 END_TEST
 
-/* If two hosts probe at the same time, the lower MAC address wins, even if the other host has not seen the
- * competing probe. */
-START_TEST(lower_mac_wins_simultaneous_probes)
+/* Some switches answer a probe with a probe of their own, which is no conflict. The other host may also be
+ * about to use the address, so this node probes for longer if its own MAC address is the higher one. */
+START_TEST(probe_of_another_host_does_not_block)
 {
         static const uint8_t low[6] = { 2, 0, 0, 0, 0, 1 };
         struct arp_msg m = { .op = ARP_REQUEST, .tpa = { 192, 0, 2, 10 } };
-        uint8_t frame[ARP_FRAME_LEN];
+        uint8_t frame[ARP_FRAME_LEN], received[2048];
         struct dataplane_fixture b;
+        unsigned n_probes = 0;
         int b0;
 
         if (!setup_lan(&b0))
@@ -241,9 +243,13 @@ START_TEST(lower_mac_wins_simultaneous_probes)
                 lan_send(b0, frame, sizeof(frame));
                 dataplane_fixture_step(&b);
         }
-        ck_assert_uint_eq(b.n_answered, _i == 0 ? 1 : 0);
+        ck_assert_uint_eq(b.n_answered, 0);
+        for (size_t len; (len = lan_receive(b0, received)) > 0;)
+                n_probes += arp_parse(&m, received, len) == 0 && m.sha[5] == 0x0a && m.spa[0] == 0;
         if (_i == 0)
-                ck_assert_mem_eq(b.probe_mac, low, 6);
+                ck_assert_uint_gt(n_probes, FAILOVER_CONFLICT_PROBES);
+        else
+                ck_assert_uint_eq(n_probes, FAILOVER_CONFLICT_PROBES);
         dataplane_fixture_stop(&b);
 }
 END_TEST
@@ -424,7 +430,7 @@ static Suite *suite(void)
         tcase_add_test(tc, probes_after_suspend);
         tcase_add_test(tc, probes_after_suspend_without_memberlist);
         tcase_add_loop_test(tc, probes_and_drops_stale_requests_after_stall, 0, 2);
-        tcase_add_loop_test(tc, lower_mac_wins_simultaneous_probes, 0, 2);
+        tcase_add_loop_test(tc, probe_of_another_host_does_not_block, 0, 2);
         tcase_add_loop_test(tc, closes_while_probing, 0, 12);
         suite_add_tcase(s, tc);
         return s;
