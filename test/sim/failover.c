@@ -1,96 +1,80 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects the failover state machine to the simulator's SWIM members and LAN, in place of the speaker's
- * dataplane and control loop. */
+/* Connects the failover state machine to a simulated member as speaker/dataplane does, and starts and stops
+ * the speakers. */
 #include "test/sim/failover.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/fnv.h"
 #include "speaker/net/announce.h"
 #include "test/sim/internal.h"
 
-/* These timings mirror speaker/dataplane/membership.c, membership_io.c and engine.c. */
+/* These values mirror speaker/dataplane/membership.c and membership_io.c. */
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
-#define JOIN_MS              5000
+#define PEER_LIST_MAX        1024
 #define LEAVE_MS             1200
-#define HAND_OVER_MS         150
-#define STALL_MS             250
-#define TICK_MS              100
+#define HANDOVER_MS          150
 #define REFRESH_MS           30000
-#define API_SKEW_MS          20 /* spread of the times at which members see an API change */
-#define CONTROL_LOOP_MS      200 /* maximum delay of the control loop after it learns the membership */
-
-struct lan_frame {
-        enum { LAN_PROBE, LAN_CLAIM } type;
-        size_t vip;
-};
-
-static void exit_on_error(int r)
-{
-        if (r < 0)
-                sim_alloc(SIZE_MAX, 1);
-}
-
-static struct ip vip_ip(size_t vip)
-{
-        return (struct ip){ .family = IP_V4, .b = { 10, 255, 0, (uint8_t)(vip + 1) } };
-}
-
-static void mac_of(uint8_t mac[static 6], unsigned k)
-{
-        memcpy(mac, (uint8_t[]){ 2, 0, 0, 0, (uint8_t)(k >> 8), (uint8_t)k }, 6);
-}
+#define POLL_MS              10 /* Interval at which starting and leaving speakers are looked at. */
 
 /* ---- Callbacks from the failover state machine ---- */
 
-static void send_frame(struct sim_failover_member *m, int to, int type, size_t vip)
+static void on_announce(void *ctx, size_t index)
 {
-        const struct lan_frame f = { type, vip };
+        struct sim_failover_member *m = ctx;
+        struct sim_member_vip *v = &m->vips[sim_vip_of(&m->set->vips[index].ip)];
 
-        sim_lan_send(m->cluster->s, m->k, to, &f, sizeof(f));
+        m->announce_ms = m->cluster->s->now_ms;
+        v->due_ms = m->announce_ms;
+        v->rounds = 0;
 }
 
-static void on_announce(void *ctx, size_t vip)
+static void on_set_answering(void *ctx, size_t index, bool answers)
 {
         struct sim_failover_member *m = ctx;
 
-        send_frame(m, -1, LAN_CLAIM, vip);
-        m->announced[vip] = 1;
-        m->next_announce_ms[vip] = m->cluster->s->now_ms + ANNOUNCE_GAP_MS;
-}
-
-static void on_set_answering(void *ctx, size_t vip, bool answers)
-{
-        struct sim_failover_member *m = ctx;
-
-        m->cluster->changed = true;
+        m->cluster->s->interrupted = true;
         if (answers)
-                on_announce(m, vip);
+                on_announce(m, index);
         else
-                m->next_announce_ms[vip] = UINT64_MAX;
+                m->vips[sim_vip_of(&m->set->vips[index].ip)].due_ms = 0;
 }
 
-static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
+static void on_set_proxying(void *ctx, size_t index UNUSED, bool proxies UNUSED)
 {
-        send_frame(ctx, mac ? mac[4] << 8 | mac[5] : -1, LAN_PROBE, vip);
-        return 1;
+        ((struct sim_failover_member *)ctx)->cluster->s->interrupted = true;
+}
+
+static void on_get_link(void *ctx, size_t index UNUSED, struct failover_link *ret)
+{
+        const struct sim_failover_member *m = ctx;
+
+        *ret = (struct failover_link){ .fitness = FITNESS_NO_LINK };
+        if (m->cluster->nodes[m->k].host.no_carrier)
+                return;
+        *ret = (struct failover_link){ .lan = SIM_LAN_INDEX, .fitness = FITNESS_FIT };
+        sim_lan_mac(ret->mac, m->k);
+}
+
+static bool on_is_gateway(void *ctx UNUSED, size_t index UNUSED, const uint8_t mac[static 6] UNUSED)
+{
+        return false; /* The simulated gateway never claims a VIP. */
 }
 
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
-        static const char *const types[] = { "takes", "loses", "holds", "keeps", "conflict about", "passes",
-                "proxy ARP for", "sees no forwarding for" };
+        static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
+                "reassigned", "proxy ARP", "not forwarding" };
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
         if (m->cluster->s->trace)
-                printf("%8.3f n%u: %s address %u, %s, %s (%s, detected %u asked %u)\n",
-                        (double)m->cluster->s->now_ms / 1000, m->k, types[ev->type], ev->ip.b[3] - 1,
-                        failover_cause_name(ev->cause), ev->node ? ev->node : "-",
-                        failover_state_name(ev->state), ev->detected_ms, ev->probed_ms);
+                printf("%8.3f n%u: VIP %u %s (%s, %s, %s)\n", (double)m->cluster->s->now_ms / 1000, m->k,
+                        sim_vip_of(&ev->ip), types[ev->type], failover_cause_name(ev->cause),
+                        failover_move_name(ev->move), ev->node ? ev->node : "-");
 }
 
 /* ---- Between SWIM and failover ---- */
@@ -98,288 +82,218 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
 static void publish_meta(struct sim_failover_member *m)
 {
         static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
-        struct node_meta_link link = { .name = "eth0", .up = true, .subnets = &subnet, .n_subnets = 1 };
+        struct node_meta_link link = {
+                .name = "eth0", .up = !m->cluster->nodes[m->k].host.no_carrier, .subnets = &subnet, .n_subnets = 1
+        };
         const struct node_meta meta = { .native = true,
+                .ownership = true,
                 .in_failback_delay = m->flags.in_failback_delay,
                 .leaving = m->flags.leaving,
                 .ineligible = m->flags.ineligible,
                 .links = &link,
                 .n_links = 1 };
         struct sim *s = m->cluster->s;
-        const char *successors[SIM_FAILOVER_VIPS];
-        size_t n_successors = failover_get_successors(m->failover, successors, SIM_FAILOVER_VIPS), n;
         uint8_t bytes[NODE_META_MAX];
-        struct node_meta *own;
 
-        mac_of(link.mac, m->k);
-        n = node_meta_encode(bytes, &meta);
-        own = node_meta_decode(bytes, n);
-        exit_on_error(own ? 0 : -1);
-        failover_set_local_meta(m->failover, own, s->now_ms);
-        exit_on_error(swim_set_meta(s->nodes[m->k].swim, bytes, n, s->now_ms));
-        swim_send_alive_to(s->nodes[m->k].swim, successors, n_successors, s->now_ms);
+        sim_lan_mac(link.mac, m->k);
+        sim_must(swim_set_meta(s->nodes[m->k].swim, bytes, node_meta_encode(bytes, &meta), s->now_ms));
 }
 
-static void sync_to_swim(struct sim_failover_member *m)
+static bool list_changed(
+        struct sim_failover_member *m, enum failover_peer_list list, const char **names, size_t *ret_n)
 {
+        uint64_t was = m->list_hashes[list];
+
+        *ret_n = failover_get_peers(m->failover, list, names, PEER_LIST_MAX);
+        m->list_hashes[list] = 0;
+        for (size_t i = 0; i < *ret_n; i++)
+                m->list_hashes[list] += fnv_text(FNV_BASIS, names[i]);
+        return m->list_hashes[list] != was;
+}
+
+/* Does the work of membership_after_tick(). */
+static void after_tick(struct sim_failover_member *m, uint64_t now_ms)
+{
+        const struct failover_flags was = m->flags;
+        const char *names[PEER_LIST_MAX];
         struct sim *s = m->cluster->s;
-        const char *disputed, **names = sim_alloc(s->conf.n, sizeof(*names));
         size_t n;
 
-        if (failover_get_fast_ping_peers(m->failover, names, s->conf.n, &n))
-                exit_on_error(swim_fast_ping_set(s->nodes[m->k].swim,
+        if (list_changed(m, FAILOVER_LIST_FAST_PING, names, &n))
+                sim_must(swim_fast_ping_set(s->nodes[m->k].swim,
                         &(struct swim_fast_ping_conf){
                                 names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S },
-                        s->now_ms));
-        free(names);
-        disputed = failover_take_conflicting_peer(m->failover);
-        if (disputed)
-                swim_push_pull_with(s->nodes[m->k].swim, disputed, s->now_ms);
-        if (failover_get_flags(m->failover, &m->flags))
+                        now_ms));
+        if (list_changed(m, FAILOVER_LIST_AWAITED, names, &n))
+                sim_control_on_members(m);
+        m->flags = failover_get_flags(m->failover);
+        if (memcmp(&was, &m->flags, sizeof(was)) != 0)
                 publish_meta(m);
-}
-
-static enum failover_peer_status status_of(enum swim_status s)
-{
-        return s == SWIM_DEAD    ? FAILOVER_PEER_DEAD
-                : s == SWIM_LEFT ? FAILOVER_PEER_LEFT
-                                 : FAILOVER_PEER_ALIVE;
+        if (m->leave_ms && (failover_is_idle(m->failover) || now_ms >= m->leave_ms)) {
+                m->leave_ms = 0;
+                sim_leave(s, m->k);
+        }
 }
 
 static void update_peer(struct sim_failover_member *m, const struct swim_member *about)
 {
-        uint64_t now = m->cluster->s->now_ms, known_ms;
+        enum failover_peer_status status = about->status == SWIM_DEAD ? FAILOVER_PEER_DEAD
+                : about->status == SWIM_LEFT                          ? FAILOVER_PEER_LEFT
+                                                                      : FAILOVER_PEER_ALIVE;
         struct node_meta *meta = NULL;
 
         if (about->self)
                 return;
-        if (!m->set || m->publish_ms == UINT64_MAX) {
-                /* The membership has changed, so the control loop publishes a new desired state shortly. */
-                known_ms = now + rng_below(&m->cluster->rng, CONTROL_LOOP_MS);
-                m->publish_ms = MIN(m->publish_ms, known_ms);
-        }
-        if (status_of(about->status) == FAILOVER_PEER_ALIVE) {
+        if (status == FAILOVER_PEER_ALIVE) {
                 meta = node_meta_decode(about->meta, about->n_meta);
-                exit_on_error(meta ? 0 : -1);
+                sim_must(meta ? 0 : -1);
         }
-        exit_on_error(failover_update_peer(m->failover, about->name, status_of(about->status), meta, now));
+        sim_must(failover_update_peer(m->failover, about->name, status,
+                &(struct failover_route){ .ip = about->addr.ip, .port = about->addr.port }, meta,
+                m->cluster->s->now_ms));
 }
 
 static void on_event(void *layer, const struct swim_event *ev)
 {
         struct sim_failover_member *m = layer;
-        uint64_t now = m->cluster->s->now_ms;
 
-        switch (ev->type) {
-        case SWIM_JOIN:
-        case SWIM_LEAVE:
-        case SWIM_UPDATE: update_peer(m, ev->member); break;
-        case SWIM_FAST_PING_MISSED:
-                failover_on_ping_missed(m->failover, ev->member->name, ev->n_missed, now);
-                break;
-        case SWIM_FAST_PING_RECOVERED: failover_on_ping_answered(m->failover, ev->member->name, now); break;
-        case SWIM_SUSPECTED:
-        case SWIM_REFUTED:
-        case SWIM_CONFLICT: return;
-        }
+        if (ev->type == SWIM_JOIN || ev->type == SWIM_LEAVE || ev->type == SWIM_UPDATE)
+                update_peer(m, ev->member);
+        if (ev->type == SWIM_JOIN || ev->type == SWIM_LEAVE)
+                sim_control_on_members(m);
+        if (ev->type == SWIM_FAST_PING_MISSED || ev->type == SWIM_FAST_PING_RECOVERED)
+                failover_on_fast_ping(m->failover, ev->member->name, ev->type == SWIM_FAST_PING_RECOVERED,
+                        m->cluster->s->now_ms);
         m->tick_pending = true;
 }
 
-/* Detects a stall before each frame and each tick, as speaker/dataplane/stall.c does. */
-static void check_stall(struct sim_failover_member *m, uint64_t now_ms)
+static void restart_announcements(struct sim_failover_member *m)
 {
-        if (now_ms - m->last_tick_ms < STALL_MS)
+        for (size_t i = 0; m->set && i < m->set->n; i++)
+                if (failover_state_answers(failover_get_state(m->failover, i)))
+                        on_announce(m, i);
+}
+
+static void check_stall(struct sim_failover_member *m)
+{
+        if (!m->stalled)
                 return;
-        m->last_tick_ms = now_ms;
-        failover_on_stall(m->failover, now_ms);
-        m->tick_pending = true;
+        m->stalled = false;
+        failover_on_stall(m->failover, m->cluster->s->now_ms);
+        restart_announcements(m);
 }
 
 static void on_frame(void *layer, unsigned from, const void *bytes, size_t n)
 {
-        struct sim_failover_member *m = layer;
-        uint64_t now = m->cluster->s->now_ms;
-        uint8_t mac[6], own[6];
-        struct lan_frame f;
-
-        memcpy(&f, bytes, n);
-        if (!m->set)
-                return;
-        check_stall(m, now);
-        mac_of(mac, from);
-        mac_of(own, m->k);
-        if (f.type == LAN_CLAIM) {
-                failover_on_announcement(m->failover, f.vip, mac, now);
-                m->tick_pending = true;
-                return;
-        }
-        if (failover_should_reply(m->failover, f.vip, mac))
-                send_frame(m, (int)from, LAN_CLAIM, f.vip);
-        failover_on_request(m->failover, f.vip, mac, true, own, now);
+        check_stall(layer);
+        sim_lan_on_frame(layer, from, bytes, n);
 }
 
-/* ---- Timers ---- */
-
-static bool is_excluded(unsigned excluded, unsigned k)
+static void send_announcements(struct sim_failover_member *m, uint64_t now_ms)
 {
-        return excluded == k + 1;
-}
+        m->announce_ms = UINT64_MAX;
+        for (size_t i = 0; i < m->set->n; i++) {
+                unsigned vip = sim_vip_of(&m->set->vips[i].ip);
+                struct sim_member_vip *a = &m->vips[vip];
 
-/* Builds the desired state as the control loop does, leaving dead and excluded nodes out of the candidate
- * lists. The real control loop drops a VIP whose list is empty. Here a VIP is identified by its index, so
- * such a list keeps one dead node instead. */
-static struct desired *build_desired(struct sim_failover_member *m)
-{
-        struct sim_failover *d = m->cluster;
-        struct desired *set;
-
-        exit_on_error(desired_new(&set, d->n_vips));
-        for (size_t v = 0; v < d->n_vips; v++) {
-                struct candidate_list_entry candidates[CANDIDATE_LIST_MAX] = { 0 };
-                struct ip ip = vip_ip(v);
-                const char *dead = NULL;
-                struct candidate_list *list;
-                size_t n = 0;
-
-                for (unsigned i = 0; i < d->n_candidates; i++) {
-                        const char *name = d->s->nodes[d->candidates[v][i]].name;
-                        struct swim_member about;
-
-                        if (is_excluded(m->excluded, d->candidates[v][i]))
-                                continue;
-                        dead = name;
-                        if (d->candidates[v][i] == m->k || d->s->forming ||
-                                (swim_find_member(d->s->nodes[m->k].swim, name, &about) &&
-                                        status_of(about.status) == FAILOVER_PEER_ALIVE))
-                                candidates[n++].node = name;
+                if (a->due_ms && now_ms >= a->due_ms) {
+                        if (failover_get_state(m->failover, i) == FAILOVER_ACTIVE)
+                                sim_lan_announce(m, vip);
+                        a->due_ms = now_ms +
+                                (++a->rounds < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
+                                                               : rng_jitter(&m->cluster->rng, REFRESH_MS, 10));
                 }
-                if (n == 0)
-                        candidates[n++].node = dead;
-                exit_on_error(desired_add(set, &ip, NULL, 0));
-                exit_on_error(candidate_list_get(&list, &d->lists, candidates, n));
-                desired_set_candidates(set, &ip, list);
+                m->announce_ms = a->due_ms ? MIN(m->announce_ms, a->due_ms) : m->announce_ms;
         }
-        set->node_ineligible = d->excluded_by_label && is_excluded(m->excluded, m->k);
-        desired_seal(set);
-        return set;
 }
 
-/* Applies the changed candidate lists of @set one VIP at a time. The VIPs must be the same as before. Takes
- * ownership of @set. */
-static void apply_incrementally(struct sim_failover_member *m, struct desired *set, uint64_t now_ms)
+/* Prints each change of state, because not all of them have an event. */
+static void trace_states(struct sim_failover_member *m, uint64_t now_ms)
 {
-        exit_on_error(failover_begin_partial(m->failover, set));
-        m->set->node_ineligible = set->node_ineligible;
-        for (size_t v = 0; v < set->n; v++) {
-                if (set->vips[v].candidates == m->set->vips[v].candidates)
-                        continue;
-                desired_set_candidates(m->set, &set->vips[v].ip, candidate_list_ref(set->vips[v].candidates));
-                failover_put_vip(m->failover, v, false, now_ms);
+        for (size_t i = 0; m->set && i < m->set->n; i++) {
+                unsigned vip = sim_vip_of(&m->set->vips[i].ip);
+                enum failover_state state = failover_get_state(m->failover, i);
+
+                if (m->vips[vip].traced != state)
+                        printf("%8.3f n%u: VIP %u is %s\n", (double)now_ms / 1000, m->k, vip,
+                                failover_state_name(state));
+                m->vips[vip].traced = state;
         }
-        failover_finish_partial(m->failover);
-        (void)desired_free(set);
 }
 
 static void on_tick(void *layer, uint64_t now_ms)
 {
         struct sim_failover_member *m = layer;
 
-        check_stall(m, now_ms);
-        m->last_tick_ms = now_ms;
-        m->tick_pending = false;
-        if (now_ms >= m->exclusion_due_ms) {
-                m->exclusion_due_ms = UINT64_MAX;
-                m->excluded = m->cluster->excluded;
-                if (m->set)
-                        m->publish_ms = now_ms;
+        check_stall(m);
+        sim_control_tick(m, now_ms);
+        if (m->tick_pending || m->leaving_ms || now_ms >= failover_deadline(m->failover)) {
+                m->tick_pending = false;
+                failover_tick(m->failover, now_ms);
+                after_tick(m, now_ms);
         }
-        if (now_ms >= m->publish_ms) {
-                struct desired *old = m->set;
-
-                m->publish_ms = UINT64_MAX;
-                if (old && now_ms % 2 > 0) {
-                        apply_incrementally(m, build_desired(m), now_ms);
-                } else {
-                        m->set = build_desired(m);
-                        exit_on_error(failover_set_desired(m->failover, m->set, now_ms));
-                        (void)desired_free(old);
-                }
-                m->cluster->changed = true;
-        }
-        failover_tick(m->failover, now_ms);
-        for (size_t v = 0; m->set && v < m->cluster->n_vips; v++) {
-                if (now_ms < m->next_announce_ms[v])
-                        continue;
-                if (failover_get_state(m->failover, v) ==
-                        FAILOVER_ACTIVE) /* the same condition as engine_should_announce() */
-                        send_frame(m, -1, LAN_CLAIM, v);
-                m->next_announce_ms[v] = now_ms +
-                        (++m->announced[v] < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
-                                                             : rng_jitter(&m->cluster->rng, REFRESH_MS, 10));
-        }
-        sync_to_swim(m);
-        if (m->leave_ms && (failover_is_idle(m->failover) || now_ms >= m->leave_ms)) {
-                m->leave_ms = 0;
-                sim_leave(m->cluster->s, m->k);
-        }
+        if (now_ms >= m->announce_ms)
+                send_announcements(m, now_ms);
+        if (m->cluster->s->trace)
+                trace_states(m, now_ms);
 }
 
 static uint64_t on_deadline(const void *layer)
 {
         const struct sim_failover_member *m = layer;
-        uint64_t at = MIN(failover_deadline(m->failover), m->last_tick_ms + TICK_MS);
+        uint64_t at = MIN(failover_deadline(m->failover), sim_control_deadline(m));
 
-        if (m->tick_pending)
-                return m->cluster->s->now_ms;
-        at = MIN(at, MIN(m->publish_ms, m->exclusion_due_ms));
-        if (m->leave_ms)
-                at = MIN(at, m->leave_ms);
-        for (size_t v = 0; v < m->cluster->n_vips; v++)
-                at = MIN(at, m->next_announce_ms[v]);
-        return at;
+        return m->tick_pending ? 0 : MIN(MIN(at, m->announce_ms), m->leave_ms ? m->leave_ms : UINT64_MAX);
 }
 
-/* ---- Starting and stopping members ---- */
+static bool on_reaches(const struct sim *s, unsigned from, unsigned to)
+{
+        const struct sim_failover *d = s->conf.ctx;
+
+        return d->management ? !d->nodes[from].host.no_management && !d->nodes[to].host.no_management
+                             : sim_lan_reaches(d, from, to);
+}
+
+/* ---- Starting and stopping speakers ---- */
 
 static void *on_start(struct sim *s, unsigned k)
 {
         struct sim_failover *d = s->conf.ctx;
         struct sim_failover_member *m = sim_alloc(1, sizeof(*m));
-        const struct failover_conf conf = {
+        struct failover_conf conf = {
                 .node = s->nodes[k].name,
                 .use_memberlist = true,
                 .require_subnet = true,
                 .probes = FAILOVER_CONFLICT_PROBES,
                 .probe_gap_ms = FAILOVER_PROBE_GAP_MS,
-                .handover_ms = 1000,
+                .failover_ms = d->failover_ms,
+                .restart_grace_ms = d->restart_grace_ms,
                 .failback_ms = d->failback_ms,
                 .set_answering = on_set_answering,
+                .set_proxying = on_set_proxying,
                 .announce = on_announce,
-                .probe = on_probe,
+                .get_link = on_get_link,
+                .probe = sim_lan_probe,
+                .check = sim_lan_check,
+                .is_gateway = on_is_gateway,
+                .send = sim_lan_send,
+                .check_api = sim_control_check_api,
                 .event = on_failover_event,
                 .ctx = m,
         };
 
         d->s = s; /* Members start before sim_new() returns. */
+        for (size_t i = 0; i < ARRAY_LEN(conf.seed); i++)
+                conf.seed[i] = rng_next(&d->rng);
         *m = (struct sim_failover_member){ .cluster = d,
                 .k = k,
-                .last_tick_ms = s->now_ms,
-                .publish_ms = s->now_ms + JOIN_MS,
-                .excluded = d->excluded,
-                .exclusion_due_ms = UINT64_MAX };
-        for (size_t v = 0; v < SIM_FAILOVER_VIPS; v++)
-                m->next_announce_ms[v] = UINT64_MAX;
-        exit_on_error(failover_new(&m->failover, &conf, s->now_ms));
-        if (s->forming) {
-                /* The cluster starts fully formed, so this member is already established and has no failback
-                 * delay. */
-                m->set = build_desired(m);
-                exit_on_error(failover_set_desired(m->failover, m->set, s->now_ms));
-        } else {
-                failover_start_failback_delay(m->failover, s->now_ms);
-        }
+                .vips = sim_alloc(d->n_vips, sizeof(*m->vips)),
+                .announce_ms = UINT64_MAX,
+                .forwarded = sim_alloc(d->n, sizeof(*m->forwarded)) };
+        sim_must(failover_new(&m->failover, &conf, s->now_ms));
+        m->flags = failover_get_flags(m->failover);
         publish_meta(m);
-        sync_to_swim(m);
+        sim_control_start(m);
         d->members[k] = m;
         return m;
 }
@@ -388,114 +302,144 @@ static void on_stop(void *layer)
 {
         struct sim_failover_member *m = layer;
 
-        m->cluster->changed = true;
+        m->cluster->s->interrupted = true;
         m->cluster->members[m->k] = NULL;
+        sim_control_stop(m);
         (void)failover_free(m->failover);
         (void)desired_free(m->set);
+        free(m->vips);
+        free(m->forwarded);
         free(m);
 }
 
-const struct sim_layer sim_failover_layer = {
-        .start = on_start,
-        .stop = on_stop,
-        .event = on_event,
-        .frame = on_frame,
-        .tick = on_tick,
-        .deadline = on_deadline,
-};
-
-void sim_failover_leave(struct sim_failover *d, unsigned k)
+/* Ends the speakers that have finished leaving, and starts those that are due. Returns true if any is left. */
+static bool run_kubelets(struct sim_failover *d)
 {
-        struct sim_failover_member *m = d->members[k];
+        bool pending = false;
 
-        m->leaving_ms = d->s->now_ms;
-        failover_leave(m->failover, d->s->now_ms);
-        m->leave_ms = m->leaving_ms + HAND_OVER_MS;
+        for (unsigned k = 0; k < d->n; k++) {
+                const struct sim_failover_member *m = d->members[k];
+                struct sim_node_state *node = &d->nodes[k];
+
+                if (m && m->leaving_ms && sim_is_running(d->s, k) && swim_leave_done(d->s->nodes[k].swim) &&
+                        (failover_is_idle(m->failover) || d->s->now_ms - m->leaving_ms >= LEAVE_MS))
+                        sim_crash(d->s, k);
+                if (!d->members[k] && node->start_ms && !node->host.paused && sim_control_can_start(d, k)) {
+                        node->start_ms = 0;
+                        sim_start(d->s, k);
+                        d->started_ms = d->s->now_ms;
+                }
+                pending |= node->start_ms || (d->members[k] && d->members[k]->leaving_ms);
+        }
+        return pending;
+}
+
+void sim_failover_set_host(struct sim_failover *d, unsigned k, const struct sim_host *host)
+{
+        struct sim_node_state *node = &d->nodes[k];
+        const struct sim_host was = node->host;
+        struct sim_failover_member *m;
+        uint64_t now = d->s->now_ms;
+
+        node->host = *host;
+        d->s->nodes[k].latency_ms = host->latency_ms;
+        if (host->off || host->killed)
+                sim_crash(d->s, k);
+        if (host->off || host->killed || host->terminated)
+                node->start_ms = 0;
+        else if (was.off || was.killed || was.terminated)
+                node->start_ms = now;
+        d->pending = true;
+        m = d->members[k];
+        if (!m)
+                return;
+        if (was.no_carrier != host->no_carrier) {
+                failover_on_links(m->failover);
+                publish_meta(m);
+                restart_announcements(m);
+        }
+        if (m->set && sim_api_reaches(d, k))
+                m->set->node_draining = host->draining;
+        m->stalled |= d->s->nodes[k].paused && now - d->s->nodes[k].silent_ms >= failover_stall_ms(m->failover);
         m->tick_pending = true;
+        sim_pause(d->s, k, host->paused);
+        if (host->terminated && !host->paused && !m->leaving_ms) {
+                check_stall(m);
+                m->leaving_ms = now;
+                m->leave_ms = now + HANDOVER_MS;
+                failover_leave(m->failover, now);
+        }
         sim_wake(d->s, k);
 }
 
-bool sim_failover_leave_done(const struct sim_failover *d, unsigned k)
+void sim_failover_step(struct sim_failover *d, uint64_t until_ms)
+{
+        d->s->interrupted = false;
+        sim_run(d->s, d->pending ? MIN(until_ms, d->s->now_ms + POLL_MS) : until_ms);
+        d->pending = d->pending && run_kubelets(d);
+}
+
+void sim_failover_run(struct sim_failover *d, uint64_t until_ms)
+{
+        while (d->s->now_ms < until_ms)
+                sim_failover_step(d, until_ms);
+}
+
+int sim_failover_index(const struct sim_failover *d, unsigned k, unsigned vip)
 {
         const struct sim_failover_member *m = d->members[k];
+        const struct ip ip = sim_vip_ip(vip);
+        const struct desired_vip *v = m && m->set && sim_is_running(d->s, k) ? desired_find(m->set, &ip) : NULL;
 
-        return m && m->leaving_ms && sim_is_running(d->s, k) && swim_leave_done(d->s->nodes[k].swim) &&
-                (failover_is_idle(m->failover) || d->s->now_ms - m->leaving_ms >= LEAVE_MS);
+        return v ? (int)(v - m->set->vips) : -1;
 }
 
-bool sim_failover_answers(const struct sim_failover *d, unsigned k, size_t vip)
+bool sim_failover_answers(const struct sim_failover *d, unsigned k, unsigned vip)
 {
-        const struct sim_failover_member *m = d->members[k];
-
-        return m && m->set && sim_is_running(d->s, k) &&
-                failover_state_answers(failover_get_state(m->failover, vip));
-}
-
-bool sim_failover_ready(const struct sim_failover *d, unsigned k)
-{
-        const struct sim_failover_member *m = d->members[k];
-
-        return m && m->set && sim_is_running(d->s, k) && !m->leaving_ms &&
-                !is_excluded(d->excluded | m->excluded, k);
-}
-
-void sim_failover_exclude(struct sim_failover *d, unsigned k, bool excluded, uint64_t late, uint64_t late_ms)
-{
-        d->excluded = excluded ? k + 1 : 0;
-        for (unsigned i = 0; i < d->s->conf.n; i++) {
-                struct sim_failover_member *m = d->members[i];
-
-                if (!m)
-                        continue;
-                m->exclusion_due_ms = d->s->now_ms + 1 + rng_below(&d->rng, API_SKEW_MS) +
-                        (late >> i % 64 & 1 ? late_ms : 0);
-                sim_wake(d->s, i);
-        }
-}
-
-unsigned sim_failover_segment(const struct sim_failover *d, unsigned k)
-{
-        unsigned ret = 0, bit = 1;
-
-        for (unsigned i = 0; i < SIM_CUTS; i++) {
-                const struct sim_cut *c = &d->s->cuts[i];
-
-                if (!c->on || !c->lan)
-                        continue;
-                ret |= c->in_a[k] ? bit : 0;
-                bit <<= 1;
-        }
-        return ret;
+        return d->members[k] && d->members[k]->vips[vip].due_ms && sim_is_running(d->s, k);
 }
 
 void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64_t seed)
 {
-        unsigned *all = sim_alloc(n, sizeof(*all));
+        static const struct sim_layer layer = { .start = on_start,
+                .stop = on_stop,
+                .event = on_event,
+                .frame = on_frame,
+                .tick = on_tick,
+                .deadline = on_deadline,
+                .reaches = on_reaches };
 
         d->rng.state = seed;
+        d->n = n;
         d->n_vips = vips;
-        d->n_candidates = MIN(n, (unsigned)CANDIDATE_LIST_MAX);
+        d->nodes = sim_alloc(n + 1, sizeof(*d->nodes));
         d->members = sim_alloc(n, sizeof(struct sim_failover_member *));
-        for (size_t v = 0; v < vips; v++) {
+        d->rankings = sim_alloc((size_t)vips * n, sizeof(*d->rankings));
+        d->resolved = sim_alloc(vips, sizeof(*d->resolved));
+        d->moves = sim_alloc(vips, sizeof(*d->moves));
+        for (unsigned vip = 0; vip < vips; vip++) {
+                unsigned *all = &d->rankings[(size_t)vip * n];
+
+                d->resolved[vip] = SIM_NOBODY;
                 for (unsigned i = 0; i < n; i++) { /* Fisher-Yates shuffle */
                         unsigned j = (unsigned)rng_below(&d->rng, i + 1);
 
                         all[i] = all[j];
                         all[j] = i;
                 }
-                memcpy(d->candidates[v], all, d->n_candidates * sizeof(*all));
         }
-        free(all);
-        d->s = sim_new(&(struct sim_conf){ .n = n,
-                .seed = rng_next(&d->rng),
-                .by_join = n < SIM_FAILOVER_LARGE,
-                .layer = &sim_failover_layer,
-                .ctx = d });
+        d->s = sim_new(&(struct sim_conf){
+                .n = n, .seed = rng_next(&d->rng), .by_join = n < SIM_FAILOVER_LARGE, .layer = &layer, .ctx = d });
 }
 
 void sim_failover_fini(struct sim_failover *d)
 {
         d->s = sim_free(d->s);
         candidate_list_table_fini(&d->lists);
+        free(d->nodes);
         free(d->members);
+        free(d->rankings);
+        free(d->resolved);
+        free(d->moves);
+        free(d->sent);
 }

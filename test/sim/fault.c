@@ -17,12 +17,12 @@ enum {
         LEFT_IS_DEAD,
         NO_SUSPICION,
         NO_HEALING,
-        FAILOVER_NO_PROBES,
-        FAILOVER_IGNORE_CLAIMS,
-        FAILOVER_IGNORE_MISSES,
-        FAILOVER_NEVER_RELEASES,
-        FAILOVER_NO_HANDOVER_RETRY,
-        FAILOVER_NO_HANDOVER_WAIT,
+        FIRST_FAILOVER_FAULT,
+        NEVER_STANDS_DOWN = FIRST_FAILOVER_FAULT,
+        NO_WITNESSES,
+        NO_FORWARDING_CHECK,
+        ENDLESS_GRACE,
+        IGNORE_PING_REPLIES,
 };
 static const char *const names[] = {
         "mute-refutations",
@@ -33,18 +33,23 @@ static const char *const names[] = {
         "left-is-dead",
         "no-suspicion",
         "no-healing",
-        "duty-no-questions",
-        "duty-deaf-to-claims",
-        "duty-deaf-to-misses",
-        "duty-never-loses",
-        "duty-no-second-look",
-        "duty-no-patience",
+        "failover-never-stands-down",
+        "failover-no-witnesses",
+        "failover-no-forwarding-check",
+        "failover-endless-grace",
+        "failover-ignores-ping-replies",
 };
+static const char *const invariants[] = { "single owner", "answered", "served", "no idle wait", "stable" };
 static unsigned injected;
 
 const char *sim_fault_name(size_t i)
 {
         return i < ARRAY_LEN(names) ? names[i] : NULL;
+}
+
+const char *sim_fault_invariant(void)
+{
+        return injected >= FIRST_FAILOVER_FAULT ? invariants[injected - FIRST_FAILOVER_FAULT] : NULL;
 }
 
 bool sim_inject_fault(const char *name)
@@ -132,52 +137,37 @@ WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *tar
 
 /* ---- Bugs in the failover code ---- */
 
-/* A node that misses three pings is considered down without probing the LAN. */
-WRAP(void, failover_liveness_tick, struct failover *d, struct failover_peer *n, uint64_t now_ms)
-{
-        if (injected != FAILOVER_NO_PROBES) {
-                __real_failover_liveness_tick(d, n, now_ms);
-        } else if (n != d->self && !n->down &&
-                (n->missed >= FAILOVER_MISSED_PINGS || n->status == FAILOVER_PEER_DEAD)) {
-                n->down = true;
-                d->dirty = true;
-        }
-}
-
-WRAP(void, failover_on_announcement, struct failover *d, size_t vip, const uint8_t mac[static 6],
-        uint64_t now_ms)
-{
-        if (injected != FAILOVER_IGNORE_CLAIMS)
-                __real_failover_on_announcement(d, vip, mac, now_ms);
-}
-
-WRAP(void, failover_on_ping_missed, struct failover *d, const char *name, unsigned in_a_row, uint64_t now_ms)
-{
-        if (injected != FAILOVER_IGNORE_MISSES)
-                __real_failover_on_ping_missed(d, name, in_a_row, now_ms);
-}
-
-/* A claim seen on the LAN never makes a node release a VIP. */
-WRAP(void, failover_vip_lose, struct failover *d, size_t vip, enum failover_cause why,
+/* An owner that has lost a conflict keeps the VIP. */
+WRAP(void, failover_stand_down, struct failover *d, struct failover_vip *v, enum failover_cause why,
         struct failover_peer *to, uint64_t now_ms)
 {
-        if (injected != FAILOVER_NEVER_RELEASES)
-                __real_failover_vip_lose(d, vip, why, to, now_ms);
+        if (injected != NEVER_STANDS_DOWN || v->owner != d->self || why != FAILOVER_CAUSE_PEER_CONFLICT || !to)
+                __real_failover_stand_down(d, v, why, to, now_ms);
 }
 
-/* A node that hands over a VIP does nothing if the successor never announces it. */
-WRAP(void, failover_vip_tick, struct failover *d, size_t vip, uint64_t now_ms)
+/* A standby always doubts its own link, so each takeover is late. */
+WRAP(bool, failover_is_witnessed, const struct failover *d, uint64_t now_ms)
 {
-        if (injected == FAILOVER_NO_HANDOVER_RETRY && d->vips[vip].state == FAILOVER_YIELDING)
-                d->vips[vip].next_ms = NEVER;
-        else
-                __real_failover_vip_tick(d, vip, now_ms);
+        return injected != NO_WITNESSES && __real_failover_is_witnessed(d, now_ms);
 }
 
-/* Nodes never appear to share a subnet, so an owner does not wait long for its successor. */
-WRAP(bool, node_meta_shares_subnet, const struct node_meta *m, const char *const *interfaces, size_t n,
-        const struct node_meta *other)
+WRAP(int, failover_new, struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
 {
-        return injected != FAILOVER_NO_HANDOVER_WAIT &&
-                __real_node_meta_shares_subnet(m, interfaces, n, other);
+        struct failover_conf changed = *conf;
+
+        if (injected == NO_FORWARDING_CHECK)
+                changed.forwarding = FAILOVER_FORWARDING_OFF;
+        if (injected == ENDLESS_GRACE && conf->restart_grace_ms > 0)
+                changed.restart_grace_ms = UINT32_MAX;
+        return __real_failover_new(ret, &changed, now_ms);
+}
+
+/* A node whose speaker is away is taken for dead. */
+WRAP(void, failover_on_check_reply, struct failover *d, const uint8_t mac[static 6], uint32_t token,
+        uint64_t now_ms)
+{
+        const struct failover_peer *p = failover_peer_by_mac(d, mac);
+
+        if (injected != IGNORE_PING_REPLIES || !p || p->contact == CONTACT_OK)
+                __real_failover_on_check_reply(d, mac, token, now_ms);
 }

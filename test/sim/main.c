@@ -8,11 +8,13 @@
 
 #include "test/sim/failover.h"
 
+static bool keep_going; /* Run the remaining schedules after one has failed. */
+
 static int usage(void)
 {
         fputs("sim [--first SEED] [--rounds N] [--duty-rounds N] [--seed SEED] [--duty-seed SEED] [--members N]\n"
               "    [--trace] [--fault NAME] [--faults] [--figures PERCENT] [--outage MEMBERS:DEATHS] [--watch-cost MEMBERS]\n"
-              "    [--false-alarms HOURS:PAIRS:LOST_OF_1000:SEED]\n",
+              "    [--false-alarms HOURS:PAIRS:LOST_OF_1000:SEED] [--failover-cost MEMBERS:VIPS] [--keep-going]\n",
                 stderr);
         return 2;
 }
@@ -20,11 +22,12 @@ static int usage(void)
 static int run(int (*round)(uint64_t seed, unsigned members, bool trace), const char *suffix, uint64_t first,
         uint64_t rounds)
 {
-        if (rounds == 0)
-                return 0;
-        for (uint64_t seed = first; seed < first + rounds; seed++)
-                if (round(seed, 0, false) != 0)
-                        return 1;
+        int failed = 0;
+
+        for (uint64_t seed = first; seed < first + rounds && (keep_going || !failed); seed++)
+                failed |= round(seed, 0, false);
+        if (failed || rounds == 0)
+                return failed;
         printf("%" PRIu64 " schedules%s, seeds %" PRIu64 " to %" PRIu64 "\n", rounds, suffix, first,
                 first + rounds - 1);
         return 0;
@@ -43,6 +46,10 @@ int main(int argc, char **argv)
 
                 if (strcmp(argv[i], "--trace") == 0) {
                         trace = true;
+                        continue;
+                }
+                if (strcmp(argv[i], "--keep-going") == 0) {
+                        keep_going = true;
                         continue;
                 }
                 if (strcmp(argv[i], "--faults") == 0) {
@@ -71,6 +78,9 @@ int main(int argc, char **argv)
                         sim_measure_outage(members, count);
                 else if (strcmp(argv[i], "--watch-cost") == 0)
                         sim_measure_fast_ping_cost((unsigned)strtoul(arg, NULL, 10));
+                else if (strcmp(argv[i], "--failover-cost") == 0 && sscanf(arg, "%u:%u", &members, &count) == 2 &&
+                        members > 1)
+                        sim_measure_failover_cost(members, count);
                 else if (strcmp(argv[i], "--false-alarms") == 0 &&
                         sscanf(arg, "%u:%u:%u:%" SCNu64, &count, &pairs, &loss, &first) == 4)
                         sim_measure_false_failovers(count, pairs, loss, first);
@@ -83,5 +93,5 @@ int main(int argc, char **argv)
         if (failover_seed)
                 return sim_failover_run_schedule(strtoull(failover_seed, NULL, 10), members, trace);
         return run(sim_run_schedule, "", first, rounds) ||
-                run(sim_failover_run_schedule, " of duties", first, failover_rounds);
+                run(sim_failover_run_schedule, " of failover", first, failover_rounds);
 }

@@ -302,6 +302,8 @@ void sim_run(struct sim *s, uint64_t until_ms)
                 }
                 while (s->heap[0]->wake_ms <= s->now_ms)
                         sim_tick(s, s->heap[0]);
+                if (s->interrupted)
+                        return;
         }
         s->now_ms = until_ms;
 }

@@ -25,6 +25,10 @@ bool sim_is_running(const struct sim *s, unsigned k)
 
 bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream)
 {
+        const struct sim_layer *l = s->conf.layer;
+
+        if (l && l->reaches && (!l->reaches(s, from, to) || (stream && !l->reaches(s, to, from))))
+                return false;
         for (size_t i = 0; i < SIM_CUTS; i++) {
                 const struct sim_cut *c = &s->cuts[i];
 
@@ -36,15 +40,9 @@ bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream)
         return true;
 }
 
-static bool lan_reaches(const struct sim *s, unsigned from, unsigned to)
+static unsigned latency(const struct sim *s, unsigned from, unsigned to)
 {
-        for (size_t i = 0; i < SIM_CUTS; i++) {
-                const struct sim_cut *c = &s->cuts[i];
-
-                if (c->on && c->lan && c->in_a[from] != c->in_a[to] && (c->both_ways || c->in_a[from]))
-                        return false;
-        }
-        return true;
+        return (from < s->conf.n ? s->nodes[from].latency_ms : 0) + (to < s->conf.n ? s->nodes[to].latency_ms : 0);
 }
 
 static uint64_t delay(struct sim *s)
@@ -94,7 +92,7 @@ void sim_send_datagram(struct sim *s, unsigned from, unsigned to, const void *by
                 return;
         for (unsigned i = 0; i < copies; i++)
                 if (rng_below(&s->rng, 1000) >= s->loss)
-                        enqueue_packet(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n), delay(s));
+                        enqueue_packet(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n), delay(s) + latency(s, from, to));
 }
 
 /* Packet loss delays a stream instead of dropping it, as a TCP retransmission would. */
@@ -113,20 +111,22 @@ void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, un
         p = packet_new(s, kind, from, to, bytes, n);
         p->seq = seq;
         enqueue_packet(s, p,
-                kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK ? stream_delay(s)
-                                                                   : 2 * delay(s) + stream_delay(s));
+                kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK ? stream_delay(s) + latency(s, from, to)
+                                                                   : 2 * delay(s) + stream_delay(s) + 3 * latency(s, from, to));
 }
 
-void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_t n)
+int sim_transit_ms(struct sim *s, unsigned from, unsigned to)
 {
-        for (unsigned k = 0; k < s->conf.n; k++)
-                if (k != from && (to < 0 || k == (unsigned)to) && s->nodes[k].layer &&
-                        lan_reaches(s, from, k) && rng_below(&s->rng, 1000) >= s->loss)
-                        enqueue_packet(s, packet_new(s, SIM_FRAME, from, k, bytes, n),
-                                s->delay_min + rng_below(&s->rng, s->delay_max - s->delay_min + 1));
+        return s->loss && rng_below(&s->rng, 1000) < s->loss ? -1 : (int)(delay(s) + latency(s, from, to));
 }
 
-int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, bool streams, bool lan)
+void sim_send_frame(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n, unsigned delay_ms)
+{
+        if (s->nodes[to].layer && !s->forming)
+                enqueue_packet(s, packet_new(s, SIM_FRAME, from, to, bytes, n), delay_ms);
+}
+
+int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, bool streams)
 {
         for (int i = 0; i < SIM_CUTS; i++) {
                 struct sim_cut *c = &s->cuts[i];
@@ -138,7 +138,6 @@ int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, boo
                         .both_ways = both_ways,
                         .datagrams = datagrams,
                         .streams = streams,
-                        .lan = lan,
                         .in_a = sim_alloc(s->conf.n, sizeof(bool)) };
                 memcpy(c->in_a, in_a, s->conf.n * sizeof(bool));
                 s->net_ms = s->now_ms;

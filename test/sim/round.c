@@ -300,14 +300,14 @@ static void cut_off(struct schedule *r, struct action *a)
 {
         struct sim *s = r->s;
         bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
-        bool alone = a->fault == ISOLATE, lan = rng_below(&r->rng, 2);
+        bool alone = a->fault == ISOLATE;
         /* A cut may be one-way or block only datagrams. The open path then keeps members alive, so no
          * expectation is added. */
         bool both = alone || rng_below(&r->rng, 3) > 0, streams = alone || rng_below(&r->rng, 3) > 0;
 
         for (unsigned k = 0; k < s->conf.n; k++)
                 in_a[k] = alone ? k == a->k : rng_below(&r->rng, 2);
-        a->cut = sim_cut(s, in_a, both, true, streams, lan);
+        a->cut = sim_cut(s, in_a, both, true, streams);
         free(in_a);
         r->last_fault_ms = s->now_ms;
         if (alone && a->cut >= 0) {

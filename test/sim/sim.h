@@ -7,7 +7,7 @@
  * exactly.
  *
  * A layer (struct sim_layer) can run on top of every member. It receives the member's events and timer ticks,
- * and sends frames on a LAN that can be partitioned separately. Member k is named "n<k>" and has the address
+ * and exchanges frames with the other members. Member k is named "n<k>" and has the address
  * 10.0.0.0 + k + 1. */
 #include "speaker/memberlist/join.h"
 #include "speaker/memberlist/swim.h"
@@ -30,10 +30,12 @@ struct sim_layer {
         void (*frame)(void *layer, unsigned from, const void *bytes, size_t n);
         void (*tick)(void *layer, uint64_t now_ms);
         uint64_t (*deadline)(const void *layer);
+        /* False if a fault that only the layer knows blocks gossip from member @from to member @to. */
+        bool (*reaches)(const struct sim *s, unsigned from, unsigned to);
 };
 
 struct sim_cut { /* A network partition: members on side A cannot reach the others. */
-        bool on, both_ways, datagrams, streams, lan;
+        bool on, both_ways, datagrams, streams;
         bool *in_a; /* per member: true if it is on side A */
 };
 
@@ -43,6 +45,7 @@ struct sim_node {
         void *callback_ctx; /* context of the SWIM callbacks in members.c */
         unsigned k, generation;
         bool paused;
+        unsigned latency_ms; /* additional delay of each packet from or to this node */
         char name[16];
         uint64_t disturbed_ms; /* time of this node's last start, stop, pause, resume or isolation */
         uint64_t silent_ms; /* when the node last crashed or was paused */
@@ -85,6 +88,7 @@ struct sim {
         size_t n_heap;
         bool forming; /* The initial cluster is being set up, so no packets are delivered. */
         bool trace;
+        bool interrupted; /* Makes sim_run() return at the end of this millisecond. The caller clears it. */
         uint64_t n_packets, n_events;
 };
 
@@ -100,12 +104,13 @@ void sim_pause(struct sim *s, unsigned k, bool paused);
 void sim_set_fast_ping(struct sim *s, unsigned k, const unsigned *targets, unsigned n);
 /* Creates a partition and returns its index, or -1 if all cut slots are in use. @in_a marks the members on
  * side A and is copied. */
-int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, bool streams, bool lan);
+int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, bool streams);
 void sim_heal(struct sim *s, int cut);
 bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream);
-/* Sends a frame on the LAN; @to -1 broadcasts it. Frames are lost and delayed like datagrams, but are never
- * duplicated or given the extra `late` delay. Only LAN cuts block them. */
-void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_t n);
+/* Returns the delay of one packet, or -1 if the packet is lost. @to may be a host that is not a member. */
+int sim_transit_ms(struct sim *s, unsigned from, unsigned to);
+/* Passes a frame to the layer of member @to after @delay_ms. Partitions do not apply. */
+void sim_send_frame(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n, unsigned delay_ms);
 /* Call this if the layer's deadline changed outside a simulator callback. */
 void sim_wake(struct sim *s, unsigned k);
 
@@ -122,8 +127,12 @@ void sim_print_timings(unsigned percent);
 /* Prints one row of the timings: the outage after an owner dies. */
 void sim_measure_outage(unsigned members, unsigned rounds);
 void sim_measure_fast_ping_cost(unsigned members);
+/* Prints the packets per second and the heap that failover needs at rest. */
+void sim_measure_failover_cost(unsigned members, unsigned vips);
 /* Counts takeovers from live owners when @loss of 1000 datagrams and frames are lost. Runs clusters one after
  * another, starting at @seed, until @pairs fast-pinged pairs are covered. */
 void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed);
 bool sim_inject_fault(const char *name); /* Injects the named bug. Returns false for an unknown name. */
 const char *sim_fault_name(size_t i); /* NULL after the last name */
+/* Returns the failover invariant that must catch the injected bug, or NULL. */
+const char *sim_fault_invariant(void);

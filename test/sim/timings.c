@@ -6,6 +6,7 @@
  * p95, p99 and the maximum in seconds, and the sample count. This file also measures the packet cost of fast
  * pings and the rate of takeovers from live owners. */
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -92,7 +93,7 @@ static void isolate(struct sim *s, unsigned x, uint64_t ms)
         int cut;
 
         in_a[x] = true;
-        cut = sim_cut(s, in_a, true, true, true, true);
+        cut = sim_cut(s, in_a, true, true, true);
         free(in_a);
         sim_run(s, s->now_ms + ms);
         sim_heal(s, cut);
@@ -110,7 +111,7 @@ static uint64_t time_to_merge(struct sim *s)
 
         for (unsigned k = 0; k < (s->conf.n + 3) / 4; k++)
                 in_a[k] = true;
-        cut = sim_cut(s, in_a, true, true, true, true);
+        cut = sim_cut(s, in_a, true, true, true);
         free(in_a);
         sim_run(s,
                 s->now_ms + lengths_ms[s->conf.seed % (s->conf.n < 100 ? 4 : 3)] + rng_below(&s->rng, 1000));
@@ -198,26 +199,27 @@ void sim_measure_outage(unsigned members, unsigned rounds)
         unsigned deaths = MIN(members - 2, 4u), n = 0;
 
         for (unsigned cluster = 0; n < rounds; cluster++) {
-                struct sim_failover d = { .failback_ms = 0 };
+                struct sim_failover d = SIM_FAILOVER_DEFAULTS;
                 /* In a small cluster, the owners of several VIPs would die together. */
                 unsigned vips = members < 100 ? 1 : SIM_FAILOVER_VIPS;
 
+                d.failback_ms = 0;
                 sim_failover_init(&d, members, vips, 5000 + cluster);
-                sim_run(d.s, d.s->now_ms + 10000 + rng_below(&d.rng, 1000));
+                sim_failover_run(&d, d.s->now_ms + 10000 + rng_below(&d.rng, 1000));
                 for (unsigned i = 0; i < vips * deaths && n < rounds; i++) {
                         unsigned vip = i % vips, rank = i / vips;
                         uint64_t began = d.s->now_ms;
 
                         /* The node is a candidate for two VIPs and was already killed for the other one. */
-                        if (!sim_failover_answers(&d, d.candidates[vip][rank], vip) ||
-                                !sim_is_running(d.s, d.candidates[vip][rank + 1]))
+                        if (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank], vip) ||
+                                !sim_is_running(d.s, sim_failover_ranking(&d, vip)[rank + 1]))
                                 continue;
-                        sim_crash(d.s, d.candidates[vip][rank]);
-                        while (!sim_failover_answers(&d, d.candidates[vip][rank + 1], vip) &&
+                        sim_failover_set_host(&d, sim_failover_ranking(&d, vip)[rank], &(struct sim_host){ .off = true });
+                        while (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank + 1], vip) &&
                                 d.s->now_ms - began < 120000)
-                                sim_run(d.s, d.s->now_ms + 1);
+                                sim_failover_run(&d, d.s->now_ms + 1);
                         ms[n++] = d.s->now_ms - began;
-                        sim_run(d.s, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
+                        sim_failover_run(&d, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
                 }
                 sim_failover_fini(&d);
         }
@@ -246,33 +248,69 @@ void sim_measure_fast_ping_cost(unsigned members)
                 ((double)packets[1] - (double)packets[0]) / 60 / members, (double)packets[0] / 60 / members);
 }
 
+static size_t heap_bytes(void)
+{
+        struct mallinfo2 info = mallinfo2();
+
+        return info.uordblks + info.hblkhd;
+}
+
+/* Counts the ownership messages, checks and replies of a cluster at rest, without SWIM's own packets. The heap
+ * is what one state machine releases when it is freed. */
+void sim_measure_failover_cost(unsigned members, unsigned vips)
+{
+        enum { SECONDS = 10 };
+        struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+        uint64_t node_max = 0, pair_max = 0, total = 0;
+        size_t heap_max = 0;
+
+        d.failback_ms = 0;
+        sim_failover_init(&d, members, vips, 1);
+        sim_failover_run(&d, d.s->now_ms + 10000);
+        d.sent = sim_alloc((size_t)members * members, sizeof(*d.sent));
+        sim_failover_run(&d, d.s->now_ms + SECONDS * 1000);
+        for (unsigned a = 0; a < members; a++) {
+                size_t before = heap_bytes();
+                uint64_t sent = 0;
+
+                for (unsigned b = 0; b < members; b++) {
+                        sent += d.sent[a * members + b];
+                        pair_max = MAX(pair_max, d.sent[a * members + b] + d.sent[b * members + a]);
+                }
+                total += sent;
+                node_max = MAX(node_max, sent);
+                d.members[a]->failover = failover_free(d.members[a]->failover);
+                heap_max = MAX(heap_max, before - heap_bytes());
+        }
+        printf("packets per second: %.1f between two nodes at most, %.1f sent by a node on average, %.1f at most; "
+               "heap of a node: %zu KiB at most\n",
+                (double)pair_max / SECONDS, (double)total / SECONDS / members, (double)node_max / SECONDS,
+                heap_max / 1024);
+        sim_failover_fini(&d);
+}
+
 /* No node ever fails here, so every takeover is false. Runs one cluster after another, each with eight
  * members and four VIPs. */
 void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed)
 {
-        uint64_t taken = 0, misses = 0;
+        uint64_t taken = 0, lost = 0;
         unsigned clusters = (pairs + SIM_FAILOVER_VIPS - 1) / SIM_FAILOVER_VIPS;
 
         for (unsigned cluster = 0; cluster < clusters; cluster++) {
-                struct sim_failover d = { .failback_ms = 30000 };
+                struct sim_failover d = SIM_FAILOVER_DEFAULTS;
 
                 sim_failover_init(&d, 8, SIM_FAILOVER_VIPS, seed + cluster);
-                sim_run(d.s, d.s->now_ms + 120000);
+                sim_failover_run(&d, d.s->now_ms + 120000);
                 d.taken = 0;
                 d.s->loss = loss;
-                sim_run(d.s, d.s->now_ms + (uint64_t)hours * 3600000);
+                sim_failover_run(&d, d.s->now_ms + (uint64_t)hours * 3600000);
                 taken += d.taken;
-                for (unsigned k = 0; k < 8; k++) {
-                        struct swim_stats c;
-
-                        swim_get_stats(d.s->nodes[k].swim, &c);
-                        misses += c.fast_ping_misses;
-                }
+                lost += d.n_lost;
                 sim_failover_fini(&d);
         }
         printf("false take-overs: %" PRIu64 " in %u hours of %u watched pairs, %.1f%% loss, %" PRIu64
-               " pings missed\n",
-                taken, hours, clusters * SIM_FAILOVER_VIPS, loss / 10.0, misses);
+               " packets lost\n",
+                taken, hours, clusters * SIM_FAILOVER_VIPS, loss / 10.0, lost);
 }
 
 void sim_print_timings(unsigned percent)

@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The control loop of a simulated speaker (speaker/control/loop.c and warm_start.c): keeps its own view of the
+ * API, and publishes desired sets from that view and from the members that it knows. */
+#include "speaker/control/warm_start.h"
+#include "test/sim/failover.h"
+#include "test/sim/internal.h"
+
+#define JOIN_TIMEOUT_MS 5000 /* As in speaker/dataplane/membership.c. */
+#define WATCH_RETRY_MS  500
+#define AWAITED_MAX     64
+
+bool sim_api_reaches(const struct sim_failover *d, unsigned k)
+{
+        const struct sim_host *h = &d->nodes[k].host;
+
+        return !d->api_down && !h->no_api &&
+                (d->management ? !h->no_management : sim_lan_reaches(d, k, d->n) && sim_lan_reaches(d, d->n, k));
+}
+
+void sim_api_changed(struct sim_failover *d)
+{
+        for (unsigned k = 0; k < d->n; k++) {
+                uint64_t at = d->s->now_ms + 1 + rng_below(&d->rng, SIM_API_SKEW_MS) + d->nodes[k].host.api_lag_ms;
+
+                if (!d->members[k])
+                        continue;
+                d->members[k]->view_ms = MIN(d->members[k]->view_ms, at);
+                sim_wake(d->s, k);
+        }
+}
+
+/* Returns the node at position @i of the ranking, which lists the preferred nodes and then the others. @i is
+ * below twice the number of nodes. Returns SIM_NOBODY for a position that is empty. */
+static unsigned ranked(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned i)
+{
+        unsigned k = sim_failover_ranking(d, vip)[i % d->n];
+
+        return sim_bit(api->preferred, k) == (i < d->n) && !sim_bit(api->excluded, k) &&
+                        !sim_bit(api->deleted, vip)
+                ? k
+                : SIM_NOBODY;
+}
+
+unsigned sim_api_first(const struct sim_failover *d, const struct sim_api *api, unsigned vip)
+{
+        unsigned k = SIM_NOBODY;
+
+        for (unsigned i = 0; i < 2 * d->n && k == SIM_NOBODY; i++)
+                k = ranked(d, api, vip, i);
+        return k;
+}
+
+/* Returns for each node whether its speaker is alive or awaited. The caller frees the array. */
+static bool *get_members(const struct sim_failover_member *m)
+{
+        const struct sim *s = m->cluster->s;
+        bool *present = sim_alloc(s->conf.n, sizeof(*present));
+        const char *awaited[AWAITED_MAX];
+        struct swim_member about;
+
+        for (size_t i = failover_get_peers(m->failover, FAILOVER_LIST_AWAITED, awaited, AWAITED_MAX); i-- > 0;)
+                present[sim_member_index(awaited[i])] = true;
+        for (size_t i = 0; swim_member_at(s->nodes[m->k].swim, i, &about); i++)
+                present[sim_member_index(about.name)] |= about.status == SWIM_ALIVE || about.status == SWIM_SUSPECT;
+        return present;
+}
+
+/* Adds the VIP to @set if this node is in its candidate list, or has been since the VIP last had no list. */
+static void elect(struct sim_failover_member *m, struct desired *set, unsigned vip, const bool *present)
+{
+        struct sim_failover *d = m->cluster;
+        struct candidate_list_entry entries[CANDIDATE_LIST_MAX] = { 0 };
+        const struct ip ip = sim_vip_ip(vip);
+        struct candidate_list *list;
+        size_t n = 0;
+
+        for (unsigned i = m->view.preferred ? 0 : d->n; i < 2 * d->n && n < CANDIDATE_LIST_MAX; i++) {
+                unsigned k = ranked(d, &m->view, vip, i);
+
+                if (k == SIM_NOBODY || !present[k])
+                        continue;
+                entries[n++] = (struct candidate_list_entry){ .node = d->s->nodes[k].name, .score = i < d->n };
+                m->published[vip] |= k == m->k;
+        }
+        m->published[vip] &= n > 0;
+        if (!m->published[vip])
+                return;
+        sim_must(desired_add(set, &ip, NULL, 0));
+        sim_must(candidate_list_get(&list, &d->lists, entries, n));
+        desired_set_candidates(set, &ip, list);
+        set->vips[set->n - 1].tcp_port = d->udp_only ? 0 : 80;
+}
+
+/* Applies the differences as speaker/dataplane/vips.c applies a partial set. */
+static void apply_changes(struct sim_failover_member *m, const struct desired *set, uint64_t now_ms)
+{
+        m->set->node_ineligible = set->node_ineligible;
+        m->set->node_draining = set->node_draining;
+        m->set->incomplete = set->incomplete;
+        sim_must(failover_begin_partial(m->failover, set));
+        for (size_t i = m->set->n; i-- > 0;)
+                if (!desired_find(set, &m->set->vips[i].ip)) {
+                        failover_drop_vip(m->failover, i, now_ms);
+                        desired_drop(m->set, i);
+                }
+        for (const struct desired_vip *v = set->vips; v < set->vips + set->n; v++) {
+                const struct desired_vip *old = desired_find(m->set, &v->ip);
+                int at;
+
+                if (old && old->candidates == v->candidates)
+                        continue;
+                at = desired_put(m->set, v);
+                sim_must(at);
+                failover_put_vip(m->failover, (size_t)at, !old, now_ms);
+        }
+        failover_finish_partial(m->failover);
+}
+
+static void publish(struct sim_failover_member *m, struct desired *set, bool partial, uint64_t now_ms)
+{
+        struct desired *unused = partial ? set : m->set;
+
+        desired_seal(set);
+        if (partial) {
+                apply_changes(m, set, now_ms);
+        } else {
+                sim_must(failover_set_desired(m->failover, set, now_ms));
+                m->set = set;
+        }
+        (void)desired_free(unused);
+        m->tick_pending = m->cluster->s->interrupted = true;
+}
+
+/* The first set may hold only the VIPs of the first batch of elections. */
+static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
+{
+        struct sim_failover *d = m->cluster;
+        bool *present = get_members(m), incomplete = !m->set && rng_below(&d->rng, 3) == 0;
+        struct desired *set;
+
+        sim_must(desired_new(&set, d->n_vips));
+        for (unsigned vip = 0; vip < (incomplete ? d->n_vips / 2 : d->n_vips); vip++)
+                elect(m, set, vip, present);
+        free(present);
+        set->incomplete = incomplete;
+        set->node_ineligible = sim_bit(m->view.excluded, m->k);
+        set->node_draining = d->nodes[m->k].host.draining;
+        publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&d->rng, 4) > 0, now_ms);
+        m->converged = !incomplete;
+        m->publish_ms = incomplete ? now_ms + SIM_CONTROL_MS : UINT64_MAX;
+}
+
+static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
+{
+        struct sim_failover *d = m->cluster;
+        struct desired *set;
+
+        sim_must(desired_new(&set, d->n_vips));
+        for (unsigned vip = 0; vip < d->n_vips; vip++) {
+                const struct ip ip = sim_vip_ip(vip);
+
+                if (!sim_bit(d->nodes[m->k].saved, vip))
+                        continue;
+                sim_must(desired_add(set, &ip, NULL, 0));
+                set->vips[set->n - 1].probe_first = true;
+        }
+        set->incomplete = true;
+        publish(m, set, false, now_ms);
+}
+
+bool sim_control_can_start(const struct sim_failover *d, unsigned k)
+{
+        return sim_api_reaches(d, k) ||
+                (d->nodes[k].saved && d->s->now_ms >= d->nodes[k].start_ms + WARM_START_WAIT_MS);
+}
+
+void sim_control_start(struct sim_failover_member *m)
+{
+        struct sim_failover *d = m->cluster;
+
+        m->published = sim_alloc(d->n_vips, sizeof(*m->published));
+        m->view_ms = d->s->now_ms;
+        m->join_ms = d->s->now_ms + JOIN_TIMEOUT_MS;
+        m->publish_ms = m->api_result_ms = UINT64_MAX;
+        if (!sim_api_reaches(d, m->k))
+                publish_saved(m, d->s->now_ms);
+}
+
+/* The state file is taken to be current when the speaker stops. */
+void sim_control_stop(struct sim_failover_member *m)
+{
+        uint64_t *saved = &m->cluster->nodes[m->k].saved;
+
+        *saved = m->converged ? 0 : *saved;
+        for (size_t i = 0; m->converged && m->failover && i < m->set->n; i++)
+                if (failover_state_answers(failover_get_state(m->failover, i)))
+                        *saved |= UINT64_C(1) << sim_vip_of(&m->set->vips[i].ip) % 64;
+        free(m->published);
+}
+
+void sim_control_on_members(struct sim_failover_member *m)
+{
+        struct sim_failover *d = m->cluster;
+
+        m->joined = true;
+        m->join_ms = UINT64_MAX;
+        if (m->synced && m->publish_ms == UINT64_MAX)
+                m->publish_ms = d->s->now_ms + 1 + rng_below(&d->rng, SIM_CONTROL_MS);
+}
+
+/* A server that is down refuses the connection at once, and a cut makes the check time out. */
+void sim_control_check_api(void *member)
+{
+        struct sim_failover_member *m = member;
+        struct sim_failover *d = m->cluster;
+
+        if (m->api_result_ms != UINT64_MAX)
+                return;
+        m->api_result = sim_api_reaches(d, m->k);
+        m->api_result_ms = d->s->now_ms +
+                (m->api_result || (d->api_down && rng_below(&d->rng, 2)) ? 2 + 2 * d->s->delay_max
+                                                                         : SIM_API_CHECK_MS);
+}
+
+void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
+{
+        struct sim_failover *d = m->cluster;
+
+        if (now_ms >= m->api_result_ms) {
+                m->api_result_ms = UINT64_MAX;
+                failover_on_api_result(m->failover, m->api_result, now_ms);
+        }
+        if (now_ms >= m->view_ms && !sim_api_reaches(d, m->k)) {
+                m->view_ms = now_ms + WATCH_RETRY_MS;
+        } else if (now_ms >= m->view_ms) {
+                m->view_ms = UINT64_MAX;
+                m->view = d->api;
+                m->synced = true;
+                m->publish_ms = m->joined ? now_ms : UINT64_MAX;
+        }
+        if (now_ms >= m->join_ms)
+                sim_control_on_members(m);
+        if (now_ms >= m->publish_ms)
+                publish_view(m, now_ms);
+}
+
+uint64_t sim_control_deadline(const struct sim_failover_member *m)
+{
+        return MIN(MIN(m->view_ms, m->publish_ms), MIN(m->join_ms, m->api_result_ms));
+}
