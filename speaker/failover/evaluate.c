@@ -61,7 +61,7 @@ static bool beats(const struct failover_slot *s, uint32_t epoch, const struct fa
 static void settle_as_owner(
         struct failover *d, struct failover_vip *v, const struct failover_slot *claim, uint64_t now_ms)
 {
-        bool handed = v->state == FAILOVER_YIELDING, replaced = claim->epoch > v->epoch;
+        bool handed = v->state == FAILOVER_YIELDING && v->successor;
 
         if (claim->epoch == v->epoch && !beats(claim, v->epoch, d->self)) {
                 v->epoch += 2; /* The winner of a tie also wins against the next newcomer. */
@@ -72,8 +72,6 @@ static void settle_as_owner(
         v->epoch = claim->epoch;
         failover_stand_down(d, v, handed ? FAILOVER_CAUSE_PEER_ELECTED : FAILOVER_CAUSE_PEER_CONFLICT,
                 claim->peer, now_ms);
-        if (replaced && !handed) /* The other nodes took this one for dead. */
-                failover_recover(d, v, now_ms);
 }
 
 static void settle_ownership(struct failover *d, struct failover_vip *v, uint64_t now_ms)

@@ -114,6 +114,8 @@ void failover_stand_down(struct failover *d, struct failover_vip *v, enum failov
         assert(to != d->self && (!to || s));
         if (v->state == FAILOVER_YIELDING && why == FAILOVER_CAUSE_PEER_ELECTED)
                 ev.handover_ms = (uint32_t)MIN(now_ms - v->since_ms, (uint64_t)UINT32_MAX - 1);
+        if (v->owner == d->self && why == FAILOVER_CAUSE_PEER_CONFLICT && to && to->speaks)
+                failover_recover(d, v, now_ms); /* The other node took this one for dead, or the reverse. */
         if (s)
                 memcpy(ev.mac, s->mac, 6);
         d->status_changed |= v->owner && v->owner->gossip_cut;
