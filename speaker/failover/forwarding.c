@@ -180,6 +180,7 @@ static void send_round(struct failover *d, struct failover_peer *p, struct failo
         unsigned round = s->round++;
         struct failover_route to;
 
+        s->verdict_ms = 0; /* The peer has missed a reply since the last verdict. */
         s->next_ms = now_ms + (round < BURST ? 1 : 7) * GAP_MS(d);
         if (!v)
                 return;
