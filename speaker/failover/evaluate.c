@@ -13,10 +13,9 @@ static enum fitness own_fitness(struct failover *d, struct failover_vip *v, uint
         const struct failover_slot *self = failover_slot_find(v, d->self);
         enum fitness f = MAX(v->link.fitness, d->cut_off ? FITNESS_CUT_OFF : FITNESS_FIT);
 
-        if (!self)
-                return FITNESS_INELIGIBLE;
-        if (d->leaving && !(d->restarting && v->owner == d->self))
-                return FITNESS_LEAVING;
+        /* A restarting speaker leaves memberlist, and so drops out of its own candidate lists. */
+        if (!(d->restarting && v->owner == d->self) && (!self || d->leaving))
+                return self ? FITNESS_LEAVING : FITNESS_INELIGIBLE;
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 if (s->flags & OWNERSHIP_FAILED)
                         f = MAX(f, FITNESS_NOT_FORWARDING);
