@@ -138,7 +138,8 @@ static bool relist(struct failover *d, struct failover_vip *v, const struct cand
         v->n_listed = (uint8_t)n;
         v->n_slots = (uint8_t)at;
         /* The failback delay holds back a node that has recovered, but not a change made through the API. */
-        if (had_list && (had_owner || old_lead == INT64_MIN) && lead(d, v) > old_lead)
+        owner = failover_slot_find(v, v->owner);
+        if (had_list && ((had_owner && owner < slots + n) || old_lead == INT64_MIN) && lead(d, v) > old_lead)
                 v->held = false;
         return true;
 }
