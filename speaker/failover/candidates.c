@@ -35,6 +35,7 @@ void failover_slot_confirm(struct failover_vip *v, struct failover_slot *s)
                 return;
         assert(v->n_dirty > 0 && s->peer->n_dirty > 0);
         s->dirty = false;
+        s->offered &= s->peer == v->successor;
         v->n_dirty--;
         s->peer->n_dirty--;
 }

@@ -60,7 +60,7 @@ static bool beats(const struct failover_slot *s, uint32_t epoch, const struct fa
 static void settle_as_owner(
         struct failover *d, struct failover_vip *v, const struct failover_slot *claim, uint64_t now_ms)
 {
-        bool handed = v->state == FAILOVER_YIELDING && v->successor;
+        bool handed = v->state == FAILOVER_YIELDING || claim->offered;
 
         if (claim->epoch == v->epoch && !beats(claim, v->epoch, d->self)) {
                 v->epoch += 2; /* The winner of a tie also wins against the next newcomer. */

@@ -115,6 +115,7 @@ struct failover_slot { /* One node's last statement about one VIP. */
         int32_t score;
         uint8_t role, fitness, flags, mac[6];
         bool known; /* The node has made a statement since it started. */
+        bool offered; /* The node may still accept an offer, because it has not confirmed the withdrawal. */
         bool dirty; /* The node has not confirmed this node's current statement. */
 };
 

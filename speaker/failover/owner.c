@@ -206,6 +206,10 @@ void failover_step_owner(struct failover *d, struct failover_vip *v, uint64_t no
                 return;
         }
         successor = choose_successor(d, v, now_ms);
+        /* Only one offer is open at a time, because two nodes could both accept. */
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++)
+                if (s->offered && s->peer != successor && failover_peer_is_reachable(d, s->peer))
+                        successor = NULL;
         for (size_t i = 0; i < v->n_listed; i++)
                 any_alive |= failover_peer_is_member(d, v->slots[i].peer);
         if (v->fitness == FITNESS_INELIGIBLE && !successor && !any_alive) {
@@ -221,8 +225,10 @@ void failover_step_owner(struct failover *d, struct failover_vip *v, uint64_t no
                 if (was && !was->speaks && v->state == FAILOVER_ACTIVE)
                         announce(d, v);
         }
-        if (successor)
+        if (successor) {
+                failover_slot_find(v, successor)->offered = successor->speaks;
                 failover_watch(d, successor, WATCH_SECOND);
+        }
         if (v->state == FAILOVER_YIELDING)
                 step_yielding(d, v, now_ms);
         else if (v->next_ms)

@@ -55,7 +55,7 @@ void failover_enter(struct failover *d, struct failover_vip *v, enum failover_st
         v->next_ms = 0;
         v->probes_sent = 0;
         v->replies = 0;
-        v->successor = NULL;
+        failover_slot_mark(d, v, failover_slot_find(v, TAKE(v->successor)));
         v->next_in_line = false;
         if (role != OWNERSHIP_CLAIMING) {
                 d->status_changed |= v->blocked_ms != 0;
