@@ -153,7 +153,7 @@ static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now
         struct failover_check witnesses = { FAILOVER_CHECK_WITNESSES, { .lan = p->route.lan }, 0 };
 
         p->pinged_ms = now_ms;
-        p->rounds += p->watch == WATCH_CHECK;
+        p->rounds = v && v->link.lan != 0 ? p->rounds + (p->watch == WATCH_CHECK) : 0;
         if (!v)
                 return;
         for (unsigned i = 0; i < (p->watch == WATCH_CHECK ? 1 : 4); i++)
