@@ -173,8 +173,7 @@ static void step_probing(
  * that the host has not simply gone. */
 static void step_verifying(struct failover *d, struct failover_vip *v, uint64_t now_ms)
 {
-        static const uint8_t nobody[6] = { 0x02, 'm', 'l', 'b', 0, 0 },
-                             flips[NEIGHBORS] = { 0x33, 0x55, 0xaa, 0xcc };
+        static const uint8_t flips[NEIGHBORS] = { 0x33, 0x55, 0xaa, 0xcc };
         const struct desired_vip *vip = failover_desired(d, v);
         struct failover_check c = { FAILOVER_CHECK_ECHO, { vip->ip, vip->tcp_port, v->link.lan, { 0 } },
                 d->verify_token + 2 * (uint32_t)failover_index(d, v) };
@@ -191,7 +190,7 @@ static void step_verifying(struct failover *d, struct failover_vip *v, uint64_t 
                 if (round % 4 != 3 &&
                         !failover_send_probe(d, v,
                                 round < 3           ? v->mac
-                                        : round < 7 ? nobody
+                                        : round < 7 ? NOBODY_MAC
                                                     : NULL,
                                 now_ms)) {
                         failover_wake_vip(d, v, now_ms + VERIFY_GAP_MS);

@@ -99,6 +99,8 @@ struct failover_peer {
         uint64_t ping_ms, claim_ms, vouched_ms;
         uint64_t pinged_ms;
         uint32_t ping_token, ping_acked;
+        bool decoy; /* The last probe went to a MAC address that nobody has, so only a proxy answers it. */
+        uint8_t proxied; /* Number of such probes that must go unanswered before a reply counts again. */
         unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
 
         struct failover_scope scopes[SCOPES_MAX];
@@ -199,6 +201,8 @@ struct failover_order { /* The candidates that can announce a VIP, best first; s
         size_t self, owner; /* Positions in `v`; SIZE_MAX if absent. */
         size_t ahead; /* Number of nodes before this one, without the owner; SIZE_MAX if this node is absent. */
 };
+
+#define NOBODY_MAC ((const uint8_t[6]){ 0x02, 'm', 'l', 'b', 0, 0 })
 
 static inline bool mac_equal(const uint8_t a[static 6], const uint8_t b[static 6])
 {

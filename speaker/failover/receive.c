@@ -8,6 +8,7 @@
 #include "speaker/failover/internal.h"
 
 #define ECHO_MS(d)     (2 * T_MS(d) + 3000)
+#define PROXIED_DECOYS 4
 #define WITNESS_TOKENS 16 /* Number of recent witness checks whose replies count. */
 
 static bool is_fresh(const struct failover *d, uint64_t echo, uint64_t now_ms)
@@ -80,6 +81,7 @@ static struct failover_peer *accept_message(struct failover *d, const struct fai
                 p->echo = m->echo;
                 p->heard_ms = d->peer_witness_ms = now_ms;
                 p->silent_ms = p->rounds = 0;
+                p->decoy = false;
                 if (m->flags & OWNERSHIP_REQUEST)
                         p->sent_ms = now_ms; /* This exchange serves as the heartbeat of both nodes. */
                 failover_on_witness(d, now_ms);
@@ -224,8 +226,9 @@ void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 
         } else if (!v->owner || !v->owner->speaks) {
                 failover_first_use_on_claim(d, v, by, mac, now_ms);
         } else if (by == v->owner) {
-                by->claim_ms = now_ms;
-                by->rounds = by->ping_ms ? by->rounds : 0;
+                by->proxied = by->decoy ? PROXIED_DECOYS : by->proxied;
+                by->claim_ms = by->proxied ? by->claim_ms : now_ms;
+                by->rounds = by->proxied || by->ping_ms ? by->rounds : 0;
                 return;
         } else if (by && by->speaks) {
                 failover_slot_mark(d, v, failover_slot_get(d, v, by));

@@ -160,8 +160,10 @@ static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now
                 failover_ping(d, p, &p->route, failover_desired(d, v), ++p->ping_token);
         if (p->watch != WATCH_CHECK)
                 return;
+        p->decoy = !p->decoy;
+        p->proxied -= p->decoy && p->proxied > 0;
         if (p->speaks && mac_is_set(p->route.mac))
-                (void)d->conf.probe(d->conf.ctx, failover_index(d, v), p->route.mac);
+                (void)d->conf.probe(d->conf.ctx, failover_index(d, v), p->decoy ? NOBODY_MAC : p->route.mac);
         if (p->rounds < 2 || witnesses.to.lan == 0 || now_ms - d->peer_witness_ms < T_MS(d) / 6 ||
                 now_ms - d->witness_asked_ms < ROUND_MS(d))
                 return;
