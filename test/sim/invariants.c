@@ -224,6 +224,9 @@ static unsigned max_moves(const struct schedule *r)
 
         for (size_t i = 0; i < r->n_faults; i++)
                 changes += r->faults[i].n_changes * (unsigned)__builtin_popcountll(r->faults[i].nodes);
+        for (const struct fault *g = r->faults; g < r->faults + r->n_faults; g++)
+                if (g->kind == ISOLATED_PORTS || (d->isolated_ports && (g->kind == GOSSIP_CUT || g->kind == MANAGEMENT_DOWN)))
+                        return 2 * (changes + d->n); /* To each node, the other nodes seem to have failed. */
         if (!f)
                 return r->n_faults ? 2 * changes : d->n;
         if (f->nodes & (f->nodes - 1) && f->kind != GOSSIP_CUT)
@@ -247,7 +250,7 @@ static unsigned max_moves(const struct schedule *r)
                         return 0;
                 /* fall through */
         case CARRIER_LOSS: return d->failback_ms > 2 * f->duration_ms ? both : both * (f->repeats + 1);
-        case GOSSIP_CUT: return d->isolated_ports ? UINT32_MAX : 0;
+        case GOSSIP_CUT:
         case LATENCY:
         case LOSS:
         case API_CUT:
