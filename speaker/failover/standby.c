@@ -107,13 +107,13 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
         struct failover_peer *p = v->owner;
         bool silent = p->contact != CONTACT_OK, unexplained = silent && !(p->flags & OWNERSHIP_RESTARTING);
         uint64_t node_ms = MAX(MAX(p->ping_ms, p->vouched_ms), p->ping_ms ? 0 : p->claim_ms);
-        uint64_t stagger_ms = o->ahead * STAGGER_MS(d),
-                 down_ms = MAX(p->silent_ms, node_ms) + T_MS(d) + stagger_ms;
+        uint64_t silent_ms = MAX(p->silent_ms, v->owner_ms), stagger_ms = o->ahead * STAGGER_MS(d);
+        uint64_t down_ms = MAX(silent_ms, node_ms) + T_MS(d) + stagger_ms;
         bool node_alive = !silent || (node_ms > p->silent_ms && p->rounds < ROUNDS_MIN), proxies;
 
         if (v->state == FAILOVER_BACKUP) {
                 failover_enter(d, v, FAILOVER_CHECKING_OWNER, now_ms);
-                v->waiting_ms = silent ? p->silent_ms : now_ms;
+                v->waiting_ms = silent ? silent_ms : now_ms;
         }
         if (unexplained && !failed)
                 v->waiting_ms = MAX(v->waiting_ms, MAX(p->claim_ms, p->vouched_ms));
