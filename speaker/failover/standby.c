@@ -107,7 +107,9 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
         struct failover_peer *p = v->owner;
         bool silent = p->contact != CONTACT_OK, unexplained = silent && !(p->flags & OWNERSHIP_RESTARTING);
         uint64_t node_ms = MAX(MAX(p->ping_ms, p->vouched_ms), p->ping_ms ? 0 : p->claim_ms);
-        uint64_t silent_ms = MAX(p->silent_ms, v->owner_ms), stagger_ms = o->ahead * STAGGER_MS(d);
+        /* Without a candidate list this node does not know its rank, so it lets two others go first. */
+        size_t rank = failover_desired(d, v)->candidates ? o->ahead : 2;
+        uint64_t silent_ms = MAX(p->silent_ms, v->owner_ms), stagger_ms = rank * STAGGER_MS(d);
         uint64_t down_ms = MAX(silent_ms, node_ms) + T_MS(d) + stagger_ms;
         bool node_alive = !silent || (node_ms > p->silent_ms && p->rounds < ROUNDS_MIN), proxies;
 
