@@ -93,7 +93,8 @@ int failover_update_peer(struct failover *d, const char *node, enum failover_pee
         if (p->status != status) {
                 p->status = status;
                 p->status_ms = now_ms;
-                p->urgent = p->n_slots > 0;
+                /* A saved VIP has no candidate list, so any member may be its owner. */
+                p->urgent = p->n_slots > 0 || (d->starting && d->set->n > 0);
                 p->silent_ms = p->speaks ? p->silent_ms : 0;
         }
         if (meta)
