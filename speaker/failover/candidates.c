@@ -162,6 +162,16 @@ bool failover_refresh(struct failover *d, struct failover_vip *v, uint64_t now_m
         return true;
 }
 
+/* The candidate list does not show the members that this node took for dead meanwhile. */
+bool failover_may_be_replaced(const struct failover *d, const struct failover_vip *v)
+{
+        bool others = v->n_slots > 1 || !failover_desired(d, v)->candidates;
+
+        for (const struct failover_peer *p = d->peers; p && !others; p = p->hh.next)
+                others = p->status == FAILOVER_PEER_DEAD;
+        return others && failover_state_answers(v->state);
+}
+
 bool failover_is_confirmed(const struct failover *d, const struct failover_vip *v)
 {
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++)

@@ -38,7 +38,7 @@ static void update_fitness(struct failover *d, struct failover_vip *v, uint64_t 
                 d->conf.get_link(d->conf.ctx, failover_index(d, v), &v->link);
                 v->link_gen = d->link_gen;
                 /* A standby may have taken over while the link was down. */
-                if (v->link.fitness < old.fitness && failover_state_answers(v->state) && v->n_slots > 1)
+                if (v->link.fitness < old.fitness && failover_may_be_replaced(d, v))
                         failover_enter(d, v, FAILOVER_RECHECKING, now_ms);
         }
         v->fitness = (uint8_t)own_fitness(d, v, now_ms);

@@ -152,9 +152,7 @@ void failover_on_stall(struct failover *d, uint64_t now_ms)
         }
         d->udp_ms = now_ms;
         for (struct failover_vip *v = d->vips; v < d->vips + d->set->n; v++) {
-                /* Without a candidate list, it is unknown whether another node may have taken over. */
-                if (failover_state_answers(v->state) &&
-                        (v->n_slots > 1 || !failover_desired(d, v)->candidates))
+                if (failover_may_be_replaced(d, v))
                         failover_enter(d, v, FAILOVER_RECHECKING, now_ms);
                 if (v->state == FAILOVER_PROBING || v->state == FAILOVER_RECHECKING)
                         v->probes_sent = 0;

@@ -298,6 +298,8 @@ void failover_mark_slots(struct failover *d, struct failover_vip *v);
 void failover_free_slots(struct failover_vip *v);
 /* Brings the slots and the link in line with the desired set. Returns false if memory runs out. */
 bool failover_refresh(struct failover *d, struct failover_vip *v, uint64_t now_ms);
+/* True if another node may have taken the VIP while this owner was out of touch. */
+bool failover_may_be_replaced(const struct failover *d, const struct failover_vip *v);
 /* True if every reachable peer has confirmed this node's statement. */
 bool failover_is_confirmed(const struct failover *d, const struct failover_vip *v);
 enum fitness failover_slot_fitness(
