@@ -133,9 +133,7 @@ static void conclude(struct failover *d, struct failover_peer *p, struct failove
                 struct failover_slot *slot = is_in_scope(d, v, s) ? failover_slot_find(v, p) : NULL;
 
                 failover_slot_mark(d, v, slot);
-                /* A node that is down altogether is reported by its takeover. */
-                if (slot && failed && ip_equal(&failover_desired(d, v)->ip, &s->ip) &&
-                        (p->contact == CONTACT_OK || s->got_ping))
+                if (slot && failed && ip_equal(&failover_desired(d, v)->ip, &s->ip))
                         failover_emit(d, v,
                                 (struct failover_event){
                                         .type = FAILOVER_EVENT_NOT_FORWARDING, .node = p->name });
@@ -217,6 +215,8 @@ static void step(struct failover *d, struct failover_peer *p, struct failover_sc
         else if (s->verdict == VERDICT_FAILED || !reached) /* A burst could tell nothing new. */
                 conclude(d, p, s, s->verdict == VERDICT_FAILED ? VERDICT_FAILED : VERDICT_INCONCLUSIVE,
                         now_ms);
+        else if (s->round > 4 && p->contact == CONTACT_LOST && !s->got_ping) /* A takeover deals with that. */
+                conclude(d, p, s, VERDICT_NONE, now_ms);
         else if (s->round <= BURST)
                 send_round(d, p, s, now_ms);
         else if ((s->by_syn && s->got_reference) || (s->pinged && !s->got_ping && s->got_witness))
