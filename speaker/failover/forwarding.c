@@ -65,6 +65,14 @@ static void send_syn(
                 (void)send_check(d, FAILOVER_CHECK_SYN, &to, &vip->ip, vip->tcp_port, token);
 }
 
+static void test_peer(struct failover *d, const struct failover_vip *v, const struct failover_peer *p,
+        struct failover_scope *s, unsigned round)
+{
+        s->third_party =
+                (round > 0 ? s->third_party : 0) | (uint32_t)(v->owner != p && v->owner != d->self) << round;
+        send_syn(d, v, failover_slot_find(v, p)->mac, s->token + TOKEN_PEER + round);
+}
+
 static bool is_in_scope(
         const struct failover *d, const struct failover_vip *v, const struct failover_scope *s)
 {
@@ -164,7 +172,7 @@ static void start_check(
         s->round = 1;
         s->next_ms = now_ms + 4 * GAP_MS(d);
         to = route_of(v, failover_slot_find(v, p)->mac);
-        send_syn(d, v, to.mac, s->token + TOKEN_PEER);
+        test_peer(d, v, p, s, 0);
         if (!s->by_syn || !s->pinged)
                 failover_ping(d, p, &to, NULL, s->token + TOKEN_PING);
         if (v->syns < UNCHECKED_SYNS && ++v->syns == UNCHECKED_SYNS)
@@ -187,7 +195,7 @@ static void send_round(struct failover *d, struct failover_peer *p, struct failo
         to = route_of(v, failover_slot_find(v, p)->mac);
         failover_ping(d, p, &to, NULL, s->token + TOKEN_PING + round);
         if (s->by_syn)
-                send_syn(d, v, to.mac, s->token + TOKEN_PEER + round);
+                test_peer(d, v, p, s, round);
         if (round > REFERENCE_UNTIL)
                 return;
         if (round % 4 == 2 && !s->got_ping)
@@ -306,14 +314,14 @@ void failover_forwarding_on_entry(
  * proves nothing if a third node is the owner. Otherwise such a reply shows that clients are served, for
  * example with direct server return. */
 static void on_syn_reply(struct failover *d, struct failover_peer *p, struct failover_scope *s,
-        bool from_peer, bool first_round, uint64_t now_ms)
+        bool from_peer, unsigned round, uint64_t now_ms)
 {
         struct failover_vip *v = failover_find_vip(d, &s->ip);
 
-        if (!from_peer && (!v || (v->owner != p && v->owner != d->self)))
+        if (!from_peer && s->third_party >> round & 1)
                 return;
         s->answered |= from_peer;
-        if (v && from_peer && first_round && s->round <= 1 && !v->answered) {
+        if (v && from_peer && round == 0 && s->round <= 1 && !v->answered) {
                 v->answered = true;
                 d->status_changed |= v->syns == UNCHECKED_SYNS;
         }
@@ -334,7 +342,7 @@ void failover_forwarding_on_reply(struct failover *d, struct failover_peer *p, c
                         continue;
                 from_peer = failover_peer_by_mac(d, mac) == p;
                 if (offset < TOKEN_REFERENCE) {
-                        on_syn_reply(d, p, s, from_peer, offset == TOKEN_PEER, now_ms);
+                        on_syn_reply(d, p, s, from_peer, offset - TOKEN_PEER, now_ms);
                 } else if (offset < TOKEN_PING) {
                         s->got_reference |= !from_peer;
                 } else if (offset >= TOKEN_WITNESS) {

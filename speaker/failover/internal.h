@@ -58,6 +58,7 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
         unsigned round; /* Number of rounds sent; 0 if no check is running. */
         bool by_syn, for_failback, got_ping, got_reference, got_witness;
         uint32_t token;
+        uint32_t third_party; /* Bit i is set if round i tested a VIP that a third node owns. */
         uint64_t started_ms, next_ms;
         size_t cursor;
         struct ip ip; /* The VIP of the first round, then the VIP for which the peer tests this node. */
