@@ -29,7 +29,7 @@
 #define STAGGER_MS(d)   (T_MS(d) / 4) /* Head start of each better candidate in a takeover. */
 
 #define SKEW_MS  2000 /* Time within which all speakers normally learn of a change in the API. */
-#define BLIND_MS 3000 /* Additional wait before a takeover if this node hears no other host at all. */
+#define BLIND_MS 3000 /* Additional wait before a takeover if this node has no gateway and no witness. */
 
 enum failover_contact {
         CONTACT_OK,
@@ -186,6 +186,8 @@ struct failover {
         uint64_t witness_ms, connected_ms; /* The last witness, and the first one after the last gap. */
         uint64_t peer_witness_ms, witness_asked_ms;
         uint32_t witness_token, verify_token;
+        struct ip witness_vip; /* A VIP on the LAN on which witnesses were last asked for. */
+        bool has_gateway; /* A gateway that is not a peer has been a witness. */
         bool isolated; /* No witness has answered for as long as a takeover needs. */
         uint64_t udp_ms, lan_ms; /* When the last message arrived by UDP, and on the LAN. */
         bool cut_off; /* Neither gossip nor the API server is reachable. */

@@ -193,8 +193,13 @@ void failover_on_check_reply(struct failover *d, const uint8_t mac[static 6], ui
         uint32_t verify = token - d->verify_token;
         struct failover_vip *v = verify / 2 < d->set->n ? &d->vips[verify / 2] : NULL;
 
-        if (d->witness_token - token < WITNESS_TOKENS && now_ms - d->witness_asked_ms < T_MS(d))
+        if (d->witness_token - token < WITNESS_TOKENS && now_ms - d->witness_asked_ms < T_MS(d)) {
+                const struct failover_vip *on = failover_find_vip(d, &d->witness_vip);
+
+                d->has_gateway = d->has_gateway ||
+                        (on && !by && d->conf.is_gateway(d->conf.ctx, failover_index(d, on), mac));
                 failover_on_witness(d, now_ms);
+        }
         if (v && v->state == FAILOVER_VERIFYING && mac_equal(v->mac, mac)) {
                 v->pinged |= verify % 2 == 0;
                 v->n_resolved += verify % 2 == 1 && v->n_resolved < UINT8_MAX;

@@ -146,7 +146,8 @@ static uint64_t next_request_ms(const struct failover *d, const struct failover_
         return p->sent_ms + MAX(T_MS(d) / 2, p->watch == WATCH_SLOW ? (uint64_t)SLOW_GAP_MS * d->n_slow : 0);
 }
 
-/* Pings the node of an owner. Outside a check, this only establishes that pings work at all. */
+/* Pings the node of an owner. Outside a check, this only establishes that pings work at all, and
+ * whether there is a gateway. */
 static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now_ms)
 {
         const struct failover_vip *v = failover_find_vip(d, &p->sample);
@@ -158,15 +159,16 @@ static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now
                 return;
         for (unsigned i = 0; i < (p->watch == WATCH_CHECK ? 1 : 4); i++)
                 failover_ping(d, p, &p->route, failover_desired(d, v), ++p->ping_token);
-        if (p->watch != WATCH_CHECK)
-                return;
-        p->decoy = !p->decoy;
-        p->proxied -= p->decoy && p->proxied > 0;
-        if (p->speaks && mac_is_set(p->route.mac))
+        if (p->watch == WATCH_CHECK && p->speaks && mac_is_set(p->route.mac)) {
+                p->decoy = !p->decoy;
+                p->proxied -= p->decoy && p->proxied > 0;
                 (void)d->conf.probe(d->conf.ctx, failover_index(d, v), p->decoy ? NOBODY_MAC : p->route.mac);
-        if (p->rounds < 2 || witnesses.to.lan == 0 || now_ms - d->peer_witness_ms < T_MS(d) / 6 ||
-                now_ms - d->witness_asked_ms < ROUND_MS(d))
+        }
+        if (witnesses.to.lan == 0 || now_ms - d->witness_asked_ms < ROUND_MS(d) ||
+                (p->watch == WATCH_CHECK ? p->rounds < 2 || now_ms - d->peer_witness_ms < T_MS(d) / 6
+                                         : d->has_gateway))
                 return;
+        d->witness_vip = p->sample;
         d->witness_asked_ms = now_ms;
         witnesses.token = ++d->witness_token;
         (void)d->conf.check(d->conf.ctx, &witnesses);
