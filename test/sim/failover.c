@@ -59,9 +59,14 @@ static void on_get_link(void *ctx, size_t index UNUSED, struct failover_link *re
         sim_lan_mac(ret->mac, m->k);
 }
 
-static bool on_is_gateway(void *ctx UNUSED, size_t index UNUSED, const uint8_t mac[static 6] UNUSED)
+static bool on_is_gateway(void *ctx, size_t index UNUSED, const uint8_t mac[static 6])
 {
-        return false; /* The simulated gateway never claims a VIP. */
+        struct sim_failover_member *m = ctx;
+        uint8_t gateway[6];
+
+        sim_lan_mac(gateway, m->cluster->n);
+        m->knows_gateway |= memcmp(mac, gateway, 6) == 0;
+        return memcmp(mac, gateway, 6) == 0;
 }
 
 static void on_failover_event(void *ctx, const struct failover_event *ev)

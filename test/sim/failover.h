@@ -63,6 +63,7 @@ struct sim_failover_member { /* One speaker process. */
         } *vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
         bool *forwarded; /* For each node: it has answered this speaker's SYN for a VIP. */
+        bool knows_gateway; /* The gateway has answered this speaker. */
         unsigned neighbor; /* The last node that was asked to be a witness. */
 
         /* The control loop. Each deadline is UINT64_MAX if nothing is due. */

@@ -91,16 +91,43 @@ static bool is_fit(const struct sim_failover *d, unsigned k, unsigned vip)
         return listed;
 }
 
-/* True if @owner carries traffic, but must hand the VIP to the fit node @fit. */
-static bool must_yield(const struct sim_failover *d, unsigned owner, unsigned fit)
+/* True if @owner carries traffic, but must hand the VIP to the fit node @fit. An owner that is cut off from
+ * the API server has to do so only if the other candidates are not. */
+static bool must_yield(const struct sim_failover *d, unsigned owner, unsigned fit, unsigned vip)
 {
         const struct sim_failover_member *m = d->members[owner];
-        bool cut_off = !sim_api_reaches(d, owner) && sim_api_reaches(d, fit);
+        bool cut_off = !sim_api_reaches(d, owner);
 
+        for (unsigned k = 0; cut_off && k < d->n; k++)
+                cut_off = k == owner || sim_failover_index(d, k, vip) < 0 || sim_api_reaches(d, k);
         return m && sim_is_running(d->s, owner) && can_talk(d, owner, fit) &&
                 ((cut_off && d->nodes[owner].host.no_management) ||
                         (sim_bit(d->api.excluded, owner) && sim_bit(d->members[fit]->view.excluded, owner) &&
                                 (cut_off || sim_bit(m->view.excluded, owner))));
+}
+
+static bool has_lan_witness(const struct sim_failover *d, unsigned k)
+{
+        for (unsigned j = 0; j < d->n + !d->no_gateway; j++)
+                if (j != k && lan_connects(d, j, k) && (j == d->n || carries_traffic(d, j)))
+                        return true;
+        return false;
+}
+
+/* True if node @k cannot tell its own failure from that of all the others, and so takes VIPs on a guess. */
+static bool is_blind(const struct sim_failover *d, unsigned k)
+{
+        bool blind = d->members[k] && !d->members[k]->knows_gateway;
+
+        for (unsigned j = 0; j < d->n && blind; j++)
+                blind = j == k || !sim_is_running(d->s, j) || !can_talk(d, j, k);
+        return blind && (d->no_gateway || !lan_connects(d, k, d->n));
+}
+
+/* True if the only sign of a running speaker is its ARP reply, and a proxy gives the same reply. */
+static bool is_masked(const struct sim_failover *d, unsigned a, unsigned b)
+{
+        return d->proxy && lan_connects(d, a, b) && !can_talk(d, a, b);
 }
 
 /* The forwarding check judges an owner only if the owner has answered the first standby before, and if that
@@ -117,7 +144,8 @@ static bool escapes_check(const struct sim_failover *d, unsigned owner, unsigned
                 int index = sim_failover_index(d, k, vip);
 
                 if (index >= 0 && failover_should_selftest(d->members[k]->failover, (size_t)index, &name) &&
-                        (!d->members[k]->forwarded[owner] || !carries_traffic(d, k)))
+                        (!d->members[k]->forwarded[owner] || !carries_traffic(d, k) ||
+                                (!lan_connects(d, k, owner) && !has_lan_witness(d, k))))
                         return true;
         }
         return false;
@@ -205,6 +233,8 @@ static uint64_t bound_ms(const struct schedule *r, enum invariant which)
         const struct fault *f = single_fault(r);
         uint64_t outage_ms = network_ms(r) + (f ? single_outage_ms(r, f) : overlap_ms(r));
 
+        /* A node that runs from its state file probes first, and as a standby it waits for two others. */
+        outage_ms += r->api_outage ? first_use_ms(r) + T(r) / 2 : 0;
         if (which == SINGLE_OWNER && r->d.drops_messages && !f)
                 return REFRESH_MS + overlap_ms(r);
         if (which == SINGLE_OWNER)
@@ -293,15 +323,18 @@ static void observe_vip(struct schedule *r, unsigned vip, bool violated[static N
                 confirmed |= mac == at && mac != SIM_NOBODY;
                 if (is_fit(d, k, vip)) {
                         any_fit = true;
-                        displaced |= at != SIM_NOBODY && k != at && must_yield(d, at, k);
+                        displaced |= at != SIM_NOBODY && k != at && must_yield(d, at, k, vip);
                 }
                 if (!sim_failover_answers(d, k, vip))
                         continue;
                 any_owner = true;
-                exempt |= !carries_traffic(d, k) && escapes_check(d, k, vip);
+                r->guessed |= is_blind(d, k) && k != r->first_owner[vip];
+                exempt |= !carries_traffic(d, k) && ((is_blind(d, k) && k != r->first_owner[vip]) || escapes_check(d, k, vip));
+                for (unsigned j = 0; j < d->n && d->proxy && d->drops_messages; j++)
+                        r->guessed |= j != k && sim_is_running(d->s, j) && is_masked(d, j, k);
                 for (unsigned j = 0; j < k && !d->nodes[k].host.no_carrier; j++)
                         violated[SINGLE_OWNER] |= sim_failover_answers(d, j, vip) &&
-                                !d->nodes[j].host.no_carrier && (gossip_connects(d, j, k) || lan_connects(d, j, k));
+                                !d->nodes[j].host.no_carrier && !is_masked(d, j, k) && (gossip_connects(d, j, k) || lan_connects(d, j, k));
         }
         update_client(r, vip, reply, confirmed);
         at = d->resolved[vip];
@@ -409,8 +442,10 @@ void schedule_settle(struct schedule *r)
                 }
         }
         for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
-                if (r->d.moves[vip] > max_moves(r))
+                if (r->d.moves[vip] > max_moves(r) && !r->guessed)
                         fail(r, STABLE, vip, "has moved %u times, and the limit is %u", r->d.moves[vip], max_moves(r));
                 r->d.moves[vip] = 0;
+                r->first_owner[vip] = r->d.resolved[vip];
         }
+        r->guessed = false;
 }

@@ -71,6 +71,8 @@ struct schedule {
         /* For each VIP: since when each invariant's condition has been violated; 0 if it holds. */
         uint64_t since_ms[SIM_FAILOVER_VIPS][N_INVARIANTS];
         uint64_t stale_ms[SIM_FAILOVER_VIPS]; /* Since when the replies differ from the client's cache. */
+        unsigned first_owner[SIM_FAILOVER_VIPS]; /* Each VIP's owner at the start of the episode. */
+        bool guessed; /* A node had no way to tell whether the owner works, so moves are not limited. */
         bool failed;
 };
 
