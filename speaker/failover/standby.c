@@ -119,6 +119,9 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
         }
         if (unexplained && !failed)
                 v->waiting_ms = MAX(v->waiting_ms, MAX(p->claim_ms, p->vouched_ms));
+        if (silent && (p->rounds >= ROUNDS_MIN || v->link.lan == 0))
+                v->waiting_ms =
+                        now_ms; /* The restart grace runs only while this node reaches the owner's node. */
         p->awaited = true;
         /* Better candidates are waited for only while they answer. The others serve as witnesses. */
         for (size_t i = 0; i < o->n; i++)
