@@ -80,7 +80,9 @@ static uint64_t grace_ms(
 
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++)
                 waits &= s->peer->speaks || s->peer == d->self || !failover_peer_is_member(d, s->peer);
-        return MAX(waits ? d->conf.restart_grace_ms : 0, T_MS(d));
+        /* A speaker that is about to resume gets the time to do so. */
+        return MAX(waits ? d->conf.restart_grace_ms : 0, T_MS(d)) +
+                (owner->role == OWNERSHIP_RECHECKING ? T_MS(d) : 0);
 }
 
 /* A node that may not be heard by the clients takes the VIP only provisionally. */
@@ -141,7 +143,9 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
                 }
         }
         if (node_alive &&
-                now_ms >= v->waiting_ms + (failed ? T_MS(d) : grace_ms(d, v, owner, now_ms)) + stagger_ms) {
+                failover_is_due(d, v,
+                        v->waiting_ms + (failed ? T_MS(d) : grace_ms(d, v, owner, now_ms)) + stagger_ms,
+                        now_ms)) {
                 take_over(d, v, owner, failed ? FAILOVER_MOVE_NOT_FORWARDING : FAILOVER_MOVE_SPEAKER_DOWN,
                         true, now_ms);
                 return;
