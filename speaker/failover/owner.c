@@ -63,10 +63,10 @@ static void step_conflict(struct failover *d, struct failover_vip *v, uint64_t n
 {
         struct failover_peer *by = failover_peer_by_mac(d, v->mac);
         bool talks = by && by->speaks && by->contact != CONTACT_LOST;
+        const struct failover_slot *s = failover_slot_find(v, by);
 
-        if (talks)
-                failover_slot_mark(d, v, failover_slot_get(d, v, by));
-        else if (!failover_is_due(d, v, v->next_ms, now_ms))
+        /* A peer's reply tells who has won, and only the winner may announce. */
+        if (talks ? s && s->dirty : !failover_is_due(d, v, v->next_ms, now_ms))
                 return;
         v->next_ms = 0;
         if (!by && (v->replies || !failover_has_mute_peers(d, now_ms))) {
