@@ -126,7 +126,7 @@ void failover_owner_on_claim(struct failover *d, struct failover_vip *v, struct 
 /* The candidates' statements show whether another node has taken over. If some are missing, so must the LAN. */
 static void step_rechecking(struct failover *d, struct failover_vip *v, uint64_t now_ms)
 {
-        bool all_talk = v->n_slots > 1;
+        bool all_talk = v->n_slots > 1 && failover_desired(d, v)->candidates;
 
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++)
                 all_talk &= s->peer == d->self || (s->peer->speaks && s->peer->contact == CONTACT_OK);

@@ -25,6 +25,7 @@ static void begin_session(struct failover *d, struct failover_peer *p, const str
         p->session = m->session;
         p->stamp = p->udp_stamp = 0;
         p->speaks = true;
+        p->urgent = true; /* The peer has not accepted a message of this node yet. */
         for (struct failover_vip *v = d->vips; restarted && v < d->vips + d->set->n; v++) {
                 struct failover_slot *s = failover_slot_find(v, p);
 
