@@ -42,9 +42,9 @@ static void update_fitness(struct failover *d, struct failover_vip *v, uint64_t 
                         failover_enter(d, v, FAILOVER_RECHECKING, now_ms);
         }
         v->fitness = (uint8_t)own_fitness(d, v, now_ms);
-        if (v->fitness < was && was <= FITNESS_NO_LINK && v->owner != d->self)
+        if (v->fitness < was && was <= FITNESS_NO_LINK)
                 failover_recover(d, v, now_ms);
-        v->held &= d->failback_until_ms != 0 && v->owner != d->self;
+        v->held &= d->failback_until_ms != 0;
         d->status_changed |= v->fitness != was && (v->fitness != FITNESS_FIT || was != FITNESS_N);
         if (v->fitness != was || v->held != v->stated_held || !mac_equal(v->link.mac, old.mac))
                 failover_mark_slots(d, v);

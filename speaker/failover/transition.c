@@ -93,7 +93,7 @@ void failover_acquire(struct failover *d, struct failover_vip *v, struct failove
         }
         v->owner = v->last_owner = d->self;
         v->waiting_ms = 0;
-        v->wanted = false;
+        v->wanted = v->held = false;
         failover_enter(d, v, FAILOVER_ACTIVE, now_ms);
         failover_emit(d, v, ev);
 }
