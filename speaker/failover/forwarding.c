@@ -193,7 +193,9 @@ static void send_round(struct failover *d, struct failover_peer *p, struct failo
         s->ip = round == 1 ? failover_desired(d, v)->ip : s->ip;
         s->by_syn &= v->answered || s->gating;
         to = route_of(v, failover_slot_find(v, p)->mac);
-        failover_ping(d, p, &to, NULL, s->token + TOKEN_PING + round);
+        for (unsigned i = 0; i < (s->by_syn ? 1 : 4);
+                i++) /* Without SYNs, each kind of ping must be tried. */
+                failover_ping(d, p, &to, NULL, s->token + TOKEN_PING + round + i);
         if (s->by_syn)
                 test_peer(d, v, p, s, round);
         if (round > REFERENCE_UNTIL)
