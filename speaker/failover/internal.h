@@ -101,7 +101,7 @@ struct failover_peer {
         uint64_t pinged_ms;
         uint32_t ping_token, ping_acked;
         bool decoy; /* The last probe went to a MAC address that nobody has, so only a proxy answers it. */
-        uint8_t proxied; /* Number of such probes that must go unanswered before a reply counts again. */
+        uint8_t proxied; /* Rises by two if such a probe is answered, and falls by one with each probe. */
         unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
 
         struct failover_scope scopes[SCOPES_MAX];

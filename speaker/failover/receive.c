@@ -7,8 +7,10 @@
  * echo gets an empty reply, which gives the sender a stamp for its next attempt. */
 #include "speaker/failover/internal.h"
 
-#define ECHO_MS(d)     (2 * T_MS(d) + 3000)
-#define PROXIED_DECOYS 4
+#define ECHO_MS(d) (2 * T_MS(d) + 3000)
+/* One claim after a decoy probe may be an announcement or a late reply. Several are the work of a proxy. */
+#define PROXIED_MIN    2
+#define PROXIED_MAX    8
 #define WITNESS_TOKENS 16 /* Number of recent witness checks whose replies count. */
 
 static bool is_fresh(const struct failover *d, uint64_t echo, uint64_t now_ms)
@@ -232,9 +234,12 @@ void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 
         } else if (!v->owner || !v->owner->speaks) {
                 failover_first_use_on_claim(d, v, by, mac, now_ms);
         } else if (by == v->owner) {
-                by->proxied = by->decoy ? PROXIED_DECOYS : by->proxied;
-                by->claim_ms = by->proxied ? by->claim_ms : now_ms;
-                by->rounds = by->proxied || by->ping_ms ? by->rounds : 0;
+                by->proxied = (uint8_t)MIN(by->proxied + 2 * by->decoy, PROXIED_MAX);
+                by->decoy = false;
+                if (by->proxied > PROXIED_MIN)
+                        return;
+                by->claim_ms = now_ms;
+                by->rounds = by->ping_ms ? by->rounds : 0;
                 return;
         } else if (by && by->speaks) {
                 failover_slot_mark(d, v, failover_slot_get(d, v, by));

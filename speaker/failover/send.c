@@ -160,7 +160,7 @@ static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now
         for (unsigned i = 0; i < (p->watch == WATCH_CHECK ? 1 : 4); i++)
                 failover_ping(d, p, &p->route, failover_desired(d, v), ++p->ping_token);
         if (p->watch == WATCH_CHECK && p->speaks && mac_is_set(p->route.mac)) {
-                p->decoy = !p->decoy;
+                p->decoy = p->ping_token % 2;
                 p->proxied -= p->decoy && p->proxied > 0;
                 (void)d->conf.probe(d->conf.ctx, failover_index(d, v), p->decoy ? NOBODY_MAC : p->route.mac);
         }
