@@ -6,7 +6,8 @@
  * whole node or link. A check is one SYN. If that goes unanswered, a burst follows, which the first answer
  * ends. The peer fails if it answers nothing although, early in the burst,
  * - a reference answers the same SYNs: a third candidate, or this node itself, tested by the peer; or
- * - another host on the LAN answers, and the peer no longer answers pings either.
+ * - another host on the LAN answers, and the peer no longer answers pings either. If the LAN has a
+ *   gateway, other nodes do not count, because they may be cut off together with this one.
  * The burst is long, so that a Service with some dead Pods does not fail a healthy node by chance. */
 #include "speaker/failover/internal.h"
 
@@ -229,7 +230,8 @@ static void step(struct failover *d, struct failover_peer *p, struct failover_sc
                 conclude(d, p, s, VERDICT_NONE, now_ms);
         else if (s->round <= BURST)
                 send_round(d, p, s, now_ms);
-        else if ((s->by_syn && s->got_reference) || (s->pinged && !s->got_ping && s->got_witness))
+        else if (s->pinged && !s->got_ping ? s->got_witness || (s->got_reference && d->gateway_lan != s->lan)
+                                           : s->by_syn && s->got_reference)
                 conclude(d, p, s, VERDICT_FAILED, now_ms);
         else
                 conclude(d, p, s, VERDICT_INCONCLUSIVE, now_ms);
@@ -348,7 +350,7 @@ void failover_forwarding_on_reply(struct failover *d, struct failover_peer *p, c
                 } else if (offset < TOKEN_PING) {
                         s->got_reference |= !from_peer;
                 } else if (offset >= TOKEN_WITNESS) {
-                        s->got_witness = true;
+                        s->got_witness |= d->gateway_lan != s->lan || !failover_peer_by_mac(d, mac);
                 } else if (from_peer) {
                         s->got_ping = s->pinged = true;
                         if (!s->by_syn && (s->round > 0 || s->verdict != VERDICT_PASSED))

@@ -199,8 +199,9 @@ void failover_on_check_reply(struct failover *d, const uint8_t mac[static 6], ui
         if (d->witness_token - token < WITNESS_TOKENS && now_ms - d->witness_asked_ms < T_MS(d)) {
                 const struct failover_vip *on = failover_find_vip(d, &d->witness_vip);
 
-                d->has_gateway = d->has_gateway ||
-                        (on && !by && d->conf.is_gateway(d->conf.ctx, failover_index(d, on), mac));
+                if (on && !by && !d->gateway_lan &&
+                        d->conf.is_gateway(d->conf.ctx, failover_index(d, on), mac))
+                        d->gateway_lan = on->link.lan;
                 failover_on_witness(d, now_ms);
         }
         if (v && v->state == FAILOVER_VERIFYING && mac_equal(v->mac, mac)) {

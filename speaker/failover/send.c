@@ -166,7 +166,7 @@ static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now
         }
         if (witnesses.to.lan == 0 || now_ms - d->witness_asked_ms < ROUND_MS(d) ||
                 (p->watch == WATCH_CHECK ? p->rounds < 2 || now_ms - d->peer_witness_ms < T_MS(d) / 6
-                                         : d->has_gateway))
+                                         : d->gateway_lan != 0))
                 return;
         d->witness_vip = p->sample;
         d->witness_asked_ms = now_ms;

@@ -136,7 +136,8 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
                 return;
         if (silent && failover_is_due(d, v, down_ms, now_ms) && p->rounds >= ROUNDS_MIN) {
                 d->isolated |= now_ms - d->witness_ms > T_MS(d) / 2;
-                if (failover_is_witnessed(d, now_ms) || (!d->has_gateway && now_ms >= down_ms + BLIND_MS)) {
+                if (failover_is_witnessed(d, now_ms) ||
+                        (d->gateway_lan != v->link.lan && now_ms >= down_ms + BLIND_MS)) {
                         take_over(d, v, owner, FAILOVER_MOVE_NODE_DOWN, failover_is_witnessed(d, now_ms),
                                 now_ms);
                         return;
