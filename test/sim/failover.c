@@ -202,8 +202,11 @@ static void send_announcements(struct sim_failover_member *m, uint64_t now_ms)
                 struct sim_member_vip *a = &m->vips[vip];
 
                 if (a->due_ms && now_ms >= a->due_ms) {
+                        unsigned moves = m->cluster->moves[vip];
+
                         if (failover_get_state(m->failover, i) == FAILOVER_ACTIVE)
                                 sim_lan_announce(m, vip);
+                        m->cluster->repeated[vip] += a->rounds > 0 ? m->cluster->moves[vip] - moves : 0;
                         a->due_ms = now_ms +
                                 (++a->rounds < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
                                                                : rng_jitter(&m->cluster->rng, REFRESH_MS, 10));
@@ -421,6 +424,7 @@ void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64
         d->members = sim_alloc(n, sizeof(struct sim_failover_member *));
         d->rankings = sim_alloc((size_t)vips * n, sizeof(*d->rankings));
         d->resolved = sim_alloc(vips, sizeof(*d->resolved));
+        d->repeated = sim_alloc(vips, sizeof(*d->repeated));
         d->moves = sim_alloc(vips, sizeof(*d->moves));
         for (unsigned vip = 0; vip < vips; vip++) {
                 unsigned *all = &d->rankings[(size_t)vip * n];
@@ -446,5 +450,6 @@ void sim_failover_fini(struct sim_failover *d)
         free(d->rankings);
         free(d->resolved);
         free(d->moves);
+        free(d->repeated);
         free(d->sent);
 }

@@ -62,7 +62,7 @@ struct sim_failover_member { /* One speaker process. */
                 enum failover_state traced; /* The state that was last printed. */
         } *vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
-        bool *forwarded; /* For each node: it has answered this speaker's SYN for a VIP. */
+        bool *forwarded; /* For each node: it has answered a SYN of this speaker as its first standby. */
         bool knows_gateway; /* The gateway has answered this speaker. */
         unsigned neighbor; /* The last node that was asked to be a witness. */
 
@@ -101,6 +101,7 @@ struct sim_failover {
 
         unsigned *resolved; /* For each VIP: the node whose MAC address the client has, or SIM_NOBODY. */
         unsigned *moves; /* For each VIP: how often that address has changed. The caller resets it. */
+        unsigned *repeated; /* For each VIP: how many of those changes came from repeated announcements. */
         uint64_t taken; /* Counts VIP acquisitions by any node. The caller resets it. */
         uint64_t n_lost; /* Counts the messages and frames that were lost at random. */
         uint64_t *sent; /* If not NULL: counts the packets from node a to node b at index a * n + b. */

@@ -25,6 +25,7 @@
 #define SKEW_MS      2000 /* Wait before an owner is told that its view of the API may be old. */
 #define PROBING_MS   (FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS)
 #define VERIFYING_MS 1000 /* Time to recognize a reply from a proxy. */
+#define REPLY_MS 300 /* Wait for a reply to a probe after a conflict. */
 #define RETRY_MS     1000 /* Longest interval between requests to a silent peer. */
 #define REFRESH_MS   33000 /* Longest interval between announcements. */
 #define FORWARDING_MS(r) (1250 + 35 * MAX(T(r) / 24, 35)) /* The wait for the next check, and one burst. */
@@ -77,18 +78,22 @@ static bool carries_traffic(const struct sim_failover *d, unsigned k)
         return lan_connects(d, k, d->n) && !d->nodes[k].host.no_forwarding;
 }
 
-static bool is_fit(const struct sim_failover *d, unsigned k, unsigned vip)
+/* True if node @at runs, and has node @k as a candidate for the VIP. */
+static bool lists(const struct sim_failover *d, unsigned at, unsigned k, unsigned vip)
 {
-        int index = sim_failover_index(d, k, vip);
-        const struct candidate_list *list = index < 0 ? NULL : d->members[k]->set->vips[index].candidates;
-        bool listed = !list;
+        int index = sim_failover_index(d, at, vip);
+        const struct candidate_list *list = index < 0 ? NULL : d->members[at]->set->vips[index].candidates;
+        bool listed = index >= 0 && !list && at == k;
 
-        if (index < 0 || d->members[k]->leaving_ms || !carries_traffic(d, k) || sim_bit(d->api.excluded, k) ||
-                d->nodes[k].host.no_management)
-                return false;
         for (size_t i = 0; i < candidate_list_count(list); i++)
                 listed |= strcmp(list->entries[i].node, d->s->nodes[k].name) == 0;
         return listed;
+}
+
+static bool is_fit(const struct sim_failover *d, unsigned k, unsigned vip)
+{
+        return lists(d, k, k, vip) && !d->members[k]->leaving_ms && carries_traffic(d, k) &&
+                !sim_bit(d->api.excluded, k) && !d->nodes[k].host.no_management;
 }
 
 /* True if @owner carries traffic, but must hand the VIP to the fit node @fit. An owner that is cut off from
@@ -100,7 +105,7 @@ static bool must_yield(const struct sim_failover *d, unsigned owner, unsigned fi
 
         for (unsigned k = 0; cut_off && k < d->n; k++)
                 cut_off = k == owner || sim_failover_index(d, k, vip) < 0 || sim_api_reaches(d, k);
-        return m && sim_is_running(d->s, owner) && can_talk(d, owner, fit) &&
+        return lists(d, owner, fit, vip) && can_talk(d, owner, fit) &&
                 ((cut_off && d->nodes[owner].host.no_management) ||
                         (sim_bit(d->api.excluded, owner) && sim_bit(d->members[fit]->view.excluded, owner) &&
                                 (cut_off || sim_bit(m->view.excluded, owner))));
@@ -198,13 +203,14 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
         case KILL:
         case PAUSE:
                 if (blind || r->d.restart_grace_ms == 0 || f->nodes & (f->nodes - 1))
-                        return takeover_ms(r, f) + PROBING_MS;
-                return HEARTBEAT(r) + MIN(T(r) / 2, 400) + ROUND(r);
+                        return takeover_ms(r, f) + PROBING_MS + (r->d.proxy ? 4 * HEARTBEAT(r) : 0);
+                return (r->d.proxy ? 5 : 1) * HEARTBEAT(r) + MIN(T(r) / 2, 400) + ROUND(r);
         case TERMINATE:
         case DRAIN: return 0;
         case CARRIER_LOSS: return management ? 0 : takeover_ms(r, f);
         case LINK_DROP:
-        case LAN_PARTITION: return management ? FORWARDING_MS(r) : takeover_ms(r, f);
+        case LAN_PARTITION: /* An owner that only sends is heard once more, and its announcements are corrected. */
+                return management ? FORWARDING_MS(r) : takeover_ms(r, f) + (f->direction == 2 ? T(r) / 2 + REPLY_MS : 0);
         case NO_FORWARDING: return FORWARDING_MS(r);
         case MANAGEMENT_DOWN: return 2 * HEARTBEAT(r) + T(r) + SIM_API_CHECK_MS + T(r) / 2;
         case EXCLUSION: return SIM_API_SKEW_MS + (f->late_nodes ? 2 * SKEW_MS + SIM_API_CHECK_MS + f->late_ms : 0);
@@ -278,6 +284,9 @@ static unsigned max_moves(const struct schedule *r)
         case MANAGEMENT_DOWN:
                 if (f->repeats == 0 && f->duration_ms + margin_ms < T(r))
                         return 0;
+                /* No node tests a held node, so it may take the VIP back between two faults. */
+                if (d->management && d->failback_ms < 2 * (f->repeats + 1) * f->duration_ms)
+                        return both * (f->repeats + 1);
                 /* fall through */
         case CARRIER_LOSS: return d->failback_ms > 2 * f->duration_ms ? both : both * (f->repeats + 1);
         case GOSSIP_CUT:
@@ -293,7 +302,7 @@ static unsigned max_moves(const struct schedule *r)
         case DELETION:
         case N_FAULT_KINDS: break;
         }
-        return f->late_nodes ? 4 : 2;
+        return f->late_nodes || d->failback_ms == FAILOVER_NO_FAILBACK ? 4 : 2;
 }
 
 /* ---- Observation ---- */
@@ -338,6 +347,8 @@ static void observe_vip(struct schedule *r, unsigned vip, bool violated[static N
         }
         update_client(r, vip, reply, confirmed);
         at = d->resolved[vip];
+        for (unsigned k = 0; k < d->n && at != SIM_NOBODY && d->drops_messages; k++)
+                exempt |= k != at && is_masked(d, k, at);
         if (!any_fit || sim_bit(d->api.deleted, vip))
                 return;
         violated[ANSWERED] = reply == SIM_NOBODY && !exempt;
@@ -442,9 +453,10 @@ void schedule_settle(struct schedule *r)
                 }
         }
         for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
-                if (r->d.moves[vip] > max_moves(r) && !r->guessed)
+                /* An owner that does not hear of its replacement goes on announcing, and is corrected. */
+                if (r->d.moves[vip] > max_moves(r) + (max_moves(r) > 0) * 2 * r->d.repeated[vip] && !r->guessed)
                         fail(r, STABLE, vip, "has moved %u times, and the limit is %u", r->d.moves[vip], max_moves(r));
-                r->d.moves[vip] = 0;
+                r->d.moves[vip] = r->d.repeated[vip] = 0;
                 r->first_owner[vip] = r->d.resolved[vip];
         }
         r->guessed = false;

@@ -140,6 +140,16 @@ static unsigned syn_responder(const struct sim_failover *d, unsigned to, unsigne
         return to == SIM_NOBODY || d->nodes[to].host.no_forwarding ? SIM_NOBODY : to;
 }
 
+static bool is_standby_of(const struct sim_failover_member *m, unsigned k)
+{
+        const char *owner;
+
+        for (size_t i = 0; i < m->set->n && !m->forwarded[k]; i++)
+                if (failover_should_selftest(m->failover, i, &owner) && sim_member_index(owner) == k)
+                        return true;
+        return false;
+}
+
 bool sim_lan_check(void *member, const struct failover_check *c)
 {
         struct sim_failover_member *m = member;
@@ -151,7 +161,7 @@ bool sim_lan_check(void *member, const struct failover_check *c)
         switch (c->type) {
         case FAILOVER_CHECK_SYN:
                 by = vip == SIM_NOBODY ? to : syn_responder(d, to, vip);
-                if (exchange(m, to, by, c->token) && by == to && vip != SIM_NOBODY)
+                if (exchange(m, to, by, c->token) && by == to && vip != SIM_NOBODY && is_standby_of(m, to))
                         m->forwarded[to] = true;
                 break;
         case FAILOVER_CHECK_ECHO: /* A node does not answer a ping for a VIP. */
