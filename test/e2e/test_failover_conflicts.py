@@ -84,6 +84,7 @@ def test_one_owner_without_gossip(labs: Labs, drop_probes: bool) -> None:
 
 def test_handover_on_isolated_ports(labs: Labs) -> None:
     outcome = situations.handover_on_isolated_ports(labs)
+    print(outcome)
     assert outcome.worst("split_brain") < 1, outcome
     assert_moved_once(outcome, 1)
     assert all(m.responders[outcome.scenario.owner.name].last < 1 for m in outcome.ips.values()), outcome

@@ -62,6 +62,8 @@ def put_on_bridge(s: Scenario, node: Node) -> None:
     configure = [c for c in network.lan_link(node.host, s.lab.hosts, "lan0") if " addr add " in c or " route add " in c]
     s.undo.callback(node.add_link)
     s.shell(node.name, "\n".join([
+        # br_netfilter would bridge a translated packet instead of routing it, and a bridge does not send a frame back to its uplink.
+        "sysctl -ew net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0",
         "ip addr flush dev eth0", "ip route flush dev eth0", "ip -6 route flush dev eth0",
         f"ip link add lan0 address {node.mac} type bridge mcast_snooping 0", "ip link add veth-vm type veth peer name veth-guest",
         "ip link set veth-guest up", "ip link set veth-vm master lan0 up", "ip link set eth0 master lan0", "ip link set lan0 up",

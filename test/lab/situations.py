@@ -178,15 +178,17 @@ def power_loss_behind_proxy(labs: Labs) -> Outcome:
 
 
 def power_loss_without_api(labs: Labs) -> Outcome:
-    """The API server goes down and the standby's speaker restarts. 40 s later the owner loses power."""
+    """The API server goes down and the standby's speaker restarts. 40 s later the owner loses power. The standby owns a second Service,
+    so it restarts from a saved state that lacks the owner's IPs. Only the owner's IPs are returned."""
     s = labs.scenario(default_failback=True)
-    s.serve(settle=3)
+    s.serve(s.owner, s.standby, settle=3)
     s.reusable = False
     s.lab.apiserver.kill()
     s.lab.speakers[s.standby.name].kill()
     s.lab.speakers[s.standby.name].start()
     time.sleep(40)
-    return s.measure(lambda: s.power_off(s.owner), 3)
+    outcome = s.measure(lambda: s.power_off(s.owner), 3)
+    return Outcome(s, {ip: outcome.ips[ip] for ip in s.ips[:2]})
 
 
 def cluster_link_loss(labs: Labs, carrier: bool) -> Outcome:
