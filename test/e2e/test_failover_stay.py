@@ -70,8 +70,9 @@ def test_replayed_gossip_moves_nothing(labs: Labs) -> None:
 def test_packet_rate_at_rest(labs: Labs) -> None:
     """The limit applies to what failover adds to memberlist's own traffic."""
     idle, with_services = situations.packets_at_rest(labs, services=100)
-    print(f"{idle:.1f} packets a second without Services, {with_services:.1f} with 100")
-    assert 0 < with_services - idle <= 25 and idle < 5, (idle, with_services)
+    print(f"packets a second without Services: {idle}\nwith 100 Services: {with_services}")
+    assert sum(idle.values()) < 5, idle
+    assert 0 < sum(with_services.values()) - sum(idle.values()) <= 25, (idle, with_services)
 
 
 @pytest.mark.parametrize("nodes", [3, 8])

@@ -3,6 +3,7 @@
 and returns what the client measured. `args` are extra speaker arguments. The scenario stays up until the next one starts."""
 from __future__ import annotations
 
+import collections
 import random
 import socket
 import time
@@ -404,17 +405,21 @@ def record(s: Scenario, bpf_filter: str, during: Callable[[], Any]) -> list[tupl
     return capture.timed_frames()
 
 
-def packets_at_rest(labs: Labs, services: int) -> tuple[float, float]:
-    """Returns the packets per second between the owner and the standby, first without Services and then with `services` of them. Their
-    broadcasts count too. The periodic announcements and the self-test are off, because they have their own rate per IP."""
+def packets_at_rest(labs: Labs, services: int) -> tuple[dict[str, float], dict[str, float]]:
+    """Returns the packets per second between the owner and the standby by sender and protocol, first without Services and then with
+    `services` of them. Their broadcasts count too.
+
+    The periodic announcements and the self-test are off, because they have their own rate per IP."""
     s = labs.scenario("--refresh-interval=0", "--self-test-interval=0")
     a, b, seconds = s.owner.mac, s.standby.mac, 8
 
-    def rate() -> float:
+    def rate() -> dict[str, float]:
         seen = record(s, f"(ether host {a} and ether host {b}) or (ether multicast and (ether src {a} or ether src {b}))",
                       lambda: time.sleep(seconds + 0.5))
         now = time.time()
-        return sum(now - seconds - 0.25 <= at < now - 0.25 for at, _ in seen) / seconds
+        counts = collections.Counter(f"{s.lab.node_of_mac(frames.mac_text(f[6:12])).name} type {f[12:14].hex()}/{frames.transport(f)[0]}"
+                                     for at, f in seen if now - seconds - 0.25 <= at < now - 0.25)
+        return {kind: n / seconds for kind, n in sorted(counts.items())}
     s.start_speakers()
     time.sleep(2)
     idle = rate()
