@@ -23,11 +23,15 @@ def test_demo_runs_all_steps_and_keeps_the_cluster() -> None:
     seconds = time.monotonic() - started
     run_id = re.findall(r"--end (\w+)", result.stdout)[-1]
     try:
-        assert seconds < 120  # about 45 s on an idle machine
+        assert seconds < 120  # about 55 s on an idle machine
         for expected in ("<pending>", "has an address: 10.4.11.0", "One host answers, and only one", "announcing",
                          "web-", "Received 0 response(s)", "1279", "http://[fd00:10:4:0:cafe", "lladdr 02:00:0a:04:00:0",
-                         "has seen it come", "The outage, as the clients felt it", "with a new speaker", "over its other link"):
+                         "has seen it come", "The outage, as the clients felt it", "with a new speaker", "over its other link",
+                         "Both connections survived"):
             assert expected in result.stdout, expected
+        assert len(re.findall(r"node\d: Pod \S+ has replaced", result.stdout)) == 3
+        power_loss = re.search(r"as the clients felt it:\n.* is (\d+) ms\n.* is (\d+) ms", result.stdout)
+        assert power_loss and all(500 < int(ms) < 2000 for ms in power_loss.groups()), result.stdout  # about --failover-time-ms
         assert result.stdout.count("without an outage:") == 3
         for family in ("IPv4", "IPv6"):  # three faults, each with a failover and a failback
             assert len(re.findall(rf"{family}: .* lost; .* is \d+ ms", result.stdout)) == 6

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make demo`: narrates the life of a Service, from <pending> through allocation, announcement and failover to deletion.
+"""`make demo`: narrates the life of a Service, from <pending> through allocation, announcement, an upgrade and failover to deletion.
 
 Nothing is simulated: the demo uses a real API server, nodes (network namespaces) with a real kube-proxy, the controller and speakers as
 manifests/metallb.yaml installs them, and a client outside the cluster."""
@@ -12,8 +12,9 @@ import sys
 import time
 
 from test.lab import network, root
-from test.lab.client_traffic import TcpProber
+from test.lab.client_traffic import EstablishedConnections, TcpProber
 from test.lab.election import winner
+from test.lab.failover import Observer
 from test.lab.lab import NAMESPACE, Lab, Node
 from test.lab.sandbox import PREFIX, SandboxError, end_run, init_pid_of, runs_dir
 
@@ -186,6 +187,27 @@ class Clients:
             k.stop()
 
 
+def step_upgrade(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -> None:
+    narrator.heading("6. The speakers are upgraded while connections are open")
+    observer = Observer(lab, *ips)
+    connections = [EstablishedConnections(lab.sandbox, ip, 1) for ip in ips]
+    narrator.report("The client opens one TCP connection to each IP and keeps sending requests on it.\n"
+                    "The speaker Pods are replaced one at a time, as in a rolling update:")
+    for name, speaker in lab.speakers.items():
+        old = speaker.pod_name
+        speaker.replace_pod(gap=1)
+        lab.wait_for(f"{speaker.name} is ready", lambda s=speaker: lab.program_ready(s), 30)
+        narrator.report(f"{name}: Pod {speaker.pod_name} has replaced {old}.")
+    time.sleep(FAILBACK_S + 0.5)  # a move back to a restarted speaker would have happened by now
+    seen = list(observer.stop().values())
+    broken = sum(c.stop(timeout=3) + c.resets for c in connections)
+    moves = sum(ip["moves"] for ip in seen)
+    assert broken == moves == 0, f"the upgrade broke {broken} connections and moved an IP {moves} times"
+    narrator.report(f"Both connections survived, and both IPs stayed on {node.name}. While its speaker was down, the node kept\n"
+                    "forwarding, and the standby answered ARP and NDP requests on its behalf.\n"
+                    f"The longest time without a reply was {max(ip['longest_silence_ms'] for ip in seen):.0f} ms.")
+
+
 def remove_endpoints_on(lab: Lab, node: Node) -> None:
     """Removes the node's Pod from the Services, so that the measured outage excludes traffic that kube-proxy sends to a dead Pod."""
     rest, own = [p for p in lab.pods if p.node is not node], next(p for p in lab.pods if p.node is node)
@@ -198,18 +220,20 @@ def remove_endpoints_on(lab: Lab, node: Node) -> None:
 
 
 def step_power_loss(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -> None:
-    narrator.heading("6. The plug of the announcing node is pulled")
+    narrator.heading("7. The plug of the announcing node is pulled")
     remove_endpoints_on(lab, node)
     clients = Clients(lab, ips)
     narrator.report(f"The web server on {node.name} has left the Services, so that only the addresses' way counts here.\n"
                     "While a client of each family opens a new connection every 20 ms, all links of the node go down at one moment,\n"
                     "and its speaker ends without a word:")
+    lab.speakers[node.name].pause()  # or it would see its first link go down, and hand over through the second
     node.power_off()
     successor = wait_takeover(lab, ips[0], None, other_than=node)
     speaker = lab.speakers[successor.name]
     line = lab.wait_for(f"{speaker.name} logs it", lambda: speaker.lines(event="serviceAnnounced", ip=ips[0]))[-1]
     narrator.show(f"grep announcing logs/{speaker.name}.log", json.dumps(line))
-    narrator.report(f"{successor.name} has taken over. The outage, as the clients felt it:\n{clients.impact()}")
+    narrator.report(f"{successor.name} has taken over. It waited for --failover-time-ms (800 by default) first, because a move resets\n"
+                    f"all open connections. The outage, as the clients felt it:\n{clients.impact()}")
     started = time.monotonic()
     node.power_on()
     wait_takeover(lab, ips[0], node)
@@ -220,7 +244,7 @@ def step_power_loss(narrator: Narrator, lab: Lab, ips: list[str], node: Node) ->
 
 
 def step_link_down(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -> None:
-    narrator.heading("7. The announcing node lives, but the cable of the Services is pulled")
+    narrator.heading("8. The announcing node lives, but the cable of the Services is pulled")
     clients = Clients(lab, ips)
     narrator.show(f"ip link set {node.name} down        (on the switch)", "")
     node.unplug()
@@ -237,7 +261,7 @@ def step_link_down(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -> 
 
 
 def step_nic_removed(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -> None:
-    narrator.heading("8. The network card itself vanishes, and comes back")
+    narrator.heading("9. The network card itself vanishes, and comes back")
     speaker = lab.speakers[node.name]
     pid = speaker.pid
     clients = Clients(lab, ips)
@@ -257,7 +281,7 @@ def step_nic_removed(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -
 
 
 def step_delete(narrator: Narrator, lab: Lab, ip: str) -> None:
-    narrator.heading("9. The Service goes")
+    narrator.heading("10. The Service goes")
     started = time.monotonic()
     narrator.show("kubectl delete service web", lab.kubectl("delete", "service", "web"))
     lab.client.wait_silence(ip, tails=lab.tails)
@@ -289,7 +313,7 @@ def run_demo(keep_running: bool) -> None:
         step_connect(narrator, lab, ip)
         ips = [ip, step_ipv6(narrator, lab, ip)]
         node = lab.node_of_mac(lab.client.wait_owner(ip, tails=lab.tails))
-        for step in (step_power_loss, step_link_down, step_nic_removed):
+        for step in (step_upgrade, step_power_loss, step_link_down, step_nic_removed):
             step(narrator, lab, ips, node)
         step_delete(narrator, lab, ip)
         if keep_running:
@@ -320,8 +344,8 @@ def main() -> int:
     ap.add_argument("--keep", action="store_true", help="leave the cluster up, and say how to use and how to end it")
     ap.add_argument("--end", metavar="RUN", help="end a cluster that --keep left up")
     a = ap.parse_args()
-    if a.stop:
-        return end_kept_run(a.stop)
+    if a.end:
+        return end_kept_run(a.end)
     root.ensure("test.lab.demo")
     try:
         run_demo(a.keep)
