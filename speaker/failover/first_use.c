@@ -19,11 +19,14 @@
 
 /* Returns the mute speaker that may be answering for the VIP, or NULL. A legacy speaker that is next after
  * this node answers until it learns of this node. */
-static struct failover_peer *mute_predecessor(const struct failover_vip *v, const struct failover_order *o)
+static struct failover_peer *mute_predecessor(const struct failover *d, const struct failover_vip *v)
 {
         if (v->owner)
                 return v->owner;
-        return o->self == 0 && o->n > 1 && failover_peer_is_legacy(o->v[1]->peer) ? o->v[1]->peer : NULL;
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++)
+                if (s->peer != d->self && failover_peer_is_member(d, s->peer))
+                        return failover_peer_is_legacy(s->peer) ? s->peer : NULL;
+        return NULL;
 }
 
 /* True if the mute speaker @p is expected to stop answering by itself, as opposed to being down. */
@@ -128,10 +131,9 @@ static void on_real_host(struct failover *d, struct failover_vip *v, uint64_t no
                         .type = FAILOVER_EVENT_CONFLICT, .cause = FAILOVER_CAUSE_FOREIGN_HOST });
 }
 
-static void step_probing(
-        struct failover *d, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
+static void step_probing(struct failover *d, struct failover_vip *v, uint64_t now_ms)
 {
-        const struct failover_peer *mute = mute_predecessor(v, o);
+        const struct failover_peer *mute = mute_predecessor(d, v);
         bool quick = !v->probe_first && !v->reported && is_stopping(d, mute, now_ms);
         bool first = !mute && !v->blocked_ms && d->conf.probes > 0;
         unsigned n = quick ? MUTE_PROBES : first ? d->conf.probes : FAILOVER_CONFLICT_PROBES;
@@ -248,7 +250,6 @@ void failover_first_use_on_claim(struct failover *d, struct failover_vip *v, str
 {
         bool same = v->blocked_ms && mac_equal(v->mac, mac);
         struct failover_slot *s;
-        struct failover_order o;
         uint64_t age;
 
         if (by && by->speaks) {
@@ -270,8 +271,7 @@ void failover_first_use_on_claim(struct failover *d, struct failover_vip *v, str
         v->pinged &= same;
         memcpy(v->mac, mac, 6);
         age = now_ms - v->blocked_ms;
-        o = failover_get_order(d, v);
-        if (!v->probe_first && is_stopping(d, mute_predecessor(v, &o), now_ms) && (by || age < SKEW_MS)) {
+        if (!v->probe_first && is_stopping(d, mute_predecessor(d, v), now_ms) && (by || age < SKEW_MS)) {
                 block(d, v, age >= SKEW_MS, MIN(MAX(age / 16, MUTE_GAP_MS), MUTE_CHECK_MS), now_ms);
         } else if (!v->probe_first && !d->conf.use_memberlist && age < SKEW_MS) {
                 block(d, v, false, UNKNOWN_CHECK_MS, now_ms);
@@ -324,7 +324,7 @@ void failover_step_first_use(struct failover *d, struct failover_vip *v, uint64_
                 return;
         }
         if (v->state == FAILOVER_PROBING)
-                step_probing(d, v, &o, now_ms);
+                step_probing(d, v, now_ms);
         else if (v->state == FAILOVER_VERIFYING)
                 step_verifying(d, v, now_ms);
         else if (v->state == FAILOVER_BACKUP || failover_is_due(d, v, v->next_ms, now_ms))
