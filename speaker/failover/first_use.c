@@ -53,7 +53,7 @@ static bool must_wait(
                         continue;
                 for (size_t i = 0; i < o->self; i++)
                         ahead |= o->v[i] == s;
-                behind |= unaware && s < self && !v->last_owner;
+                behind |= unaware && s < self && !v->last_owner && !(s->peer->meta && s->peer->meta->leaving);
                 if (ahead || s->role > OWNERSHIP_CLAIMING)
                         failover_watch(d, s->peer, WATCH_SECOND);
                 busy |= s->role > OWNERSHIP_CLAIMING || (starts && !s->known) ||
