@@ -91,6 +91,7 @@ void failover_owner_on_claim(struct failover *d, struct failover_vip *v, struct 
 
         if (v->state == FAILOVER_ACTIVE && v->next_ms) {
                 v->replies |= same && v->probes_sent > 0;
+                v->next_ms = v->replies ? now_ms : v->next_ms;
                 return;
         }
         if (talks) {
