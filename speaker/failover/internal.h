@@ -136,8 +136,8 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint64_t changed_stamp; /* A reply confirms the statement only if it echoes a later stamp. */
         uint64_t owner_ms; /* When this node learned of `owner`. */
         uint64_t since_ms; /* When the current state was entered. */
-        /* Since when this node waits for another: for a claim, a returning speaker, or an offer. 0: it does
-         * not. */
+        /* Since when this node waits for another: for a claim, a returning speaker, an offer, or
+         * its own view of the API. 0: it does not. */
         uint64_t waiting_ms;
         struct failover_link link;
         unsigned link_gen; /* `link` is current if this equals failover.link_gen. */

@@ -165,7 +165,8 @@ static struct failover_peer *choose_successor(struct failover *d, struct failove
         best = o.v[0]->peer;
         if (!best->speaks || failover_slot_fitness(d, v, o.v[0]) < v->fitness || best == v->successor)
                 return best;
-        if (!o.v[0]->known || d->leaving)
+        if (!o.v[0]->known || d->leaving ||
+                (v->waiting_ms && !failover_is_due(d, v, v->waiting_ms + SKEW_MS, now_ms)))
                 return NULL;
         verdict = failover_forwarding_check(d, v, best, true, now_ms);
         return verdict == VERDICT_PASSED || verdict == VERDICT_INCONCLUSIVE ? best : NULL;

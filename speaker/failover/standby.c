@@ -176,6 +176,7 @@ void failover_step_standby(struct failover *d, struct failover_vip *v, uint64_t 
                         (struct failover_event){
                                 .cause = FAILOVER_CAUSE_HANDOVER, .move = failover_handover_move(d, v) },
                         false, now_ms);
+                v->waiting_ms = o.self > 0 ? now_ms : 0; /* The owner may have a newer candidate list. */
                 return;
         }
         serves = s->role == OWNERSHIP_OWNER && p->contact == CONTACT_OK && !(p->flags & OWNERSHIP_RESTARTING);
