@@ -94,7 +94,7 @@ int failover_update_peer(struct failover *d, const char *node, enum failover_pee
                 p->status = status;
                 p->status_ms = now_ms;
                 /* A saved VIP has no candidate list, so any member may be its owner. */
-                p->urgent = p->n_slots > 0 || (d->starting && d->set->n > 0);
+                p->urgent = p->n_slots > 0 || (d->starting && d->set->n > 0) || status == FAILOVER_PEER_DEAD;
                 p->silent_ms = p->speaks ? p->silent_ms : 0;
         }
         if (meta)

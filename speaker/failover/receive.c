@@ -81,6 +81,10 @@ static struct failover_peer *accept_message(struct failover *d, const struct fai
         p->stamp = m->stamp;
         p->flags = m->flags;
         if (m->echo > p->echo) {
+                /* Behind a partition, the peer may have taken VIPs whose candidate lists lack it. */
+                for (size_t i = 0; p->contact == CONTACT_LOST && i < d->set->n; i++)
+                        if (d->vips[i].owner == d->self)
+                                (void)failover_slot_get(d, &d->vips[i], p);
                 p->echo = m->echo;
                 p->heard_ms = d->peer_witness_ms = now_ms;
                 p->silent_ms = p->rounds = 0;

@@ -12,6 +12,7 @@
 #define SLOW_GAP_MS   40 /* Interval between requests to any of the peers at WATCH_SLOW. */
 #define RETRY_MAX_MS  1000 /* Longest interval between requests to a silent peer. */
 #define FIRST_PING_MS 2000 /* Interval between pings to an owner that has never answered one. */
+#define SEEK_DEAD_MS  3600000 /* How long a dead member is asked, because it may be behind a partition. */
 #define HELLO_MS      100
 #define REFRESH_MAX   4 /* Number of confirmed statements that a request repeats. */
 #define REFRESH_SCAN  64 /* Number of VIPs that are searched for them. */
@@ -139,7 +140,8 @@ static uint64_t next_request_ms(const struct failover *d, const struct failover_
                 return p->sent_ms + ROUND_MS(d);
         if (p->watch >= WATCH_FAST)
                 return p->sent_ms + HEARTBEAT_MS(d);
-        if (p->silent_ms && p->n_slots > 0)
+        if (p->silent_ms &&
+                (p->n_slots > 0 || (p->status == FAILOVER_PEER_DEAD && now_ms - p->status_ms < SEEK_DEAD_MS)))
                 return p->sent_ms + MIN(MAX((p->sent_ms - p->silent_ms) / 8, ROUND_MS(d)), RETRY_MAX_MS);
         if (p->watch == WATCH_NONE)
                 return NEVER;

@@ -14,13 +14,15 @@ bool sim_api_reaches(const struct sim_failover *d, unsigned k)
         const struct sim_host *h = &d->nodes[k].host;
 
         return !d->api_down && !h->no_api &&
-                (d->management ? !h->no_management : sim_lan_reaches(d, k, d->n) && sim_lan_reaches(d, d->n, k));
+                (d->management ? !h->no_management
+                               : sim_lan_reaches(d, k, d->n) && sim_lan_reaches(d, d->n, k));
 }
 
 void sim_api_changed(struct sim_failover *d)
 {
         for (unsigned k = 0; k < d->n; k++) {
-                uint64_t at = d->s->now_ms + 1 + rng_below(&d->rng, SIM_API_SKEW_MS) + d->nodes[k].host.api_lag_ms;
+                uint64_t at =
+                        d->s->now_ms + 1 + rng_below(&d->rng, SIM_API_SKEW_MS) + d->nodes[k].host.api_lag_ms;
 
                 if (!d->members[k])
                         continue;
@@ -58,10 +60,12 @@ static bool *get_members(const struct sim_failover_member *m)
         const char *awaited[AWAITED_MAX];
         struct swim_member about;
 
-        for (size_t i = failover_get_peers(m->failover, FAILOVER_LIST_AWAITED, awaited, AWAITED_MAX); i-- > 0;)
+        for (size_t i = failover_get_peers(m->failover, FAILOVER_LIST_AWAITED, awaited, AWAITED_MAX);
+                i-- > 0;)
                 present[sim_member_index(awaited[i])] = true;
         for (size_t i = 0; swim_member_at(s->nodes[m->k].swim, i, &about); i++)
-                present[sim_member_index(about.name)] |= about.status == SWIM_ALIVE || about.status == SWIM_SUSPECT;
+                present[sim_member_index(about.name)] |=
+                        about.status == SWIM_ALIVE || about.status == SWIM_SUSPECT;
         return present;
 }
 
@@ -79,7 +83,8 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
 
                 if (k == SIM_NOBODY || !present[k])
                         continue;
-                entries[n++] = (struct candidate_list_entry){ .node = d->s->nodes[k].name, .score = i < d->n };
+                entries[n++] =
+                        (struct candidate_list_entry){ .node = d->s->nodes[k].name, .score = i < d->n };
                 m->published[vip] |= k == m->k;
         }
         m->published[vip] &= n > 0;

@@ -87,9 +87,10 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
 static void publish_meta(struct sim_failover_member *m)
 {
         static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
-        struct node_meta_link link = {
-                .name = "eth0", .up = !m->cluster->nodes[m->k].host.no_carrier, .subnets = &subnet, .n_subnets = 1
-        };
+        struct node_meta_link link = { .name = "eth0",
+                .up = !m->cluster->nodes[m->k].host.no_carrier,
+                .subnets = &subnet,
+                .n_subnets = 1 };
         const struct node_meta meta = { .native = true,
                 .ownership = true,
                 .in_failback_delay = m->flags.in_failback_delay,
@@ -208,8 +209,9 @@ static void send_announcements(struct sim_failover_member *m, uint64_t now_ms)
                                 sim_lan_announce(m, vip);
                         m->cluster->repeated[vip] += a->rounds > 0 ? m->cluster->moves[vip] - moves : 0;
                         a->due_ms = now_ms +
-                                (++a->rounds < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
-                                                               : rng_jitter(&m->cluster->rng, REFRESH_MS, 10));
+                                (++a->rounds < ANNOUNCE_ROUNDS
+                                                ? ANNOUNCE_GAP_MS
+                                                : rng_jitter(&m->cluster->rng, REFRESH_MS, 10));
                 }
                 m->announce_ms = a->due_ms ? MIN(m->announce_ms, a->due_ms) : m->announce_ms;
         }
@@ -368,7 +370,8 @@ void sim_failover_set_host(struct sim_failover *d, unsigned k, const struct sim_
         }
         if (m->set && sim_api_reaches(d, k))
                 m->set->node_draining = host->draining;
-        m->stalled |= d->s->nodes[k].paused && now - d->s->nodes[k].silent_ms >= failover_stall_ms(m->failover);
+        m->stalled |=
+                d->s->nodes[k].paused && now - d->s->nodes[k].silent_ms >= failover_stall_ms(m->failover);
         m->tick_pending = true;
         sim_pause(d->s, k, host->paused);
         if (host->terminated && !host->paused && !m->leaving_ms) {
@@ -397,7 +400,8 @@ int sim_failover_index(const struct sim_failover *d, unsigned k, unsigned vip)
 {
         const struct sim_failover_member *m = d->members[k];
         const struct ip ip = sim_vip_ip(vip);
-        const struct desired_vip *v = m && m->set && sim_is_running(d->s, k) ? desired_find(m->set, &ip) : NULL;
+        const struct desired_vip *v =
+                m && m->set && sim_is_running(d->s, k) ? desired_find(m->set, &ip) : NULL;
 
         return v ? (int)(v - m->set->vips) : -1;
 }
@@ -437,8 +441,11 @@ void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64
                         all[j] = i;
                 }
         }
-        d->s = sim_new(&(struct sim_conf){
-                .n = n, .seed = rng_next(&d->rng), .by_join = n < SIM_FAILOVER_LARGE, .layer = &layer, .ctx = d });
+        d->s = sim_new(&(struct sim_conf){ .n = n,
+                .seed = rng_next(&d->rng),
+                .by_join = n < SIM_FAILOVER_LARGE,
+                .layer = &layer,
+                .ctx = d });
 }
 
 void sim_failover_fini(struct sim_failover *d)

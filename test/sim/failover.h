@@ -16,7 +16,7 @@
  * moment. */
 #define SIM_FAILOVER_LARGE 100
 #define SIM_NOBODY         UINT32_MAX
-#define SIM_LAN_INDEX 2 /* The index of each node's interface on the LAN. */
+#define SIM_LAN_INDEX      2 /* The index of each node's interface on the LAN. */
 #define SIM_API_SKEW_MS    20 /* Spread of the times at which the members see a change in the API. */
 #define SIM_API_CHECK_MS   1000 /* API_CHECK_TIMEOUT_MS */
 #define SIM_CONTROL_MS     30 /* Longest time for the control loop to act on a change of the members. */
@@ -29,7 +29,8 @@ struct sim_api { /* The objects in the API. In each mask, bit i % 64 stands for 
 
 struct sim_host { /* The faults of one node. A zeroed struct is a healthy node. */
         bool off; /* The node has no power. */
-        bool killed, terminated, paused; /* The speaker got SIGKILL, SIGTERM or SIGSTOP. The kernel runs on. */
+        bool killed, terminated,
+                paused; /* The speaker got SIGKILL, SIGTERM or SIGSTOP. The kernel runs on. */
         bool draining; /* The Node is cordoned. */
         bool no_carrier, no_tx, no_rx; /* The state of the link to the Services' LAN. */
         unsigned side; /* Hosts on different sides of a LAN partition have different values. */
@@ -60,7 +61,7 @@ struct sim_failover_member { /* One speaker process. */
                 uint64_t due_ms; /* When the next announcement is due; 0 if the node does not answer. */
                 unsigned rounds;
                 enum failover_state traced; /* The state that was last printed. */
-        } *vips; /* One for each VIP of the cluster. */
+        } * vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
         bool *forwarded; /* For each node: it has answered a SYN of this speaker as its first standby. */
         bool knows_gateway; /* The gateway has answered this speaker. */
@@ -107,7 +108,10 @@ struct sim_failover {
         uint64_t *sent; /* If not NULL: counts the packets from node a to node b at index a * n + b. */
 };
 
-#define SIM_FAILOVER_DEFAULTS { .failover_ms = FAILOVER_TIME_MS, .restart_grace_ms = 60000, .failback_ms = 30000 }
+#define SIM_FAILOVER_DEFAULTS \
+        { \
+                .failover_ms = FAILOVER_TIME_MS, .restart_grace_ms = 60000, .failback_ms = 30000 \
+        }
 
 /* ---- failover.c ---- */
 

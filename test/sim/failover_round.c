@@ -92,7 +92,8 @@ static void toggle(struct schedule *r, struct fault *f)
 
         schedule_observe(r);
         if (r->s->trace)
-                printf("%8.3f -- %s of %s, nodes %#" PRIx64 ", direction %u, late nodes %#" PRIx64 " by %u ms\n",
+                printf("%8.3f -- %s of %s, nodes %#" PRIx64 ", direction %u, late nodes %#" PRIx64
+                       " by %u ms\n",
                         (double)r->s->now_ms / 1000, begins ? "begin" : "end", schedule_fault_name(f->kind),
                         f->nodes, f->direction, f->late_nodes, f->late_ms);
         if (f->kind == GOSSIP_CUT && begins) {
@@ -168,7 +169,8 @@ static bool is_possible(const struct schedule *r, enum fault_kind kind)
 {
         if (kind == MANAGEMENT_DOWN || kind == ISOLATED_PORTS)
                 return r->d.management;
-        return !(kind == LOSS && is_large(r)); /* Mutual suspicion in a large cluster takes minutes to simulate. */
+        return !(kind == LOSS &&
+                is_large(r)); /* Mutual suspicion in a large cluster takes minutes to simulate. */
 }
 
 static struct fault plan_fault(struct schedule *r, enum fault_kind kind, uint64_t begin_ms)
@@ -179,7 +181,8 @@ static struct fault plan_fault(struct schedule *r, enum fault_kind kind, uint64_
 
         f.duration_ms = 1 + below(r, durations[below(r, ARRAY_LEN(durations))]);
         f.direction = one_in(r, 2) ? 0 : 1 + (unsigned)below(r, 2);
-        if (kind == LAN_PARTITION || ((kind == POWER_LOSS || kind == KILL || kind == GOSSIP_CUT) && one_in(r, 3)))
+        if (kind == LAN_PARTITION ||
+                ((kind == POWER_LOSS || kind == KILL || kind == GOSSIP_CUT) && one_in(r, 3)))
                 f.nodes = pick_nodes(r);
         if (kind == POWER_LOSS)
                 f.duration_ms += 3 * t + 2000; /* A reboot takes a while. */
@@ -238,12 +241,15 @@ static void run_api_outage(struct schedule *r)
 
 static void randomize_settings(struct schedule *r, unsigned n)
 {
-        static const uint32_t times[] = { 100, 300, 800, 800, 800, 800, 800, 2000 }, graces[] = { 0, 3000, 10000, 60000 };
+        static const uint32_t times[] = { 100, 300, 800, 800, 800, 800, 800, 2000 },
+                              graces[] = { 0, 3000, 10000, 60000 };
         struct sim_failover *d = &r->d;
 
         d->failover_ms = n > 40 ? FAILOVER_TIME_MS : times[below(r, ARRAY_LEN(times))];
         d->restart_grace_ms = graces[below(r, ARRAY_LEN(graces))];
-        d->failback_ms = one_in(r, 3) ? 0 : one_in(r, 3) ? FAILOVER_NO_FAILBACK : 1000 + (uint32_t)below(r, 6000);
+        d->failback_ms = one_in(r, 3) ? 0
+                : one_in(r, 3)        ? FAILOVER_NO_FAILBACK
+                                      : 1000 + (uint32_t)below(r, 6000);
         d->management = one_in(r, 2);
         d->no_gateway = one_in(r, 5);
         d->proxy = one_in(r, 5);
@@ -324,7 +330,8 @@ int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace)
                 if (one_in(r, 16))
                         run_api_outage(r);
                 else
-                        run_faults(r, is_large(r) || !one_in(r, 3) ? 1 : 2 + below(r, FAULTS_MAX - 1), pick_kind(r));
+                        run_faults(r, is_large(r) || !one_in(r, 3) ? 1 : 2 + below(r, FAULTS_MAX - 1),
+                                pick_kind(r));
         ret = r->failed;
         sim_failover_fini(&r->d);
         free(r);

@@ -141,7 +141,8 @@ WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *tar
 WRAP(void, failover_stand_down, struct failover *d, struct failover_vip *v, enum failover_cause why,
         struct failover_peer *to, uint64_t now_ms)
 {
-        if (injected != NEVER_STANDS_DOWN || v->owner != d->self || why != FAILOVER_CAUSE_PEER_CONFLICT || !to)
+        if (injected != NEVER_STANDS_DOWN || v->owner != d->self || why != FAILOVER_CAUSE_PEER_CONFLICT ||
+                !to)
                 __real_failover_stand_down(d, v, why, to, now_ms);
 }
 

@@ -17,27 +17,30 @@
 #include "test/sim/schedule.h"
 
 /* The timings that the state machine promises. They are repeated here, so that a change there is noticed. */
-#define T(r)         ((uint64_t)(r)->d.failover_ms)
-#define HEARTBEAT(r) (T(r) / 7)
-#define ROUND(r)     (T(r) / 16)
-#define BLIND_MS     3000 /* Additional wait of a node that has no witness. */
-#define CLAIM_MS     3000 /* Wait for a better candidate that does not know a new VIP. */
-#define SKEW_MS      2000 /* Wait before an owner is told that its view of the API may be old. */
-#define PROBING_MS   (FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS)
-#define VERIFYING_MS 1000 /* Time to recognize a reply from a proxy. */
-#define REPLY_MS 300 /* Wait for a reply to a probe after a conflict. */
-#define RETRY_MS     1000 /* Longest interval between requests to a silent peer. */
-#define REFRESH_MS   33000 /* Longest interval between announcements. */
+#define T(r)             ((uint64_t)(r)->d.failover_ms)
+#define HEARTBEAT(r)     (T(r) / 7)
+#define ROUND(r)         (T(r) / 16)
+#define BLIND_MS         3000 /* Additional wait of a node that has no witness. */
+#define CLAIM_MS         3000 /* Wait for a better candidate that does not know a new VIP. */
+#define SKEW_MS          2000 /* Wait before an owner is told that its view of the API may be old. */
+#define PROBING_MS       (FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS)
+#define VERIFYING_MS     1000 /* Time to recognize a reply from a proxy. */
+#define REPLY_MS         300 /* Wait for a reply to a probe after a conflict. */
+#define RETRY_MS         1000 /* Longest interval between requests to a silent peer. */
+#define REFRESH_MS       33000 /* Longest interval between announcements. */
 #define FORWARDING_MS(r) (1250 + 35 * MAX(T(r) / 24, 35)) /* The wait for the next check, and one burst. */
 
-#define CLIENT_CACHE_MS 5000 /* The client asks again after this time without a reply from its cached address. */
-#define QUIET_MS        6000 /* A cluster has settled once it has been in order for this long. */
-#define STEP_MS         250
+#define CLIENT_CACHE_MS \
+        5000 /* The client asks again after this time without a reply from its cached address. */
+#define QUIET_MS 6000 /* A cluster has settled once it has been in order for this long. */
+#define STEP_MS  250
 
-static const char *const names[N_INVARIANTS] = { "single owner", "answered", "served", "no idle wait", "stable" };
+static const char *const names[N_INVARIANTS] = { "single owner", "answered", "served", "no idle wait",
+        "stable" };
 
 /* With an injected bug, only the invariant that must catch it counts. */
-static void PRINTF_LIKE(4, 5) fail(struct schedule *r, enum invariant which, unsigned vip, const char *fmt, ...)
+static void PRINTF_LIKE(4, 5)
+        fail(struct schedule *r, enum invariant which, unsigned vip, const char *fmt, ...)
 {
         const char *only = sim_fault_invariant();
         va_list ap;
@@ -184,8 +187,8 @@ static uint64_t takeover_ms(const struct schedule *r, const struct fault *f)
 
         for (unsigned k = 0; k < r->d.n; k++)
                 victims += sim_bit(f->nodes, k);
-        return T(r) + (victims == 1 ? HEARTBEAT(r) : MAX(T(r) / 2, 40 * MIN(r->d.n, 4u)) + T(r) / 2) + ROUND(r) +
-                (r->d.no_gateway && (victims + 1 == r->d.n || r->api_outage) ? BLIND_MS : 0);
+        return T(r) + (victims == 1 ? HEARTBEAT(r) : MAX(T(r) / 2, 40 * MIN(r->d.n, 4u)) + T(r) / 2) +
+                ROUND(r) + (r->d.no_gateway && (victims + 1 == r->d.n || r->api_outage) ? BLIND_MS : 0);
 }
 
 static uint64_t first_use_ms(const struct schedule *r)
@@ -210,10 +213,12 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
         case CARRIER_LOSS: return management ? 0 : takeover_ms(r, f);
         case LINK_DROP:
         case LAN_PARTITION: /* An owner that only sends is heard once more, and its announcements are corrected. */
-                return management ? FORWARDING_MS(r) : takeover_ms(r, f) + (f->direction == 2 ? T(r) / 2 + REPLY_MS : 0);
+                return management ? FORWARDING_MS(r)
+                                  : takeover_ms(r, f) + (f->direction == 2 ? T(r) / 2 + REPLY_MS : 0);
         case NO_FORWARDING: return FORWARDING_MS(r);
         case MANAGEMENT_DOWN: return 2 * HEARTBEAT(r) + T(r) + SIM_API_CHECK_MS + T(r) / 2;
-        case EXCLUSION: return SIM_API_SKEW_MS + (f->late_nodes ? 2 * SKEW_MS + SIM_API_CHECK_MS + f->late_ms : 0);
+        case EXCLUSION:
+                return SIM_API_SKEW_MS + (f->late_nodes ? 2 * SKEW_MS + SIM_API_CHECK_MS + f->late_ms : 0);
         case DELETION: return first_use_ms(r) + (f->late_nodes ? CLAIM_MS + r->d.n * T(r) / 4 : 0);
         case ISOLATED_PORTS:
         case GOSSIP_CUT:
@@ -230,8 +235,8 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
 /* With overlapping faults a node may have to sit out each wait in turn. */
 static uint64_t overlap_ms(const struct schedule *r)
 {
-        return 2 * T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * T(r) / 4 + BLIND_MS + CLAIM_MS + FORWARDING_MS(r) +
-                VERIFYING_MS;
+        return 2 * T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * T(r) / 4 + BLIND_MS + CLAIM_MS +
+                FORWARDING_MS(r) + VERIFYING_MS;
 }
 
 static uint64_t bound_ms(const struct schedule *r, enum invariant which)
@@ -261,7 +266,8 @@ static unsigned max_moves(const struct schedule *r)
         for (size_t i = 0; i < r->n_faults; i++)
                 changes += r->faults[i].n_changes * (unsigned)__builtin_popcountll(r->faults[i].nodes);
         for (const struct fault *g = r->faults; g < r->faults + r->n_faults; g++)
-                if (g->kind == ISOLATED_PORTS || (d->isolated_ports && (g->kind == GOSSIP_CUT || g->kind == MANAGEMENT_DOWN)))
+                if (g->kind == ISOLATED_PORTS ||
+                        (d->isolated_ports && (g->kind == GOSSIP_CUT || g->kind == MANAGEMENT_DOWN)))
                         return 2 * (changes + d->n); /* To each node, the other nodes seem to have failed. */
         if (!f)
                 return r->n_faults ? 2 * changes : d->n;
@@ -273,7 +279,10 @@ static unsigned max_moves(const struct schedule *r)
         case TERMINATE:
                 if (f->kind == TERMINATE && d->restart_grace_ms == 0)
                         return both;
-                return f->duration_ms + margin_ms + (f->kind == PAUSE ? 0 : 2 * SIM_CONTROL_MS + 1500 * (f->kind == TERMINATE)) +
+                return f->duration_ms + margin_ms +
+                                        (f->kind == PAUSE ? 0
+                                                          : 2 * SIM_CONTROL_MS +
+                                                                1500 * (f->kind == TERMINATE)) +
                                         (r->api_outage ? WARM_START_WAIT_MS : 0) <
                                 MAX(d->isolated_ports ? 0 : d->restart_grace_ms, T(r))
                         ? 0
@@ -338,12 +347,14 @@ static void observe_vip(struct schedule *r, unsigned vip, bool violated[static N
                         continue;
                 any_owner = true;
                 r->guessed |= is_blind(d, k) && k != r->first_owner[vip];
-                exempt |= !carries_traffic(d, k) && ((is_blind(d, k) && k != r->first_owner[vip]) || escapes_check(d, k, vip));
+                exempt |= !carries_traffic(d, k) &&
+                        ((is_blind(d, k) && k != r->first_owner[vip]) || escapes_check(d, k, vip));
                 for (unsigned j = 0; j < d->n && d->proxy && d->drops_messages; j++)
                         r->guessed |= j != k && sim_is_running(d->s, j) && is_masked(d, j, k);
                 for (unsigned j = 0; j < k && !d->nodes[k].host.no_carrier; j++)
                         violated[SINGLE_OWNER] |= sim_failover_answers(d, j, vip) &&
-                                !d->nodes[j].host.no_carrier && !is_masked(d, j, k) && (gossip_connects(d, j, k) || lan_connects(d, j, k));
+                                !d->nodes[j].host.no_carrier && !is_masked(d, j, k) &&
+                                (gossip_connects(d, j, k) || lan_connects(d, j, k));
         }
         update_client(r, vip, reply, confirmed);
         at = d->resolved[vip];
@@ -365,7 +376,8 @@ static void check_bounds(struct schedule *r)
                         uint64_t since_ms = r->since_ms[vip][i];
 
                         if (since_ms && r->s->now_ms - MAX(since_ms, from_ms) > bound_ms(r, i))
-                                fail(r, i, vip, "has been in violation since %.3f s, and the bound is %" PRIu64 " ms",
+                                fail(r, i, vip,
+                                        "has been in violation since %.3f s, and the bound is %" PRIu64 " ms",
                                         (double)since_ms / 1000, bound_ms(r, i));
                 }
 }
@@ -405,11 +417,13 @@ static bool is_in_order(const struct schedule *r, unsigned vip)
 
         for (unsigned k = 0; k < d->n; k++) {
                 int index = sim_failover_index(d, k, vip);
-                enum failover_state state =
-                        index < 0 ? FAILOVER_BACKUP : failover_get_state(d->members[k]->failover, (size_t)index);
+                enum failover_state state = index < 0
+                        ? FAILOVER_BACKUP
+                        : failover_get_state(d->members[k]->failover, (size_t)index);
 
                 active += failover_state_answers(state) && k == at && (any || k == first);
-                busy += state != FAILOVER_BACKUP && state != FAILOVER_CHECKING_OWNER && state != FAILOVER_PROXYING;
+                busy += state != FAILOVER_BACKUP && state != FAILOVER_CHECKING_OWNER &&
+                        state != FAILOVER_PROXYING;
         }
         return r->api_outage || (busy == active && active == (first != SIM_NOBODY));
 }
@@ -447,15 +461,17 @@ void schedule_settle(struct schedule *r)
                         continue;
                 order_ms = r->s->now_ms;
                 if (order_ms - members_ms > overlap_ms(r) + network_ms(r) + CLIENT_CACHE_MS) {
-                        fail(r, STABLE, vip, "is at n%d in the end, and n%d is first in line", (int)r->d.resolved[vip],
-                                (int)sim_api_first(&r->d, &r->d.api, vip));
+                        fail(r, STABLE, vip, "is at n%d in the end, and n%d is first in line",
+                                (int)r->d.resolved[vip], (int)sim_api_first(&r->d, &r->d.api, vip));
                         break;
                 }
         }
         for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
                 /* An owner that does not hear of its replacement goes on announcing, and is corrected. */
-                if (r->d.moves[vip] > max_moves(r) + (max_moves(r) > 0) * 2 * r->d.repeated[vip] && !r->guessed)
-                        fail(r, STABLE, vip, "has moved %u times, and the limit is %u", r->d.moves[vip], max_moves(r));
+                if (r->d.moves[vip] > max_moves(r) + (max_moves(r) > 0) * 2 * r->d.repeated[vip] &&
+                        !r->guessed)
+                        fail(r, STABLE, vip, "has moved %u times, and the limit is %u", r->d.moves[vip],
+                                max_moves(r));
                 r->d.moves[vip] = r->d.repeated[vip] = 0;
                 r->first_owner[vip] = r->d.resolved[vip];
         }

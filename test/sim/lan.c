@@ -91,8 +91,9 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
 unsigned sim_lan_reply(const struct sim_failover *d, unsigned k, unsigned vip)
 {
         int index = sim_failover_index(d, k, vip);
-        const uint8_t *mac =
-                index < 0 ? NULL : failover_get_proxied(d->members[k]->failover, (size_t)index, SIM_LAN_INDEX, NULL);
+        const uint8_t *mac = index < 0
+                ? NULL
+                : failover_get_proxied(d->members[k]->failover, (size_t)index, SIM_LAN_INDEX, NULL);
 
         return mac ? host_of(mac) : index >= 0 && sim_failover_answers(d, k, vip) ? k : SIM_NOBODY;
 }
@@ -242,10 +243,12 @@ void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *
         sim_lan_mac(route.mac, from);
         if (f.type == DATAGRAM)
                 route = (struct failover_route){
-                        .ip = { IP_V4, { 10, 0, (uint8_t)((from + 1) >> 8), (uint8_t)(from + 1) } }, .port = 7946
+                        .ip = { IP_V4, { 10, 0, (uint8_t)((from + 1) >> 8), (uint8_t)(from + 1) } },
+                        .port = 7946
                 };
         if (f.type == DATAGRAM || f.type == MESSAGE)
-                failover_on_message(m->failover, &route, (const uint8_t *)bytes + sizeof(f), n - sizeof(f), now);
+                failover_on_message(
+                        m->failover, &route, (const uint8_t *)bytes + sizeof(f), n - sizeof(f), now);
         else if (f.type == CHECK_REPLY)
                 failover_on_check_reply(m->failover, route.mac, f.token, now);
         else

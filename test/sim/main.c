@@ -78,8 +78,8 @@ int main(int argc, char **argv)
                         sim_measure_outage(members, count);
                 else if (strcmp(argv[i], "--watch-cost") == 0)
                         sim_measure_fast_ping_cost((unsigned)strtoul(arg, NULL, 10));
-                else if (strcmp(argv[i], "--failover-cost") == 0 && sscanf(arg, "%u:%u", &members, &count) == 2 &&
-                        members > 1)
+                else if (strcmp(argv[i], "--failover-cost") == 0 &&
+                        sscanf(arg, "%u:%u", &members, &count) == 2 && members > 1)
                         sim_measure_failover_cost(members, count);
                 else if (strcmp(argv[i], "--false-alarms") == 0 &&
                         sscanf(arg, "%u:%u:%u:%" SCNu64, &count, &pairs, &loss, &first) == 4)

@@ -42,7 +42,8 @@ bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream)
 
 static unsigned latency(const struct sim *s, unsigned from, unsigned to)
 {
-        return (from < s->conf.n ? s->nodes[from].latency_ms : 0) + (to < s->conf.n ? s->nodes[to].latency_ms : 0);
+        return (from < s->conf.n ? s->nodes[from].latency_ms : 0) +
+                (to < s->conf.n ? s->nodes[to].latency_ms : 0);
 }
 
 static uint64_t delay(struct sim *s)
@@ -92,7 +93,8 @@ void sim_send_datagram(struct sim *s, unsigned from, unsigned to, const void *by
                 return;
         for (unsigned i = 0; i < copies; i++)
                 if (rng_below(&s->rng, 1000) >= s->loss)
-                        enqueue_packet(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n), delay(s) + latency(s, from, to));
+                        enqueue_packet(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n),
+                                delay(s) + latency(s, from, to));
 }
 
 /* Packet loss delays a stream instead of dropping it, as a TCP retransmission would. */
@@ -111,8 +113,9 @@ void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, un
         p = packet_new(s, kind, from, to, bytes, n);
         p->seq = seq;
         enqueue_packet(s, p,
-                kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK ? stream_delay(s) + latency(s, from, to)
-                                                                   : 2 * delay(s) + stream_delay(s) + 3 * latency(s, from, to));
+                kind == SIM_PUSH_PULL_REPLY || kind == SIM_TCP_ACK
+                        ? stream_delay(s) + latency(s, from, to)
+                        : 2 * delay(s) + stream_delay(s) + 3 * latency(s, from, to));
 }
 
 int sim_transit_ms(struct sim *s, unsigned from, unsigned to)

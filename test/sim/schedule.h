@@ -33,8 +33,9 @@ enum fault_kind {
 static inline const char *schedule_fault_name(enum fault_kind kind)
 {
         static const char *const names[N_FAULT_KINDS] = { "power loss", "kill", "terminate", "drain", "pause",
-                "carrier loss", "link drop", "LAN partition", "isolated ports", "gossip cut", "management down",
-                "no forwarding", "latency", "loss", "API cut", "API down", "exclusion", "preference", "deletion" };
+                "carrier loss", "link drop", "LAN partition", "isolated ports", "gossip cut",
+                "management down", "no forwarding", "latency", "loss", "API cut", "API down", "exclusion",
+                "preference", "deletion" };
 
         return names[kind];
 }
@@ -43,7 +44,8 @@ struct fault {
         enum fault_kind kind;
         uint64_t nodes; /* Node k is affected if bit k % 64 is set. For DELETION the bits stand for VIPs. */
         uint64_t begin_ms, duration_ms;
-        unsigned repeats; /* Number of times that the fault comes back, each after a pause of `duration_ms`. */
+        unsigned
+                repeats; /* Number of times that the fault comes back, each after a pause of `duration_ms`. */
         unsigned direction; /* For LINK_DROP and GOSSIP_CUT: 0 for both, 1 for outgoing, 2 for incoming. */
         /* For a change in the API: the nodes that learn of it `late_ms` later, or (with 0) are cut off. */
         uint64_t late_nodes;

@@ -110,7 +110,8 @@ bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream);
 /* Returns the delay of one packet, or -1 if the packet is lost. @to may be a host that is not a member. */
 int sim_transit_ms(struct sim *s, unsigned from, unsigned to);
 /* Passes a frame to the layer of member @to after @delay_ms. Partitions do not apply. */
-void sim_send_frame(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n, unsigned delay_ms);
+void sim_send_frame(
+        struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n, unsigned delay_ms);
 /* Call this if the layer's deadline changed outside a simulator callback. */
 void sim_wake(struct sim *s, unsigned k);
 

@@ -214,12 +214,14 @@ void sim_measure_outage(unsigned members, unsigned rounds)
                         if (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank], vip) ||
                                 !sim_is_running(d.s, sim_failover_ranking(&d, vip)[rank + 1]))
                                 continue;
-                        sim_failover_set_host(&d, sim_failover_ranking(&d, vip)[rank], &(struct sim_host){ .off = true });
+                        sim_failover_set_host(
+                                &d, sim_failover_ranking(&d, vip)[rank], &(struct sim_host){ .off = true });
                         while (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank + 1], vip) &&
                                 d.s->now_ms - began < 120000)
                                 sim_failover_run(&d, d.s->now_ms + 1);
                         ms[n++] = d.s->now_ms - began;
-                        sim_failover_run(&d, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
+                        sim_failover_run(
+                                &d, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
                 }
                 sim_failover_fini(&d);
         }
