@@ -143,11 +143,18 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
                         return;
                 }
         }
-        if (node_alive &&
-                failover_is_due(d, v,
-                        v->waiting_ms + (failed ? T_MS(d) : grace_ms(d, v, owner, now_ms)) + stagger_ms,
-                        now_ms)) {
-                take_over(d, v, owner, failed ? FAILOVER_MOVE_NOT_FORWARDING : FAILOVER_MOVE_SPEAKER_DOWN,
+        /* The grace may end early, so the better candidates' head start counts from its actual end. */
+        if (!node_alive ||
+                !failover_is_due(
+                        d, v, v->waiting_ms + (failed ? T_MS(d) : grace_ms(d, v, owner, now_ms)), now_ms))
+                v->next_ms = 0;
+        else if (v->next_ms == 0)
+                v->next_ms = now_ms;
+        if (v->next_ms && failover_is_due(d, v, v->next_ms + stagger_ms, now_ms)) {
+                take_over(d, v, owner,
+                        failed                                   ? FAILOVER_MOVE_NOT_FORWARDING
+                                : owner < v->slots + v->n_listed ? FAILOVER_MOVE_SPEAKER_DOWN
+                                                                 : FAILOVER_MOVE_INELIGIBLE,
                         true, now_ms);
                 return;
         }
