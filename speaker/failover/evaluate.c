@@ -131,6 +131,10 @@ void failover_evaluate(struct failover *d, struct failover_vip *v, uint64_t now_
                         if (failover_role(v) == OWNERSHIP_CLAIMING) /* A mute owner was upgraded. */
                                 failover_stand_down(d, v, FAILOVER_CAUSE_PEER_ELECTED, v->owner, now_ms);
                         failover_step_standby(d, v, now_ms);
+                } else if (v->state == FAILOVER_PROXYING && failover_peer_is_legacy(v->owner) &&
+                        failover_peer_is_reachable(d, v->owner) &&
+                        !failover_is_due(d, v, v->owner->status_ms + SKEW_MS, now_ms)) {
+                        return; /* A legacy speaker joins memberlist before it starts to answer. */
                 } else {
                         if (v->state == FAILOVER_CHECKING_OWNER ||
                                 v->state == FAILOVER_PROXYING) /* The reverse. */
