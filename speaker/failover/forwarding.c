@@ -293,25 +293,29 @@ uint8_t failover_forwarding_flags(
                 flags |= OWNERSHIP_FAILED;
         if (s && s->by_syn && s->round > 2 && !s->got_reference && ip_equal(&s->ip, ip))
                 flags |= OWNERSHIP_TEST_ME;
-        if (p->test_ms && now_ms - p->test_ms < 8 * GAP_MS(d) && ip_equal(&p->test_ip, ip))
-                flags |= OWNERSHIP_PASSED;
+        for (const struct failover_test *t = p->tests; t < p->tests + SCOPES_MAX; t++)
+                if (t->answered_ms && now_ms - t->answered_ms < 8 * GAP_MS(d) && ip_equal(&t->ip, ip))
+                        flags |= OWNERSHIP_PASSED;
         return flags;
 }
 
-void failover_forwarding_on_entry(
-        struct failover *d, struct failover_vip *v, struct failover_peer *p, const struct ownership_entry *e)
+void failover_forwarding_on_entry(struct failover *d, struct failover_vip *v, struct failover_peer *p,
+        const struct ownership_entry *e, uint64_t now_ms)
 {
         struct failover_scope *s = scope_of(d, v, p);
+        struct failover_test *t = p->tests;
 
         if (s && e->flags & OWNERSHIP_PASSED && s->round <= REFERENCE_UNTIL && ip_equal(&s->ip, &e->ip))
                 s->got_reference = true;
         if (!(e->flags & OWNERSHIP_TEST_ME))
                 return;
-        if (!ip_equal(&p->test_ip, &e->ip))
-                p->test_ms = 0;
-        p->test_ip = e->ip;
-        p->test_token = (uint32_t)rng_next(&d->rng);
-        send_syn(d, v, e->mac, p->test_token);
+        /* Use the entry of this VIP, or else the oldest one. */
+        for (size_t i = 1; i < SCOPES_MAX && !ip_equal(&t->ip, &e->ip); i++)
+                if (ip_equal(&p->tests[i].ip, &e->ip) || p->tests[i].sent_ms < t->sent_ms)
+                        t = &p->tests[i];
+        *t = (struct failover_test){ e->ip, (uint32_t)rng_next(&d->rng), now_ms,
+                ip_equal(&t->ip, &e->ip) ? t->answered_ms : 0 };
+        send_syn(d, v, e->mac, t->token);
 }
 
 /* A node without forwarding rules routes the SYN on to the VIP's owner, so a reply from another MAC address
@@ -336,8 +340,10 @@ static void on_syn_reply(struct failover *d, struct failover_peer *p, struct fai
 void failover_forwarding_on_reply(struct failover *d, struct failover_peer *p, const uint8_t mac[static 6],
         uint32_t token, uint64_t now_ms)
 {
-        if (token == p->test_token && failover_peer_by_mac(d, mac) == p)
-                p->test_ms = now_ms;
+        for (struct failover_test *t = p->tests; t < p->tests + SCOPES_MAX && t->sent_ms; t++)
+                if (token == t->token && now_ms - t->sent_ms < 8 * GAP_MS(d) &&
+                        failover_peer_by_mac(d, mac) == p)
+                        t->answered_ms = now_ms;
         for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan; s++) {
                 uint32_t offset = token - s->token;
                 bool from_peer;

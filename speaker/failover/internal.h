@@ -65,6 +65,12 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
 };
 #define SCOPES_MAX 8
 
+struct failover_test { /* A SYN that a peer asked for with OWNERSHIP_TEST_ME. */
+        struct ip ip;
+        uint32_t token;
+        uint64_t sent_ms, answered_ms;
+};
+
 struct failover_peer {
         UT_hash_handle hh;
         uint64_t id; /* Hash of the name. */
@@ -105,10 +111,7 @@ struct failover_peer {
         unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
 
         struct failover_scope scopes[SCOPES_MAX];
-        /* The last SYN that the peer asked for with OWNERSHIP_TEST_ME, and when it was answered. */
-        struct ip test_ip;
-        uint32_t test_token;
-        uint64_t test_ms;
+        struct failover_test tests[SCOPES_MAX];
         char name[];
 };
 
@@ -330,8 +333,8 @@ enum failover_verdict failover_forwarding_check(
         struct failover *d, struct failover_vip *v, struct failover_peer *p, bool gating, uint64_t now_ms);
 uint8_t failover_forwarding_flags(
         const struct failover *d, const struct failover_vip *v, struct failover_peer *p, uint64_t now_ms);
-void failover_forwarding_on_entry(
-        struct failover *d, struct failover_vip *v, struct failover_peer *p, const struct ownership_entry *e);
+void failover_forwarding_on_entry(struct failover *d, struct failover_vip *v, struct failover_peer *p,
+        const struct ownership_entry *e, uint64_t now_ms);
 void failover_forwarding_on_reply(struct failover *d, struct failover_peer *p, const uint8_t mac[static 6],
         uint32_t token, uint64_t now_ms);
 void failover_forwarding_tick(struct failover *d, struct failover_peer *p, uint64_t now_ms);

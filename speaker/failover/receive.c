@@ -134,7 +134,7 @@ static void handle_entry(struct failover *d, struct failover_vip *v, struct fail
                 failover_evaluate(d, v, now_ms);
         s = !v->slots ? NULL : involved ? failover_slot_get(d, v, p) : failover_slot_find(v, p);
         failover_peer_add_mac(d, p, e->mac);
-        failover_forwarding_on_entry(d, v, p, e);
+        failover_forwarding_on_entry(d, v, p, e, now_ms);
         if (!s)
                 return;
         was = *s;
