@@ -155,6 +155,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint64_t next_ms; /* When the next probe is due; in ACTIVE, 0 if no claim is being looked into. */
         uint64_t blocked_ms; /* Since when another host keeps this node from the VIP; 0 if none does. */
         uint64_t defended_ms; /* When a conflict was last answered with an announcement or an event. */
+        uint64_t corrected_ms; /* When a peer's claim was last answered with an announcement. */
         uint8_t probes_sent, n_resolved;
         uint16_t replies; /* Bit i is set if `mac` replied after probe i. */
         uint8_t mac[6];

@@ -78,8 +78,8 @@ static void step_conflict(struct failover *d, struct failover_vip *v, uint64_t n
                 failover_wake_vip(d, v, v->next_ms);
         } else if (!talks && v->replies && (!by->speaks || strcmp(by->name, d->self->name) < 0)) {
                 back_off(d, v, by, now_ms);
-        } else if (!talks || v->defended_ms == 0 || now_ms - v->defended_ms >= REPLY_MS) {
-                v->defended_ms = talks ? now_ms : v->defended_ms;
+        } else if (!talks || now_ms - v->corrected_ms >= REPLY_MS) {
+                v->corrected_ms = now_ms;
                 announce(d, v); /* Clients may have cached the other MAC address. */
         }
 }
