@@ -188,7 +188,8 @@ static void send_round(struct failover *d, struct failover_peer *p, struct failo
         struct failover_route to;
 
         s->verdict_ms = 0; /* The peer has missed a reply since the last verdict. */
-        s->next_ms = now_ms + (round < BURST ? 1 : 7) * GAP_MS(d);
+        /* A reply may take three round trips: the SYN, the path to the Pod, and address resolution. */
+        s->next_ms = now_ms + (round < BURST ? GAP_MS(d) : 7 * GAP_MS(d) + 3 * (uint64_t)p->rtt_ms);
         if (!v)
                 return;
         s->ip = round == 1 ? failover_desired(d, v)->ip : s->ip;

@@ -87,6 +87,7 @@ struct failover_peer {
         /* The last accepted message. */
         uint64_t session, stamp, echo, udp_stamp;
         uint8_t flags;
+        uint32_t rtt_ms; /* Round-trip time of the last answered request. */
         uint64_t heard_ms, udp_ms, lan_ms; /* When it arrived: by any carrier, by UDP, on the LAN. */
         enum failover_contact contact;
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */

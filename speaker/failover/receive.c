@@ -13,10 +13,15 @@
 #define PROXIED_MAX    8
 #define WITNESS_TOKENS 16 /* Number of recent witness checks whose replies count. */
 
+/* Returns the time at which this node issued @stamp. */
+static uint64_t sent_at(const struct failover *d, uint64_t stamp)
+{
+        return (stamp - d->stamp_base) >> STAMP_SHIFT;
+}
+
 static bool is_fresh(const struct failover *d, uint64_t echo, uint64_t now_ms)
 {
-        return echo > d->stamp_base && echo <= d->stamp &&
-                ((echo - d->stamp_base) >> STAMP_SHIFT) + ECHO_MS(d) > now_ms;
+        return echo > d->stamp_base && echo <= d->stamp && sent_at(d, echo) + ECHO_MS(d) > now_ms;
 }
 
 /* The peer's speaker has restarted, so its statements are void and it knows none of this node's. */
@@ -91,6 +96,8 @@ static struct failover_peer *accept_message(struct failover *d, const struct fai
                 p->decoy = false;
                 if (m->flags & OWNERSHIP_REQUEST)
                         p->sent_ms = now_ms; /* This exchange serves as the heartbeat of both nodes. */
+                else
+                        p->rtt_ms = (uint32_t)(now_ms - MIN(now_ms, sent_at(d, m->echo)));
                 failover_on_witness(d, now_ms);
                 failover_peer_update_contact(d, p, now_ms);
         }
@@ -103,7 +110,7 @@ static struct failover_peer *accept_message(struct failover *d, const struct fai
 static uint16_t handle_about(struct failover *d, const struct ownership_message *m, uint64_t now_ms)
 {
         struct failover_peer *p = m->about ? d->peers : NULL;
-        uint64_t asked_ms = (m->echo - d->stamp_base) >> STAMP_SHIFT;
+        uint64_t asked_ms = sent_at(d, m->echo);
 
         while (p && p->id != m->about)
                 p = p->hh.next;
