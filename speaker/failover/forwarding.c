@@ -11,9 +11,10 @@
  * The burst is long, so that a Service with some dead Pods does not fail a healthy node by chance. */
 #include "speaker/failover/internal.h"
 
-#define PERIOD_MS       1250 /* Interval between checks of a scope, for up to two scopes of a peer. */
+#define PERIOD_MS       1400 /* Interval between checks of a scope, for up to two scopes of a peer. */
 #define BACKOFF_MS      5000 /* Interval after an inconclusive burst. */
 #define VALID_MS        4000 /* How long a verdict is valid for a failback. */
+#define REPEATS         4 /* Number of consecutive checks that use the same VIP, if it answers. */
 #define BURST           24
 #define REFERENCE_UNTIL 16 /* A later reference may only show that the Pods have just come back. */
 #define GAP_MS(d)       MAX(T_MS(d) / 24, 35)
@@ -151,14 +152,18 @@ static void conclude(struct failover *d, struct failover_peer *p, struct failove
                 failover_wake_all(d);
 }
 
-/* The first round takes the VIPs in turn, and so finds out which of them answer at all. */
+/* The first round takes the VIPs in turn, and so finds out which of them answer at all. It repeats a VIP that
+ * answers, because the kernel resolves each new one in order to reset the connection. */
 static void start_check(
         struct failover *d, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
-        struct failover_vip *v =
-                best_vip(d, p, s, s->verdict == VERDICT_FAILED ? VIP_THAT_ANSWERED : VIP_WITH_PORT);
+        struct failover_vip *v = failover_find_vip(d, &s->ip);
         struct failover_route to;
 
+        if (++s->n_checks % REPEATS == 0 || s->verdict != VERDICT_PASSED || !v || !v->answered ||
+                !failover_desired(d, v)->tcp_port || !is_in_scope(d, v, s) ||
+                !can_test(v, failover_slot_find(v, p)))
+                v = best_vip(d, p, s, s->verdict == VERDICT_FAILED ? VIP_THAT_ANSWERED : VIP_WITH_PORT);
         s->started_ms = now_ms;
         s->for_failback = s->gating;
         if (!v) {

@@ -60,7 +60,7 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
         uint32_t token;
         uint32_t third_party; /* Bit i is set if round i tested a VIP that a third node owns. */
         uint64_t started_ms, next_ms;
-        size_t cursor;
+        size_t cursor, n_checks;
         struct ip ip; /* The VIP of the first round, then the VIP for which the peer tests this node. */
 };
 #define SCOPES_MAX 8
