@@ -8,6 +8,9 @@
 /* Time for the control loop to put an awaited owner back into the candidate list. */
 #define RELIST_MS    1000
 #define API_FRESH_MS 250
+/* Replaces BLIND_MS if the gateway used to answer. The wait has a limit, because the gateway may have failed
+ * together with the owner. */
+#define NO_GATEWAY_MS 30000
 
 void failover_watch_owner(struct failover *d, struct failover_vip *v, enum failover_watch level)
 {
@@ -137,7 +140,7 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
         if (silent && failover_is_due(d, v, down_ms, now_ms) && p->rounds >= ROUNDS_MIN) {
                 d->isolated |= now_ms - d->witness_ms > T_MS(d) / 2;
                 if (failover_is_witnessed(d, now_ms) ||
-                        (d->gateway_lan != v->link.lan && now_ms >= down_ms + BLIND_MS)) {
+                        now_ms >= down_ms + (d->gateway_lan == v->link.lan ? NO_GATEWAY_MS : BLIND_MS)) {
                         take_over(d, v, owner, FAILOVER_MOVE_NODE_DOWN, failover_is_witnessed(d, now_ms),
                                 now_ms);
                         return;
