@@ -154,6 +154,20 @@ static void step_rechecking(struct failover *d, struct failover_vip *v, uint64_t
                         d, v, (struct failover_event){ .cause = FAILOVER_CAUSE_RESUMED }, false, now_ms);
 }
 
+/* True if the VIP would move on from @best as soon as the failback delay of a better node ends. */
+static bool is_detour(const struct failover *d, const struct failover_order *o)
+{
+        const struct failover_slot *best = o->v[0];
+
+        if (d->conf.failback_ms == FAILOVER_NO_FAILBACK || o->self == SIZE_MAX ||
+                best->score != o->v[o->self]->score)
+                return false;
+        for (size_t i = 1; i < o->n; i++)
+                if (o->v[i] < best && o->v[i]->known && o->v[i]->fitness <= best->fitness)
+                        return true;
+        return false;
+}
+
 /* Returns the node that should own the VIP instead of this one, or NULL. A node that merely ranks higher must
  * first pass the forwarding check, because the VIP works where it is. */
 static struct failover_peer *choose_successor(struct failover *d, struct failover_vip *v, uint64_t now_ms)
@@ -167,7 +181,7 @@ static struct failover_peer *choose_successor(struct failover *d, struct failove
         best = o.v[0]->peer;
         if (!best->speaks || failover_slot_fitness(d, v, o.v[0]) < v->fitness || best == v->successor)
                 return best;
-        if (!o.v[0]->known || d->leaving ||
+        if (!o.v[0]->known || d->leaving || is_detour(d, &o) ||
                 (v->waiting_ms && !failover_is_due(d, v, v->waiting_ms + SKEW_MS, now_ms)))
                 return NULL;
         verdict = failover_forwarding_check(d, v, best, true, now_ms);
