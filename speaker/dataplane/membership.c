@@ -19,6 +19,7 @@
 #define HANDOVER_MS          150 /* Longest wait for the handover of VIPs before the leave message is sent. */
 /* The join counts as complete after this time even if no peer has answered, so that failover can proceed. */
 #define JOIN_TIMEOUT_MS 5000
+#define COLD_START_MS   3000 /* See is_cold_start(). */
 #define SUSPECT_POLL_MS 500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
  * packets to that speaker, so the kernel has resolved its MAC address. */
@@ -385,6 +386,28 @@ struct dataplane_member *membership_get_members(const struct membership *ms, siz
         return all;
 }
 
+/* True if no member announces anything yet, and some speaker Pods are not members. Those are probably about to
+ * start. Without a wait, the first speaker would take their VIPs and reset the connections on them. */
+static bool is_cold_start(const struct membership *ms)
+{
+        const struct swim *s = memberlist_swim(ms->gossip);
+        struct swim_member m;
+        size_t n_alive = 0;
+        bool cold = true;
+
+        for (size_t i = 0; cold && i < swim_member_count(s); i++) {
+                struct node_meta *meta;
+
+                if (!swim_member_at(s, i, &m) || status_of(m.status) != FAILOVER_PEER_ALIVE)
+                        continue;
+                meta = node_meta_decode(m.meta, m.n_meta);
+                cold = meta && meta->leaving;
+                n_alive++;
+                free(meta);
+        }
+        return cold && n_alive < memberlist_count_peers(ms->gossip);
+}
+
 static void on_timer(uv_timer_t *t)
 {
         struct membership *ms = container_of(t, struct membership, timer);
@@ -394,8 +417,10 @@ static void on_timer(uv_timer_t *t)
         leave_when_ready(ms);
         learn_legacy_macs(ms);
         if (ms->join_started && !ms->joined) {
-                ms->joined = memberlist_initial_join_done(ms->gossip) ||
-                        uv_now(ms->loop) >= ms->join_started_ms + JOIN_TIMEOUT_MS;
+                uint64_t age = uv_now(ms->loop) - ms->join_started_ms;
+
+                ms->joined = age >= JOIN_TIMEOUT_MS ||
+                        (memberlist_initial_join_done(ms->gossip) && (age >= COLD_START_MS || !is_cold_start(ms)));
                 if (!ms->joined)
                         schedule(ms, 20);
         }

@@ -185,6 +185,11 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
         return r;
 }
 
+size_t memberlist_count_peers(const struct memberlist *ml)
+{
+        return ml->joins.n;
+}
+
 bool memberlist_initial_join_done(const struct memberlist *ml)
 {
         return join_first_pass_done(&ml->joins);
