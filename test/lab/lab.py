@@ -61,8 +61,11 @@ class Node:
 
     def power_off(self) -> None:
         """Simulates a power loss: takes all links down at once, kills the speaker and flushes conntrack."""
+        speaker = self.lab.speakers[self.name]
+        if speaker.alive:
+            speaker.pause()  # Otherwise it sees the first link go down and hands over through the second.
         self._links("down")
-        self.lab.speakers[self.name].kill()
+        speaker.kill()
         self.exec("conntrack", "-F")
 
     def power_on(self, **kw: Any) -> None:

@@ -157,6 +157,9 @@ class Scenario:
     def power_off(self, *nodes: Node) -> None:
         """Takes the links of all the nodes down at the same moment, and kills their speakers."""
         ports = [n.name + suffix for n in nodes for suffix in ("", "-m")[:1 + self.lab.mgmt]]
+        for speaker in (self.lab.speakers[node.name] for node in nodes):
+            if speaker.alive:
+                speaker.pause()  # See Node.power_off().
         self.lab.sandbox.run(["ip", "-n", network.SWITCH, "-batch", "-"], input="".join(f"link set {port} down\n" for port in ports))
         self.undo.callback(self.shell, network.SWITCH, "\n".join(f"ip link set {port} up" for port in ports))
         for node in nodes:
