@@ -420,7 +420,8 @@ static void on_timer(uv_timer_t *t)
                 uint64_t age = uv_now(ms->loop) - ms->join_started_ms;
 
                 ms->joined = age >= JOIN_TIMEOUT_MS ||
-                        (memberlist_initial_join_done(ms->gossip) && (age >= COLD_START_MS || !is_cold_start(ms)));
+                        (memberlist_initial_join_done(ms->gossip) &&
+                                (age >= COLD_START_MS || !is_cold_start(ms)));
                 if (!ms->joined)
                         schedule(ms, 20);
         }
