@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,17 +69,19 @@ static void answer_datagram(int fd)
                 (void)!sendto(fd, text, head + (size_t)n, 0, (struct sockaddr *)&from, len);
 }
 
-/* Serves one request per connection, without checking that the request is complete. */
-static void answer_stream(int fd)
+/* Serves one request, without checking that it is complete. Returns true if the connection stays open, which
+ * is the default in HTTP/1.1. */
+static bool answer_stream(int fd)
 {
-        char text[2048];
+        char text[2048] = "";
 
-        if (recv(fd, text, sizeof(text), 0) <= 0)
-                return;
-        int n = snprintf(text, sizeof(text),
-                "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s\n", strlen(name) + 1,
-                name);
-        (void)!send(fd, text, (size_t)n, MSG_NOSIGNAL);
+        if (recv(fd, text, sizeof(text) - 1, 0) <= 0)
+                return false;
+        bool keep = strstr(text, " HTTP/1.1\r\n") && !strcasestr(text, "Connection: close");
+        int n = snprintf(text, sizeof(text), "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n%s\r\n%s\n",
+                strlen(name) + 1, keep ? "" : "Connection: close\r\n", name);
+
+        return send(fd, text, (size_t)n, MSG_NOSIGNAL) == n && keep;
 }
 
 static void serve(nfds_t listeners)
@@ -89,9 +92,8 @@ static void serve(nfds_t listeners)
                 if (poll(fds, used, -1) < 0 && errno != EINTR)
                         exit(1);
                 for (nfds_t i = used; i-- > listeners;) {
-                        if (!fds[i].revents)
+                        if (!fds[i].revents || answer_stream(fds[i].fd))
                                 continue;
-                        answer_stream(fds[i].fd);
                         close(fds[i].fd);
                         fds[i] = fds[--used];
                 }

@@ -24,9 +24,10 @@ DS = f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/metallb-speaker"
 
 
 SPEAKER_LABEL = "lab/ours"  # selects the nodes that run a metallb-c speaker
-# The short failback delay lets IPs return to their nodes during a rollout instead of a minute later. The key delay allows for these
-# kubelets syncing volumes every 10 s.
-RELEASE_ARGS = ("--set-string", "speaker.nodeSelector.lab/ours=true", "--set", "speaker.extraArgs={--failback-delay=5,--ml-key-delay=25}")
+# The short failback delay and restart grace period shorten the waits for an IP to move. The key delay allows for these kubelets syncing
+# volumes every 10 s.
+RELEASE_ARGS = ("--set-string", "speaker.nodeSelector.lab/ours=true",
+                "--set", "speaker.extraArgs={--failback-delay=5,--restart-grace=20,--ml-key-delay=25}")
 
 
 @pytest.fixture(scope="module")
@@ -83,12 +84,18 @@ def assert_no_loss(impact: TrafficImpact) -> None:
     assert impact.silent_ms < SILENT_MS, impact
 
 
+def assert_undisturbed(impact: TrafficImpact) -> None:
+    """Asserts that the IP stayed on its node, so that all connections survived."""
+    assert_no_loss(impact)
+    assert impact.moves == impact.broken == impact.cut == 0 and len(set(impact.owners)) == 1, impact
+
+
 def test_rolling_update_of_speakers_loses_no_packet(live: Cluster, ip: str) -> None:
     before = {p["metadata"]["uid"] for p in live.program_pods("speaker")}
     with traffic(live, ip) as impact:
         live.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
         rollout(live)
-    assert_no_loss(impact)
+    assert_undisturbed(impact)
     assert not before & {p["metadata"]["uid"] for p in live.program_pods("speaker")}
     assert_one_owner(live, ip)
 
@@ -101,8 +108,20 @@ def test_helm_upgrade_and_rollback_lose_no_packet(live: Cluster, ip: str) -> Non
         assert "--log-level=debug" in json.dumps(live.api.get(DS))
         live.helm("rollback", "metallb", "-n", NAMESPACE, "--wait")
         assert "--log-level=debug" not in json.dumps(live.api.get(DS))
-    assert_no_loss(impact)
+    assert_undisturbed(impact)
     assert_one_owner(live, ip)
+
+
+def test_max_unavailable_can_be_raised_for_one_upgrade(live: Cluster, ip: str) -> None:
+    """docs/migrate.md replaces all speakers at once in this way, and then restores the default without restarting a Pod."""
+    def upgrade(*args: str) -> tuple[str | int, set[str]]:
+        live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, *RELEASE_ARGS, *args)
+        rollout(live)
+        return (live.api.get(DS)["spec"]["updateStrategy"]["rollingUpdate"]["maxUnavailable"],
+                {p["metadata"]["uid"] for p in live.program_pods("speaker")})
+    raised, pods = upgrade("--set", "speaker.updateStrategy.rollingUpdate.maxUnavailable=100%")
+    assert raised == "100%"
+    assert upgrade() == (1, pods)
 
 
 def test_renaming_a_pool_in_one_upgrade_loses_no_packet(live: Cluster) -> None:
@@ -149,7 +168,7 @@ def test_deleting_the_announcing_pod_loses_no_packet(live: Cluster, ip: str) -> 
     with traffic(live, ip) as impact:
         live.kubectl("delete", "pod", pod["metadata"]["name"], "-n", NAMESPACE)
         rollout(live)
-    assert_no_loss(impact)
+    assert_undisturbed(impact)
     assert_one_owner(live, ip)
 
 
@@ -213,6 +232,7 @@ def test_upstream_speaker_can_replace_one_speaker(live: Cluster, ip: str) -> Non
     with traffic(live, ip) as impact:
         label(live, node, None)
         speakers(2)
+        wait_moved(live, ip, node)  # after the restart grace period
         assert_one_owner(live, ip)
         go_speaker = upstream.speaker(node, [n for n in live.nodes if n is not node])
         live.wait_for("the upstream speaker announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 60)

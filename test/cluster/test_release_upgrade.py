@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Upgrades the previous release with Helm and rolls it back, while clients use an IP on every node. The previous release's chart and images
+are built from Git history, so this test needs a full clone."""
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from test.cluster.churn import wait_rollout
+from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
+from test.cluster.test_install import POOL_YAML
+from test.cluster.traffic import TrafficImpact, traffic
+from test.lab.election import winner
+from test.lab.failover import wait_owner
+from test.lab.lab import NAMESPACE, Node
+from test.lab.sandbox import ROOT
+
+RELEASE = "d1bc387"
+REPOSITORY = "previous"  # both releases have the same image tag
+FAILBACK_S = 5
+ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
+SILENT_MS = 1000
+
+
+@pytest.fixture(scope="module")
+def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Returns the source tree of the previous release, with its images in build/images."""
+    tree = tmp_path_factory.mktemp("release")
+    subprocess.run(["git", "archive", "-o", tree / "all.tar", RELEASE], cwd=ROOT, check=True)
+    subprocess.run(["tar", "-xf", "all.tar"], cwd=tree, check=True)
+    subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
+    return tree
+
+
+def install_release(cluster: Cluster, tree: Path) -> None:
+    shared = cluster.dir / RELEASE  # the nodes cannot see the host's temporary directory
+    shutil.copytree(tree / "charts/metallb", shared / "chart")
+    for program in ("controller", "speaker"):
+        image = shutil.copy(tree / f"build/images/{program}.tar", shared)
+        for machine in cluster.machines.values():
+            machine.run("ctr", "-n", "k8s.io", "images", "import", "--no-unpack", str(image), timeout=120)
+    cluster.make_namespace(NAMESPACE)
+    cluster.helm("install", "metallb", str(shared / "chart"), "-n", NAMESPACE, "--wait", "--timeout=120s", *ARGS, "--set",
+                 f"controller.image.repository={REPOSITORY}/controller,speaker.image.repository={REPOSITORY}/speaker")
+
+
+def create_services(cluster: Cluster) -> dict[str, Node]:
+    """Creates one Service for each node to announce. The first is dual-stack. Returns the elected node of each IP."""
+    cluster.configure(text=POOL_YAML)
+    cluster.deploy("web", [8080], replicas=3, tolerations=DEFAULT_TOLERATIONS)
+    names, elected = [n.name for n in cluster.nodes], {}
+    for node in cluster.nodes:
+        ips = [next(ip for ip in (f"10.4.11.{n}" for n in range(16)) if winner(names, ip) == node.name)]
+        ips += [] if elected else ["fd00:10:4::b:1"]
+        cluster.apply(cluster.service_object(f"web-{node.name}", annotations={"metallb.io/loadBalancerIPs": ",".join(ips)},
+                                             ipFamilyPolicy="SingleStack" if elected else "RequireDualStack", selector={"app": "web"}))
+        elected.update(dict.fromkeys(ips, node))
+    for ip, node in elected.items():
+        wait_owner(cluster, ip, node)
+        cluster.wait_response(ip, 80)
+    return elected
+
+
+@contextlib.contextmanager
+def rollout_under_traffic(cluster: Cluster, elected: dict[str, Node], step: str) -> Iterator[dict[str, TrafficImpact]]:
+    """Measures each IP until the rollout that the block starts is complete and every IP is on its elected node."""
+    with contextlib.ExitStack() as stack:
+        impacts = {ip: stack.enter_context(traffic(cluster, ip)) for ip in elected}
+        yield impacts
+        wait_rollout(cluster)
+        time.sleep(FAILBACK_S + 1)
+        for ip, node in elected.items():
+            wait_owner(cluster, ip, node)
+    for ip, impact in impacts.items():
+        print(f"{step}, {ip}: silent for {impact.silent_ms:.0f} ms, {impact.moves} moves, {impact.broken} connections broken")
+
+
+def speaker_images(cluster: Cluster) -> list[str]:
+    return [p["spec"]["containers"][0]["image"].split("/")[-2] for p in cluster.program_pods("speaker")]
+
+
+def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
+    """The previous release hands its IPs over when a speaker stops, so only the restart of the current release keeps all connections."""
+    install_release(cluster, release)
+    elected = create_services(cluster)
+
+    with rollout_under_traffic(cluster, elected, "upgrade") as upgrade:
+        cluster.helm("upgrade", "metallb", str(cluster.chart), "-n", NAMESPACE, "--wait", "--reset-values", *ARGS)
+    assert speaker_images(cluster) == ["metallb-c"] * 3
+
+    pods = {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}
+    with rollout_under_traffic(cluster, elected, "restart") as restart:
+        cluster.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
+    assert not pods & {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}
+
+    with rollout_under_traffic(cluster, elected, "rollback") as rollback:
+        cluster.helm("rollback", "metallb", "1", "-n", NAMESPACE, "--wait")
+    assert speaker_images(cluster) == [REPOSITORY] * 3
+
+    for impacts in (upgrade, restart, rollback):
+        assert all(i.silent_ms < SILENT_MS for i in impacts.values()), impacts
+    for ip, i in restart.items():
+        assert i.moves == i.broken == i.cut == i.refused == 0 and set(i.owners) == {elected[ip].mac}, restart
