@@ -1,29 +1,134 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures failover and failback for IPv4 and IPv6 together, $RING_ROUNDS rounds per fault.
+"""Measures failover for IPv4 and IPv6 together, as a client sees it, and compares it with keepalived. Takes about 20 minutes.
 
-An observer sends ARP/NDP requests every 5 ms. A client opens a TCP connection every 20 ms and sends 200 datagrams a second."""
+    FAILOVER_ROWS     a regular expression that selects measurements by name: "power loss rounds", "quiet period", "at rest", and the
+                      names in failover_situations.py, which begin with "stay:", "move:", "one owner:" or "first use:"
+    RING_ROUNDS       rounds of each repeated measurement (20)
+    FAILOVER_QUIET_S  length of the quiet period (600)
+    FAILOVER_NODES    number of nodes for the cost at rest (20)"""
 from __future__ import annotations
 
+import contextlib
 import os
+import re
 import statistics
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
-from test.bench.row import Row
-from test.lab import failover
+from test.bench import keepalived
+from test.bench.failover_situations import SITUATIONS
+from test.bench.row import MEMORY_TRIM_S, Row
+from test.lab import failover, situations
 from test.lab.client import ArpSocket
-from test.lab.failover import Observation, members, owner
+from test.lab.failover import Observation, Observer, members, owner
 from test.lab.lab import Lab, Node
 from test.lab.process import NotYet
+from test.lab.scenario import CONNECTIONS, Labs, Outcome, Scenario
 
+SELECTED = re.compile(os.environ.get("FAILOVER_ROWS", ""))
 ROUNDS = int(os.environ.get("RING_ROUNDS", "20"))
+QUIET_S = float(os.environ.get("FAILOVER_QUIET_S", "600"))
+NODES = int(os.environ.get("FAILOVER_NODES", "20"))
 BLOCK4, BLOCK6 = "10.4.11.0", "fd00:10:4:0:fa00::"
+FAST = "--failover-time-ms=100"
 
 
-def named(fault: Callable) -> str:
-    return fault.__name__.replace("_", " ")
+def power_loss_rows(what: str, rounds: list[Outcome], goal_ms: float | None) -> Iterator[Row]:
+    outages = [o.worst("outage") * 1000 for o in rounds]
+    yield Row(f"power loss, {what}: outage, worst of {ROUNDS}", max(outages), goal_ms, " ms", f"median {statistics.median(outages):.0f} ms")
+    yield Row(f"power loss, {what}: moves", max(o.worst("moves") for o in rounds), 1 if goal_ms else None)
+    # A connection that is still retransmitting when the round ends gets its reset later.
+    yield Row(f"power loss, {what}: resets", max(m.resets + m.hung for o in rounds for m in o.ips.values()), None, "", f"of {CONNECTIONS}")
+
+
+def power_loss(labs: Labs) -> Iterator[Row]:
+    worst = {}
+    for what, args, goal_ms in (("default", [], 1000), (FAST, [FAST], 150)):
+        rounds = list(situations.power_loss(labs, ROUNDS, *args))
+        worst[what] = max(o.worst("outage") for o in rounds)
+        yield from power_loss_rows(what, rounds, goal_ms)
+    for interval_ms in keepalived.INTERVALS_MS:
+        rounds = list(keepalived.power_loss(labs.scenario(), interval_ms, ROUNDS))
+        yield from power_loss_rows(keepalived.label(interval_ms), rounds, None)
+        baseline = max(o.worst("outage") for o in rounds)
+        for what, outage in worst.items():
+            must_win = interval_ms >= (100 if what == FAST else 1000)
+            yield Row(f"power loss, worst outage: {what} / {keepalived.label(interval_ms)}", outage / baseline, 1 if must_win else None,
+                      "x", f"{outage * 1000:.0f} / {baseline * 1000:.0f} ms")
+    labs.end_scenario()
+
+
+class QuietPeriod:
+    """Runs the speakers with FAST and keepalived at each interval side by side, each with its own IPs, and injects no fault.
+
+    Takeovers are counted from the logs. The observer counts no move while the owner keeps answering, although a takeover's announcement
+    redirects the clients."""
+
+    def __init__(self, s: Scenario) -> None:
+        self.scenario = s
+        s.serve()
+        self.baselines = {ms: keepalived.Keepalived(s, ms, [f"10.4.7.{n}", f"fd00:10:4:0:fb::{n}"])
+                          for n, ms in enumerate(keepalived.INTERVALS_MS, 1)}
+        self.ips = {FAST: s.ips, **{keepalived.label(ms): k.ips for ms, k in self.baselines.items()}}
+        self.before = self.after = self.takeovers()
+        self.observer = Observer(s.lab, *(ip for ips in self.ips.values() for ip in ips), ms=QUIET_S * 1000, interval_ms=20)
+        self.timer = threading.Timer(QUIET_S, lambda: setattr(self, "after", self.takeovers()))
+        self.timer.start()
+        s.undo.callback(self.timer.cancel)
+
+    def takeovers(self) -> dict[str, int]:
+        s = self.scenario
+        return {FAST: sum(len(p.lines(event="serviceAnnounced")) for node, p in s.lab.speakers.items() if node != s.owner.name),
+                **{keepalived.label(ms): k.takeovers() for ms, k in self.baselines.items()}}
+
+    def rows(self) -> Iterator[Row]:
+        """Waits for the end of the period."""
+        self.timer.join()
+        seen = self.observer.stop(now=False)
+        for what, ips in self.ips.items():
+            others = sum(r["announcements"] for ip in ips for mac, r in seen[ip]["macs"].items() if mac != self.scenario.owner.mac)
+            moves = max(self.after[what] - self.before[what], sum(seen[ip]["moves"] for ip in ips))
+            yield Row(f"needless moves of two IPs in {QUIET_S:g} s, {what}", moves, 0 if what == FAST else None, "",
+                      f"{others} announcements by other nodes")
+
+
+def at_rest(labs: Labs) -> Iterator[Row]:
+    """Measures the busiest speaker with ten IPs for each node."""
+    s = labs.scenario(default_failback=True, **situations.size(NODES))
+    s.reusable = False
+    s.start_speakers()
+    speakers = list(s.lab.speakers.values())
+    for n in range(NODES * 5):
+        s.lab.service(f"web{n}", s.lab.web, ipFamilyPolicy="RequireDualStack")
+    s.lab.wait_announced(120)
+    time.sleep(10)  # a new IP is announced repeatedly for 5 s
+    before, started = [p.cpu_seconds() for p in speakers], time.monotonic()
+    time.sleep(MEMORY_TRIM_S)
+    used = [(p.cpu_seconds() - b) / (time.monotonic() - started) * 100 for p, b in zip(speakers, before)]
+    memory = [p.memory_kib() / 1024 for p in speakers]
+    what = f"at rest, {NODES} nodes and {NODES * 10} IPs"
+    yield Row(f"{what}: CPU of the busiest speaker", max(used), 2, " %", f"mean {statistics.mean(used):.2f} %")
+    yield Row(f"{what}: resident memory of the largest speaker", max(memory), None, " MiB", f"mean {statistics.mean(memory):.1f} MiB")
+
+
+def bench() -> Iterator[Row]:
+    """The quiet period has its own lab and overlaps with the power loss rounds, which use little CPU. No lab starts during that time."""
+    with Labs() as labs:
+        with contextlib.ExitStack() as stack:
+            if SELECTED.search("power loss rounds"):
+                labs.scenario()
+            quiet = QuietPeriod(stack.enter_context(Labs()).scenario(FAST)) if SELECTED.search("quiet period") else None
+            if SELECTED.search("power loss rounds"):
+                yield from power_loss(labs)
+            if quiet:
+                yield from quiet.rows()
+        for situation in SITUATIONS:
+            if SELECTED.search(situation.name):
+                yield from situation.rows(situation.run(labs))
+        if SELECTED.search("at rest"):
+            yield from at_rest(labs)
 
 
 def set_up(lab: Lab) -> tuple[Node, list[str]]:
@@ -31,56 +136,6 @@ def set_up(lab: Lab) -> tuple[Node, list[str]]:
     lab.advertisement("ad", interfaces=["eth0"])
     failover.start_programs(lab)
     return failover.create_service(lab, "web", [lab.pod("web1", 1), lab.pod("web2", 2)], BLOCK4, BLOCK6)
-
-
-def rows(what: str, observations: list[Observation], *, outage: tuple[float, float] | None = None, lost: int | None = None,
-         silence: float | None = None, double: float | None = None) -> Iterator[Row]:
-    """Yields the result rows for one fault. Each keyword argument is the goal of one figure; None means no goal."""
-    n = len(observations)
-    outages = sorted(a.worst_impact("outage") for a in observations)
-    yield Row(f"{what}: a client's outage, p50 of {n}", statistics.median(outages), outage[0] if outage else None, " ms")
-    yield Row(f"{what}: a client's outage, the worst of {n}", outages[-1], outage[1] if outage else None, " ms")
-    losses = [sum(f.lost for f in a.clients.values()) for a in observations]
-    yield Row(f"{what}: datagrams lost of 200 a second", max(losses), lost, "", f"{sum(losses)} in all, "
-              f"{sum(f.refused for a in observations for f in a.clients.values())} connections")
-    silent = [a.worst("longest_silence_ms") for a in observations]
-    yield Row(f"{what}: nobody answers, the longest of {n}", max(silent), silence, " ms", f"median {statistics.median(silent):.0f} ms")
-    double_ms = [a.worst("longest_double_ms") for a in observations]
-    yield Row(f"{what}: two answer, the longest of {n}", max(double_ms), double, " ms", f"median {statistics.median(double_ms):.0f} ms")
-    resets = [f.reset_after for a in observations for f in a.clients.values() if f.reset_after is not None]
-    hung = sum(f.hung for a in observations for f in a.clients.values())
-    yield Row(f"{what}: old connections that hang", hung, 0, "", f"told after {max(resets, default=0):.0f} ms at most")
-
-
-GOALS: dict[Callable, tuple[dict[str, Any], dict[str, Any]]] = {  # goals for failover, goals for failback
-    failover.power_off: ({"outage": (350, 600)}, {"lost": 0}),
-    failover.power_off_without_api: ({}, {"lost": 0}),
-    failover.link_pulled: ({}, {"lost": 0}),
-    failover.killed: ({"silence": 600}, {"lost": 0}),
-    failover.stopped: ({"silence": 600}, {"lost": 0}),
-    failover.ended: ({"lost": 0, "silence": 20, "double": 20}, {"lost": 0}),
-    failover.drained: ({"lost": 0, "silence": 20, "double": 20}, {"lost": 0}),
-}
-
-
-def faults(*some: Callable) -> Iterator[Row]:
-    with Lab(gossip_on_mgmt=True) as lab:
-        primary, ips = set_up(lab)
-        for fault in some:
-            rounds = []
-            for _ in range(ROUNDS):
-                rounds.append(failover.fail_and_return(lab, ips, primary, fault))
-                # Repeated failures raise the failback delay; a restart resets the delay.
-                if fault in (failover.link_pulled, failover.stopped):
-                    lab.speakers[primary.name].restart()
-                    for ip in ips:
-                        failover.wait_owner(lab, ip, primary)
-            for when, observations, goals in zip(("", ", mended"), zip(*rounds), GOALS[fault]):
-                yield from rows(named(fault) + when, list(observations), **goals)
-
-
-def bench() -> Iterator[Row]:
-    yield from faults(*GOALS)
 
 
 def split() -> Iterator[Row]:
