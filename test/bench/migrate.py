@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replaces upstream speakers with metallb-c speakers one node at a time and back, $MIGRATE_ROUNDS times, and measures the impact of each
-step on the LAN and on clients. The upstream speakers are simulated by Go memberlist, MetalLB's election and an ARP responder."""
+step on the LAN and on clients. Then compares that with replacing all speakers at once. The upstream speakers are simulated by Go
+memberlist, MetalLB's election and an ARP responder."""
 from __future__ import annotations
 
 import os
@@ -13,6 +14,8 @@ from test.interop.memberlist import Member
 from test.lab.client_traffic import UdpStream
 from test.lab.failover import Observer
 from test.lab.lab import Lab, Node
+from test.lab.migration import Migration
+from test.lab.scenario import CONNECTIONS
 from test.lab.upstream_speakers import SERVICE_NAMES, UpstreamSpeakers, create_services, elected_node, start_c_speaker, wait_elected_owners
 
 ROUNDS = int(os.environ.get("MIGRATE_ROUNDS", "3"))
@@ -42,6 +45,19 @@ class Steps:
         return max(t[which] for w, result, _, _ in self.seen if w == what for t in result.values())
 
 
+def compare_methods(lab: Lab, upstream: UpstreamSpeakers) -> Iterator[Row]:
+    """If the old speakers do not stop together, the last one announces the other nodes' IPs. No new speaker can prevent that."""
+    for what, method, goal in (("one node at a time", Migration.one_at_a_time, None),
+                               ("all at once", lambda m: m.all_at_once(start_spread=1), 0),
+                               ("all at once, one old speaker stops 0.3 s late", lambda m: m.all_at_once(stop_spread=0.3), None)):
+        rounds = [method(Migration(lab, upstream)) for _ in range(ROUNDS)]
+        ips = [m for outcome in rounds for m in outcome.ips.values()]
+        yield Row(f"migration, {what}: resets", sum(m.resets for m in ips), goal, "", f"of {CONNECTIONS * len(ips)} connections")
+        yield Row(f"migration, {what}: moves of one IP", max(m.moves for m in ips), goal)
+        yield Row(f"migration, {what}: ARP silence, the longest", max(m.silence for m in ips) * 1000, None, " ms",
+                  f"{sum(m.failed for m in ips)} connection attempts failed")
+
+
 def bench() -> Iterator[Row]:
     with Lab() as lab:
         lab.web = [lab.pod(f"web{n}", n) for n in range(1, 4)]
@@ -68,6 +84,7 @@ def bench() -> Iterator[Row]:
         now = [lab.wait_address(name) for name in SERVICE_NAMES]
         for m in go_speakers.values():
             m.kill()
+        yield from compare_methods(lab, upstream)
     yield Row("migration and back: addresses changed", sum(a != b for a, b in zip(ips, now)), 0, "", f"of {len(ips)}, {ROUNDS} times")
     yield Row("migration and back: datagrams lost", sum(m[3] for m in steps.seen), 0, "", f"of {sum(m[2] for m in steps.seen)}")
     for what in ("there", "back"):

@@ -16,8 +16,10 @@ from test.lab.allocation_checker import AllocationChecker
 from test.lab.client_traffic import TcpProber
 from test.lab.failover import Observer, cut_gossip, members, responders
 from test.lab.lab import NAMESPACE, Lab
+from test.lab.migration import Migration
 from test.lab.process import NotYet
 from test.lab.programs import Program
+from test.lab.scenario_checks import assert_stayed
 from test.lab.upstream_speakers import (
     SERVICE_NAMES,
     UpstreamSpeakers,
@@ -88,6 +90,15 @@ def test_rolling_migration_and_rollback_keep_ips_reachable(lab_and_ips: tuple[La
     print(f"{failed} of {len(tcp_prober.failed) + len(tcp_prober.good)} connections failed")
     assert failed < len(tcp_prober.good) / 50
     assert [lab.wait_address(name) for name in SERVICE_NAMES] == ips
+
+
+@pytest.mark.parametrize("start_spread", [0, 1])
+def test_replacing_all_speakers_at_once_keeps_connections(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers,
+                                                          start_spread: float) -> None:
+    """No speaker replies for a while, but the nodes keep forwarding, and the new speakers elect the same nodes as the old ones."""
+    outcome = Migration(lab_and_ips[0], upstream).all_at_once(start_spread=start_spread)
+    assert_stayed(outcome)
+    assert outcome.worst("failed") == 0 and outcome.worst("silence") < 10, outcome
 
 
 def test_upstream_owner_keeps_its_ips_when_its_gossip_is_cut(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers) -> None:
