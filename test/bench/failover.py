@@ -18,13 +18,13 @@ from collections.abc import Iterator
 from typing import Any
 
 from test.bench import keepalived
-from test.bench.failover_situations import SITUATIONS
+from test.bench.failover_situations import SITUATIONS, Situation
 from test.bench.row import MEMORY_TRIM_S, Row
 from test.lab import failover, situations
 from test.lab.client import ArpSocket
 from test.lab.failover import Observation, Observer, members, owner
 from test.lab.lab import Lab, Node
-from test.lab.process import NotYet
+from test.lab.process import Late, NotYet
 from test.lab.scenario import CONNECTIONS, Labs, Outcome, Scenario
 
 SELECTED = re.compile(os.environ.get("FAILOVER_ROWS", ""))
@@ -113,6 +113,15 @@ def at_rest(labs: Labs) -> Iterator[Row]:
     yield Row(f"{what}: resident memory of the largest speaker", max(memory), None, " MiB", f"mean {statistics.mean(memory):.1f} MiB")
 
 
+def measure(labs: Labs, situation: Situation) -> Iterator[Row]:
+    """A wait that times out counts as a missed goal, so that the other situations are still measured."""
+    try:
+        yield from situation.rows(situation.run(labs))
+    except Late as e:
+        print(e)
+        yield Row(f"{situation.name}: timeouts", 1, 0)
+
+
 def bench() -> Iterator[Row]:
     """The quiet period has its own lab and overlaps with the power loss rounds, which use little CPU. No lab starts during that time."""
     with Labs() as labs:
@@ -126,7 +135,7 @@ def bench() -> Iterator[Row]:
                 yield from quiet.rows()
         for situation in SITUATIONS:
             if SELECTED.search(situation.name):
-                yield from situation.rows(situation.run(labs))
+                yield from measure(labs, situation)
         if SELECTED.search("at rest"):
             yield from at_rest(labs)
 
