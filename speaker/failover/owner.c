@@ -36,6 +36,7 @@ static void back_off(struct failover *d, struct failover_vip *v, struct failover
         if (by && by->speaks)
                 return;
         failover_enter(d, v, FAILOVER_PROBING, now_ms);
+        v->blocked_ms = now_ms; /* What is known about v->mac stays valid. */
         failover_first_use_on_claim(d, v, by, mac, now_ms);
 }
 
