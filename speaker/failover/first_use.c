@@ -272,7 +272,7 @@ void failover_first_use_on_claim(struct failover *d, struct failover_vip *v, str
         memcpy(v->mac, mac, 6);
         age = now_ms - v->blocked_ms;
         if (!v->probe_first && is_stopping(d, mute_predecessor(d, v), now_ms) && (by || age < SKEW_MS)) {
-                block(d, v, age >= SKEW_MS, MIN(MAX(age / 16, MUTE_GAP_MS), MUTE_CHECK_MS), now_ms);
+                block(d, v, age >= SKEW_MS, MIN(MAX(age / 32, MUTE_GAP_MS), MUTE_CHECK_MS), now_ms);
         } else if (!v->probe_first && !v->foreign && !d->conf.use_memberlist && age < SKEW_MS) {
                 block(d, v, false, UNKNOWN_CHECK_MS, now_ms);
         } else if (same && v->reported && !v->pinged && (v->foreign || by)) {
