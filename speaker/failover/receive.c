@@ -241,13 +241,15 @@ void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 
                 failover_evaluate(d, v, now_ms);
         if (!v->slots || (sender && sender != by) || (proxy && !(by && failover_peer_is_reachable(d, by))))
                 return; /* A standby that answers for the owner, or another proxy. */
+        if (by) {
+                by->proxied = (uint8_t)MIN(by->proxied + 2 * by->decoy, PROXIED_MAX);
+                by->decoy = false;
+        }
         if (v->owner == d->self) {
                 failover_owner_on_claim(d, v, by, mac, now_ms);
         } else if (!v->owner || !v->owner->speaks) {
                 failover_first_use_on_claim(d, v, by, mac, now_ms);
         } else if (by == v->owner) {
-                by->proxied = (uint8_t)MIN(by->proxied + 2 * by->decoy, PROXIED_MAX);
-                by->decoy = false;
                 if (by->proxied > PROXIED_MIN)
                         return;
                 by->claim_ms = now_ms;
