@@ -484,6 +484,12 @@ static void measure(struct failover_fixture *w, uint64_t ms)
         }
 }
 
+static void follow_members(struct failover_fixture *w, size_t i)
+{
+        if (w->nodes[i].set && w->nodes[i].listed != listed_nodes(w, i))
+                failover_fixture_set_candidates(w, i, w->nodes[i].candidates);
+}
+
 /* Returns when the node must run next. */
 static uint64_t run_node(struct failover_fixture *w, size_t i)
 {
@@ -493,6 +499,7 @@ static uint64_t run_node(struct failover_fixture *w, size_t i)
                 if (k != i)
                         update_peer_status(w, i, k);
         if (failover_network_is_mute(n)) {
+                follow_members(w, i);
                 gossip_flags(w, i);
                 failover_network_run_mute(w, i);
                 return 0;
@@ -500,8 +507,7 @@ static uint64_t run_node(struct failover_fixture *w, size_t i)
         if (w->now_ms % PING_MS == 0)
                 send_fast_pings(w, i);
         failover_tick(n->failover, w->now_ms);
-        if (n->set && n->listed != listed_nodes(w, i))
-                failover_fixture_set_candidates(w, i, n->candidates);
+        follow_members(w, i);
         gossip_flags(w, i);
         return n->flags_ms ? n->flags_ms : UINT64_MAX;
 }

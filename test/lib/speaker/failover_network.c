@@ -363,6 +363,7 @@ static void run_earlier(struct failover_fixture_node *n, size_t vip)
         bool mine = elected == index_of(n);
 
         m->successor = mine ? 0 : elected + 1;
+        m->heard = m->heard ? m->heard : m->successor; /* The elected node is presumed to be the owner. */
         if (m->answering == mine) {
                 m->elected_ms = 0;
                 return;

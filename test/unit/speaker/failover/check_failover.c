@@ -14,6 +14,8 @@
 #define B          "10.0.0.2"
 #define CANDIDATES A "=n0,n1,n2 " B "=n1,n2,n0"
 
+#define TAKEOVER_MS 1000 /* The longest outage after a node has died. */
+
 static struct failover_fixture w;
 
 static void teardown(void)
@@ -59,8 +61,8 @@ START_TEST(two_successors_split_a_dead_owners_vips)
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 2);
-        ck_assert_uint_lt(w.silent_ms[0], 400);
-        ck_assert_uint_lt(w.silent_ms[1], 400);
+        ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
+        ck_assert_uint_lt(w.silent_ms[1], TAKEOVER_MS);
         ck_assert_uint_eq(w.double_ms[0] + w.double_ms[1], 0);
 }
 END_TEST
@@ -76,13 +78,13 @@ START_TEST(recovery_of_a_former_owner_is_noticed)
         failover_fixture_kill(&w, 1);
         failover_fixture_run(&w, 7000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_stop(&w, 0, true);
+        failover_fixture_freeze(&w, 0, true);
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        failover_fixture_stop(&w, 0, false);
+        failover_fixture_freeze(&w, 0, false);
         failover_fixture_run(&w, 2000);
         failover_fixture_measure(&w);
         failover_fixture_kill(&w, 1);
@@ -93,12 +95,12 @@ START_TEST(recovery_of_a_former_owner_is_noticed)
 }
 END_TEST
 
-/* The partition heals before memberlist declares any node dead. The yielding node probes, which makes the
- * elected owner reply. */
+/* The partition heals before memberlist declares any node dead. The standby is on the side of the
+ * gateway, so it has taken over. */
 START_TEST(short_partition_heals_at_once)
 {
         failover_fixture_start_three(&w, CANDIDATES);
-        w.nodes[1].lan = w.nodes[1].gossip_partition = 2;
+        w.nodes[1].lan = w.nodes[1].gossip_partition = w.gateway_lan = 2;
         failover_fixture_run(&w, 2000);
         ck_assert(failover_fixture_answers(&w, 1, A));
         w.nodes[1].lan = w.nodes[1].gossip_partition = 1;
@@ -113,14 +115,14 @@ START_TEST(killed_owner_is_replaced)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
-        failover_fixture_run(&w, 600);
+        failover_fixture_run(&w, TAKEOVER_MS);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
-        ck_assert_uint_lt(w.silent_ms[0], 500);
+        ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_gt(w.nodes[1].detected_ms, 0);
-        ck_assert_uint_ge(w.nodes[1].probed_ms, 4 * FAILOVER_LIVENESS_GAP_MS);
+        ck_assert_uint_ge(w.nodes[1].probed_ms, FAILOVER_TIME_MS / 2);
         failover_fixture_run(&w, 10000); /* memberlist's later dead message changes nothing */
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
@@ -146,12 +148,12 @@ START_TEST(desired_set_updates_do_not_delay_takeover)
 
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
-        for (unsigned i = 0; i < 60; i++) {
+        for (unsigned i = 0; i < TAKEOVER_MS / 10; i++) {
                 failover_fixture_set_candidates(&w, 1, sets[i % 2]);
                 failover_fixture_run(&w, 10);
         }
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_lt(w.silent_ms[0], 500);
+        ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
 }
 END_TEST
 
@@ -217,8 +219,8 @@ START_TEST(new_vip_ignores_failback_delay)
 }
 END_TEST
 
-/* The owner restarts before it misses a ping, and is then in its failback delay. The successor must notice
- * that the owner no longer answers for the VIP. */
+/* The owner's speaker restarts before it misses a heartbeat, and is then in its failback delay. It must learn
+ * from its peers that it is the owner. */
 START_TEST(quick_restart_causes_no_long_outage)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
@@ -227,11 +229,11 @@ START_TEST(quick_restart_causes_no_long_outage)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 10000);
         failover_fixture_measure(&w);
-        failover_fixture_kill(&w, 0);
+        failover_fixture_crash(&w, 0);
         failover_fixture_run(&w, 20);
         failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 1000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.silent_ms[0], 100);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -246,12 +248,12 @@ START_TEST(stalled_owner_is_replaced_and_probes_before_resuming)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 10000);
         failover_fixture_measure(&w);
-        failover_fixture_stop(&w, 0, true);
+        failover_fixture_freeze(&w, 0, true);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_lt(w.silent_ms[0], 600);
+        ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
         failover_fixture_measure(&w);
-        failover_fixture_stop(&w, 0, false);
+        failover_fixture_freeze(&w, 0, false);
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
@@ -270,18 +272,18 @@ START_TEST(repeated_stalls_lengthen_failback_delay)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 10000);
         for (uint64_t delay = 2000; delay <= 8000; delay *= 2) {
-                failover_fixture_stop(&w, 0, true);
+                failover_fixture_freeze(&w, 0, true);
                 failover_fixture_run(&w, 2000);
-                failover_fixture_stop(&w, 0, false);
+                failover_fixture_freeze(&w, 0, false);
                 failover_fixture_run(&w, delay);
                 ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
                 failover_fixture_run(&w, 1500);
                 ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         }
         failover_fixture_run(&w, 600000); /* long enough to reset the failback delay */
-        failover_fixture_stop(&w, 0, true);
+        failover_fixture_freeze(&w, 0, true);
         failover_fixture_run(&w, 2000);
-        failover_fixture_stop(&w, 0, false);
+        failover_fixture_freeze(&w, 0, false);
         failover_fixture_run(&w, 4000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
@@ -336,15 +338,15 @@ START_TEST(gossip_partition_moves_nothing)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[1].blocked, 1);
-        ck_assert(failover_blocked_changed(w.nodes[1].failover) &&
-                !failover_blocked_changed(w.nodes[1].failover));
+        ck_assert(failover_status_changed(w.nodes[1].failover) &&
+                !failover_status_changed(w.nodes[1].failover));
         ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 1);
         ck_assert(!blocked.foreign && blocked.since_ms > 0);
         ck_assert_str_eq(blocked.node, "n0");
         ck_assert_mem_eq(blocked.mac, w.nodes[0].mac, 6);
         w.nodes[0].gossip_partition = 1;
         failover_fixture_run(&w, 3000);
-        ck_assert(failover_blocked_changed(w.nodes[1].failover));
+        ck_assert(failover_status_changed(w.nodes[1].failover));
         ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
@@ -387,9 +389,7 @@ START_TEST(node_that_left_may_have_restarted)
         failover_fixture_run(&w, 500);
         failover_fixture_kill(&w, 0);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(
-                        failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms),
-                        0);
+                failover_fixture_tell(&w, i, 0, FAILOVER_PEER_LEFT, NULL);
                 w.nodes[i].dead[0] = true;
         }
         failover_fixture_run(&w, 3000);
@@ -424,7 +424,7 @@ START_TEST(next_candidate_runs_the_selftest)
         ck_assert(!failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
         ck_assert(!failover_is_owner_mac(w.nodes[1].failover, 0, (const uint8_t[]){ 2, 9, 9, 9, 9, 9 }));
         failover_fixture_kill(&w, 0);
-        failover_fixture_run(&w, 100); /* no self-test while the owner misses pings */
+        failover_fixture_run(&w, 250); /* no self-test while the owner misses heartbeats */
         ck_assert(!failover_should_selftest(w.nodes[1].failover, 0, &owner));
         failover_fixture_run(&w, 10000);
         ck_assert(failover_should_selftest(w.nodes[2].failover, 0, &owner));
@@ -432,22 +432,23 @@ START_TEST(next_candidate_runs_the_selftest)
 }
 END_TEST
 
-START_TEST(proxy_arp_blocks_only_briefly)
+START_TEST(proxy_arp_does_not_delay_a_takeover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.proxy = true;
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].blocked, 1);
-        ck_assert_uint_gt(w.silent_ms[0], FAILOVER_BLOCK_TIMEOUT_MS / 2);
-        ck_assert_uint_lt(w.silent_ms[0], FAILOVER_BLOCK_TIMEOUT_MS);
+        ck_assert_uint_eq(w.nodes[1].blocked, 0);
+        ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
 }
 END_TEST
 
 START_TEST(lan_partition_heals)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
+        failover_fixture_init(&w, 3, CANDIDATES);
+        w.gateway_lan = 0; /* Otherwise the isolated node would take nothing. */
+        failover_fixture_start_all(&w, 1000);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
         failover_fixture_run(&w, 8000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 0);
@@ -483,7 +484,7 @@ START_TEST(short_lan_partition_heals)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
-        failover_fixture_run(&w, 600 + 50 * (uint64_t)_i);
+        failover_fixture_run(&w, TAKEOVER_MS + 50 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 2), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_measure(&w);
@@ -499,7 +500,7 @@ START_TEST(lan_partition_heals_but_gossip_does_not)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
-        failover_fixture_run(&w, 600 + 400 * (uint64_t)_i);
+        failover_fixture_run(&w, TAKEOVER_MS + 400 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         w.nodes[0].lan = 1;
         failover_fixture_run(&w, 3000);
@@ -533,6 +534,8 @@ END_TEST
 START_TEST(leaving_is_a_handover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
+        w.nodes[0].draining = true;
+        failover_fixture_set_candidates(&w, 0, CANDIDATES);
         failover_fixture_leave(&w, 0);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_idle(w.nodes[0].failover));
@@ -540,8 +543,7 @@ START_TEST(leaving_is_a_handover)
         ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_HANDOVER], 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
-        /* The fixture takes 200 ms to deliver the leaving flag to the successor. */
-        ck_assert(w.nodes[0].handover_ms >= 200 && w.nodes[0].handover_ms < 210);
+        ck_assert(w.nodes[0].handover_ms > 0 && w.nodes[0].handover_ms < 10);
 }
 END_TEST
 
@@ -550,9 +552,7 @@ START_TEST(false_leave_message_moves_nothing)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(
-                        failover_update_peer(w.nodes[i].failover, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms),
-                        0);
+                failover_fixture_tell(&w, i, 0, FAILOVER_PEER_LEFT, NULL);
                 failover_fixture_run(&w, 1000);
         }
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -578,7 +578,8 @@ START_TEST(election_moves_the_vip)
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 0, other); /* the owner learns of the change first */
         failover_fixture_run(&w, 300);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        ck_assert_uint_eq(w.moves[0], 1);
         failover_fixture_set_candidates(&w, 2, other);
         failover_fixture_set_candidates(&w, 1, other);
         failover_fixture_run(&w, 100);
@@ -588,17 +589,24 @@ START_TEST(election_moves_the_vip)
         failover_fixture_run(&w, 3000);
         failover_fixture_set_candidates(&w, 0, CANDIDATES); /* this time the owner, n2, learns last */
         failover_fixture_set_candidates(&w, 1, CANDIDATES);
-        failover_fixture_run(&w, 400);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_run(&w, 5000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 5400);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_set_candidates(&w, 2, CANDIDATES);
         failover_fixture_run(&w, 5000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 400);
+        ck_assert_uint_lt(w.double_ms[0], 10);
+        ck_assert_uint_eq(w.moves[0], 2);
 }
 END_TEST
+
+static void leave_n2_with_an_outdated_list(void)
+{
+        failover_fixture_set_all(&w, A "=n2,n0,n1 " B "=n1,n2,n0");
+        failover_fixture_run(&w, 1000);
+        failover_fixture_set_candidates(&w, 0, CANDIDATES);
+        failover_fixture_set_candidates(&w, 1, CANDIDATES);
+}
 
 START_TEST(differing_views_end_with_one_owner)
 {
@@ -613,12 +621,12 @@ START_TEST(differing_views_end_with_one_owner)
 }
 END_TEST
 
-/* n0 is blocked because n2 has a different candidate list. Once n2 gets the current list, neither node may
+/* n0 waits because n2 has an outdated candidate list. Once n2 gets the current list, neither node may
  * wait for the other to stop answering. */
 START_TEST(yielding_node_does_not_block_its_successor)
 {
         failover_fixture_start_three(&w, CANDIDATES);
-        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
+        leave_n2_with_an_outdated_list();
         failover_fixture_run(&w, 5000 + 100 * (uint64_t)_i);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_measure(&w);
@@ -630,12 +638,14 @@ START_TEST(yielding_node_does_not_block_its_successor)
 }
 END_TEST
 
-/* n0 is blocked because n2 has a different candidate list. Then n2 leaves or loses its link and advertises
+/* n0 waits because n2 has an outdated candidate list. Then n2 leaves or loses its link and advertises
  * that. n0 must take over without waiting for its next probe. */
 START_TEST(block_ends_when_owner_leaves_or_loses_link)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
-        failover_fixture_set_candidates(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
+        failover_fixture_init(&w, 3, CANDIDATES);
+        w.conf.restart_grace_ms = 0;
+        failover_fixture_start_all(&w, 1000);
+        leave_n2_with_an_outdated_list();
         failover_fixture_run(&w, 5000 + 100 * (uint64_t)(_i / 2));
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_measure(&w);
@@ -645,34 +655,23 @@ START_TEST(block_ends_when_owner_leaves_or_loses_link)
                 failover_fixture_set_link(&w, 2, false);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_lt(w.silent_ms[0], 220); /* the fixture delivers metadata after 200 ms */
+        ck_assert_uint_lt(w.silent_ms[0], 10);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 END_TEST
 
-START_TEST(successors_of_owned_vips_are_listed)
+/* Mute candidates learn of this node's state only from its metadata, so they get it directly. */
+START_TEST(mute_candidates_are_listed)
 {
         const char *names[4];
-        size_t n;
 
-        failover_fixture_init(&w, 4, A "=n0,n1,n2 " B "=n0,n2,n1 10.0.0.3=n0,n1,n2 10.0.0.4=n3,n2");
-        for (size_t i = 0; i < 4; i++)
-                failover_fixture_start(&w, i);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 0);
-        failover_fixture_run(&w, 1000);
-        n = failover_get_successors(w.nodes[0].failover, names, 4);
-        ck_assert_uint_eq(n, 2);
+        failover_fixture_init(&w, 5, A "=n0,n1,n2 " B "=n0,n3,n1");
+        w.nodes[1].earlier = w.nodes[3].earlier = w.nodes[4].earlier = true;
+        failover_fixture_start_all(&w, 1000);
+        ck_assert_uint_eq(failover_get_peers(w.nodes[0].failover, FAILOVER_LIST_MUTE, names, 4), 2);
         ck_assert_str_eq(names[0], "n1");
-        ck_assert_str_eq(names[1], "n2");
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 1), 1);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[3].failover, names, 4), 1);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[1].failover, names, 4), 0);
-        failover_fixture_leave(&w, 0);
-        failover_fixture_run(&w, 20);
-        /* The successors have not received the leaving flag yet. */
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 2);
-        failover_fixture_run(&w, 1000);
-        ck_assert_uint_eq(failover_get_successors(w.nodes[0].failover, names, 4), 0);
+        ck_assert_str_eq(names[1], "n3");
+        ck_assert_uint_eq(failover_get_peers(w.nodes[0].failover, FAILOVER_LIST_MUTE, names, 1), 1);
 }
 END_TEST
 
@@ -688,9 +687,9 @@ START_TEST(crash_loop_lengthens_failback_delay)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_stop(&w, 0, true); /* a stall doubles the delay again */
+        failover_fixture_freeze(&w, 0, true); /* a stall doubles the delay again */
         failover_fixture_run(&w, 2000);
-        failover_fixture_stop(&w, 0, false);
+        failover_fixture_freeze(&w, 0, false);
         failover_fixture_run(&w, 11500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_run(&w, 2500);
@@ -837,13 +836,16 @@ START_TEST(out_of_memory)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(failover_freep) struct failover *d = NULL;
-                struct failover_conf conf = { .node = "n0", .use_memberlist = true };
+                struct failover_conf conf = {
+                        .node = "n0", .use_memberlist = true, .failover_ms = FAILOVER_TIME_MS
+                };
                 int r;
 
                 alloc_fault_arm(n);
                 r = failover_new(&d, &conf, 1);
                 if (r == 0)
-                        r = failover_update_peer(d, "n1", FAILOVER_PEER_ALIVE, NULL, 1);
+                        r = failover_update_peer(
+                                d, "n1", FAILOVER_PEER_ALIVE, &(struct failover_route){ 0 }, NULL, 1);
                 if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
@@ -877,7 +879,7 @@ static Suite *suite(void)
         tcase_add_loop_test(t, partitioned_successors_agree_on_the_lan, 0, 20);
         tcase_add_test(t, node_that_left_may_have_restarted);
         tcase_add_test(t, next_candidate_runs_the_selftest);
-        tcase_add_test(t, proxy_arp_blocks_only_briefly);
+        tcase_add_test(t, proxy_arp_does_not_delay_a_takeover);
         tcase_add_test(t, lan_partition_heals);
         tcase_add_loop_test(t, short_lan_partition_heals, 0, 20);
         tcase_add_loop_test(t, new_owner_learns_of_the_move_first, 0, 40);
@@ -890,7 +892,7 @@ static Suite *suite(void)
         tcase_add_test(t, differing_views_end_with_one_owner);
         tcase_add_loop_test(t, yielding_node_does_not_block_its_successor, 0, 20);
         tcase_add_loop_test(t, block_ends_when_owner_leaves_or_loses_link, 0, 40);
-        tcase_add_test(t, successors_of_owned_vips_are_listed);
+        tcase_add_test(t, mute_candidates_are_listed);
         tcase_add_test(t, crash_loop_lengthens_failback_delay);
         tcase_add_test(t, withdrawn_vip_is_released_at_once);
         tcase_add_test(t, link_loss_moves_the_vip);

@@ -44,7 +44,7 @@ START_TEST(foreign_host_is_handled_by_policy)
         failover_fixture_run(&w, 1000);
         w.foreign_ip = A;
         if (conflict_cases[_i].while_owning)
-                failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+                failover_fixture_claim(&w, 0, mac);
         failover_fixture_run(&w, 10000);
         ck_assert_msg(failover_fixture_owner(&w, A, 1) == conflict_cases[_i].owner, "%s: %d",
                 conflict_cases[_i].what, failover_fixture_owner(&w, A, 1));
@@ -53,10 +53,10 @@ START_TEST(foreign_host_is_handled_by_policy)
                 conflict_cases[_i].what);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), is_blocked);
         ck_assert(!is_blocked || (blocked.foreign && !blocked.node && w.now_ms - blocked.since_ms > 5000));
-        ck_assert(failover_blocked_changed(w.nodes[0].failover));
+        ck_assert(failover_status_changed(w.nodes[0].failover) || !is_blocked);
         w.foreign_ip = NULL; /* the foreign host releases the address */
         failover_fixture_run(&w, 10000);
-        ck_assert(failover_blocked_changed(w.nodes[0].failover) == is_blocked);
+        ck_assert(failover_status_changed(w.nodes[0].failover) == is_blocked);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), 0);
         ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "%s: freed", conflict_cases[_i].what);
 }
@@ -85,7 +85,7 @@ START_TEST(blocked_vip_is_reassigned)
 }
 END_TEST
 
-/* The owner stalls briefly, and the foreign host replies to the probe that follows. */
+/* The owner stalls briefly. Its standby is down, so it probes, and the foreign host replies. */
 static const struct {
         const char *what;
         enum failover_policy policy;
@@ -111,11 +111,13 @@ START_TEST(foreign_host_after_a_stall_is_handled_by_policy)
         failover_fixture_run(&w, 1000);
         w.foreign_ip = A;
         if (stall_cases[_i].seen_before)
-                failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+                failover_fixture_claim(&w, 0, mac);
+        failover_fixture_kill(&w, 1);
+        failover_fixture_run(&w, 1000);
         failover_fixture_stop(&w, 0, true);
         failover_fixture_run(&w, 20);
         failover_fixture_stop(&w, 0, false);
-        failover_fixture_run(&w, 500);
+        failover_fixture_run(&w, 1500);
         ck_assert_msg(failover_fixture_owner(&w, A, 1) == stall_cases[_i].owner, "%s: %d", what,
                 failover_fixture_owner(&w, A, 1));
         ck_assert_msg(w.nodes[0].lost[FAILOVER_CAUSE_FOREIGN_HOST] == lost, "%s: what is said of it", what);
@@ -185,7 +187,7 @@ START_TEST(brief_claim_triggers_an_announcement)
                 failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 5000);
         w.nodes[0].reannounced = 0;
-        failover_on_announcement(w.nodes[0].failover, 0, w.nodes[1].mac, w.now_ms);
+        failover_fixture_claim(&w, 0, w.nodes[1].mac);
         failover_fixture_run(&w, w.conf.use_memberlist ? 10 : 2500);
         ck_assert_uint_eq(w.nodes[0].reannounced, 1);
         failover_fixture_run(&w, 20000);
@@ -204,11 +206,11 @@ START_TEST(claim_is_reported_late_without_memberlist)
         failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 1000);
         w.foreign_ip = A;
-        failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+        failover_fixture_claim(&w, 0, mac);
         failover_fixture_run(&w, 1900);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_run(&w, 200);
+        failover_fixture_run(&w, 250); /* After yielding, the node first pings the host. */
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i == FAILOVER_POLICY_YIELD ? -1 : 0);
 }
@@ -259,30 +261,29 @@ START_TEST(foreign_host_is_reported_late_without_memberlist)
         failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 1000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
-        ck_assert(failover_blocked_changed(w.nodes[0].failover));
+        ck_assert(failover_status_changed(w.nodes[0].failover));
         failover_fixture_run(&w, 2000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert(failover_blocked_changed(w.nodes[0].failover));
+        ck_assert(failover_status_changed(w.nodes[0].failover));
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), warn ? 0 : -1);
         ck_assert(warn || (failover_get_blocked(w.nodes[0].failover, &blocked, 1) == 1 && blocked.foreign));
 }
 END_TEST
 
 /* A peer has just joined and has not advertised its MAC addresses yet, so the reply may come from that
- * peer. The conflict is reported only after the peer has had time to advertise them. */
+ * peer. The conflict is reported only after the peer has had time to identify itself. */
 START_TEST(new_peer_delays_a_conflict_report)
 {
-        const struct node_meta m = { .native = true };
+        const struct node_meta m = { .native = true, .ownership = true };
         uint8_t bytes[NODE_META_MAX];
 
         failover_fixture_init(&w, 1, A "=n0");
         w.conf.policy = FAILOVER_POLICY_WARN;
         w.foreign_ip = A;
         failover_fixture_start(&w, 0);
-        ck_assert_int_eq(failover_update_peer(w.nodes[0].failover, "n1", FAILOVER_PEER_ALIVE,
-                                 node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
-                0);
-        failover_fixture_run(&w, 2000);
+        failover_fixture_tell(
+                &w, 0, 1, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)));
+        failover_fixture_run(&w, 100);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);

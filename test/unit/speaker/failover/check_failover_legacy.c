@@ -37,8 +37,7 @@ static void learn_legacy_macs(void)
 
                                 memcpy(mac[0], w.nodes[k].mac, 6);
                                 mac[0][1] = two_networks;
-                                ck_assert_int_eq(
-                                        failover_set_peer_macs(w.nodes[i].failover, name, mac, 1), 0);
+                                failover_add_peer_macs(w.nodes[i].failover, name, mac, 1);
                         }
 }
 
@@ -232,7 +231,7 @@ START_TEST(foreign_host_is_reported_despite_legacy_speaker)
         failover_fixture_run(&w, 6000);
         if (owning) {
                 w.foreign_ip = A;
-                failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+                failover_fixture_claim(&w, 0, mac);
                 failover_fixture_run(&w, 2100);
                 ck_assert_uint_eq(w.nodes[0].foreign_claims, 1);
         }

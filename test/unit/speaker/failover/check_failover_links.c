@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the failover state machine when links are dampened after flapping, and when nodes learn of API
+/* Tests the failover state machine when links have recently failed, and when nodes learn of API
  * changes at different times. */
 #include "common/base/buf.h"
 #include "common/base/rng.h"
@@ -11,6 +11,7 @@
 #define B           "10.0.0.2"
 #define CANDIDATES  A "=n0,n1,n2"
 #define N0_EXCLUDED A "=n1,n2"
+#define DELAY_MS    30000
 
 static struct failover_fixture w;
 
@@ -19,16 +20,31 @@ static void teardown(void)
         failover_fixture_fini(&w);
 }
 
-static void set_dampened(size_t i, bool dampened)
+/* Starts three nodes with a failback delay, and lets the first delay pass. */
+static void start_with_delay(const char *candidates)
 {
-        w.nodes[i].dampened = dampened;
-        failover_fixture_set_link(&w, i, true);
+        failover_fixture_init(&w, 3, candidates);
+        w.conf.failback_ms = DELAY_MS;
+        failover_fixture_start_all(&w, DELAY_MS + 1000);
 }
 
-static void dampen_all(void)
+/* The link of node @i fails briefly, which starts the node's failback delay. */
+static void flap(size_t i)
 {
-        for (size_t i = 0; i < 3; i++)
-                set_dampened(i, true);
+        failover_fixture_set_link(&w, i, false);
+        failover_fixture_run(&w, 20);
+        failover_fixture_set_link(&w, i, true);
+        failover_fixture_run(&w, 20);
+}
+
+/* A switch restarts, so all links fail and return together. */
+static void flap_all(void)
+{
+        for (int up = 0; up < 2; up++) {
+                for (size_t i = 0; i < 3; i++)
+                        failover_fixture_set_link(&w, i, up);
+                failover_fixture_run(&w, 100);
+        }
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         failover_fixture_measure(&w);
@@ -47,12 +63,12 @@ static void expect_owner_without_outage(int node)
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 
-/* A switch has restarted, so all links are dampened, and one of its ports stays down. Gossip uses a
+/* A switch has restarted, so all nodes are in their failback delay, and one of its ports stays down. Gossip uses a
  * separate network. */
-START_TEST(dampened_link_beats_no_link)
+START_TEST(recovered_link_beats_no_link)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
-        dampen_all();
+        start_with_delay(CANDIDATES);
+        flap_all();
         failover_fixture_set_link(&w, 0, false);
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -60,39 +76,42 @@ START_TEST(dampened_link_beats_no_link)
 }
 END_TEST
 
-START_TEST(stable_link_beats_dampened_link)
+START_TEST(stable_link_beats_recovered_link)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
-        dampen_all();
-        set_dampened(2, false);
-        failover_fixture_run(&w, 1000);
+        start_with_delay(CANDIDATES);
+        flap(1);
+        flap(0);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, DELAY_MS - 1000);
         expect_owner_without_outage(2);
-        set_dampened(0, false);
-        failover_fixture_run(&w, 1000);
+        failover_fixture_run(&w, 2000);
         expect_owner_without_outage(0);
 }
 END_TEST
 
 /* Clients can hear the node on the VIP's subnet, and may not hear the other nodes. */
-START_TEST(dampened_link_on_subnet_beats_link_on_other_subnet)
+START_TEST(recovered_link_on_subnet_beats_link_on_other_subnet)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
+        start_with_delay(CANDIDATES);
         for (size_t i = 1; i < 3; i++) {
                 w.nodes[i].other_subnet = true;
                 failover_fixture_set_link(&w, i, true);
         }
-        set_dampened(0, true);
+        flap(0);
+        failover_fixture_measure(&w);
         failover_fixture_run(&w, 10000);
         expect_owner_without_outage(0);
 }
 END_TEST
 
 /* n0 must hand the VIP over, because it is no longer the first candidate (case 0) or no longer a candidate
- * at all. No other node learns of the change, so n0 keeps answering. */
-START_TEST(handover_waits_on_dampened_links_too)
+ * at all. In their own views the other nodes rank lower or are no candidates, so n0 keeps answering. */
+START_TEST(handover_waits_on_recovered_links_too)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
-        dampen_all();
+        start_with_delay(CANDIDATES);
+        flap_all();
+        for (size_t i = 1; i < 3; i++)
+                failover_fixture_set_candidates(&w, i, _i == 0 ? CANDIDATES : A "=n0");
         failover_fixture_set_candidates(&w, 0, _i == 0 ? A "=n1,n0,n2" : N0_EXCLUDED);
         failover_fixture_run(&w, 60000);
         expect_owner_without_outage(0);
@@ -148,23 +167,23 @@ START_TEST(owner_keeps_vip_if_all_nodes_are_ineligible)
 }
 END_TEST
 
-/* n2 is excluded, or its link is dampened. n2 hands B over to n0, which does not know B, so n2 keeps
- * probing for B. These probes must not delay n1, although n2 ranks higher for B. n0 dies at various times
- * between two probes. */
+/* n2 is excluded, or its link has flapped. n2 would hand B over to n0, which does not know B.
+ * That must not delay n1 when n0 dies. */
 START_TEST(yielding_node_does_not_delay_takeover)
 {
-        failover_fixture_start_three(&w, CANDIDATES " " B "=n2,n0,n1");
+        start_with_delay(CANDIDATES " " B "=n2,n0,n1");
         failover_fixture_set_candidates(&w, 0, CANDIDATES);
         if (_i % 2 == 0)
                 set_view(2, true, A "=n0,n1 " B "=n0,n1");
         else
-                set_dampened(2, true);
+                flap(2);
         failover_fixture_run(&w, 2000 + 100 * (uint64_t)(_i / 2));
+        failover_fixture_measure(&w);
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
-        ck_assert_uint_lt(w.silent_ms[0], 400);
+        ck_assert_uint_lt(w.silent_ms[0], 1000);
         ck_assert_uint_eq(w.silent_ms[1], 0);
 }
 END_TEST
@@ -175,7 +194,7 @@ START_TEST(yielding_node_does_not_delay_new_successor)
 {
         failover_fixture_start_three(&w, A "=n0,n1");
         failover_fixture_kill(&w, 1);
-        set_dampened(0, true);
+        failover_fixture_set_all(&w, A "=n1,n0");
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 2000);
         expect_owner_without_outage(1);
@@ -195,7 +214,7 @@ START_TEST(briefly_recovered_owner_is_replaced_quickly)
         failover_fixture_measure(&w);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_lt(w.silent_ms[0], 600);
+        ck_assert_uint_lt(w.silent_ms[0], 1000);
 }
 END_TEST
 
@@ -205,7 +224,7 @@ START_TEST(established_block_ends_after_one_second)
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 3000);
-        failover_fixture_stop(&w, 0, true);
+        failover_fixture_freeze(&w, 0, true);
         failover_fixture_run(&w, 750);
         ck_assert(!failover_fixture_answers(&w, 1, A));
         failover_fixture_run(&w, 300);
@@ -256,12 +275,12 @@ START_TEST(takeover_works_with_random_views)
         struct rng rng = { (uint64_t)_i };
         int owner;
 
-        failover_fixture_start_three(&w, CANDIDATES);
+        start_with_delay(CANDIDATES);
         for (unsigned n = 0; n < 8; n++) {
                 size_t i = rng_below(&rng, 3);
 
                 if (rng_below(&rng, 4) == 0)
-                        set_dampened(i, !w.nodes[i].dampened);
+                        flap(i);
                 else
                         set_random_view(i, &rng);
                 failover_fixture_run(&w, rng_below(&rng, 3000));
@@ -275,7 +294,7 @@ START_TEST(takeover_works_with_random_views)
         if (w.nodes[(owner + 1) % 3].ineligible && w.nodes[(owner + 2) % 3].ineligible)
                 ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
         else
-                ck_assert_uint_lt(w.silent_ms[0], 800);
+                ck_assert_uint_lt(w.silent_ms[0], 1300);
 }
 END_TEST
 
@@ -285,10 +304,10 @@ int main(void)
         TCase *t = tcase_create("failover_links");
 
         tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_test(t, dampened_link_beats_no_link);
-        tcase_add_test(t, stable_link_beats_dampened_link);
-        tcase_add_test(t, dampened_link_on_subnet_beats_link_on_other_subnet);
-        tcase_add_loop_test(t, handover_waits_on_dampened_links_too, 0, 2);
+        tcase_add_test(t, recovered_link_beats_no_link);
+        tcase_add_test(t, stable_link_beats_recovered_link);
+        tcase_add_test(t, recovered_link_on_subnet_beats_link_on_other_subnet);
+        tcase_add_loop_test(t, handover_waits_on_recovered_links_too, 0, 2);
         tcase_add_loop_test(t, ineligible_node_is_skipped, 0, 2);
         tcase_add_test(t, takeover_skips_node_with_outdated_exclusion);
         tcase_add_test(t, owner_keeps_vip_if_all_nodes_are_ineligible);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the failover state machine when its knowledge of the other nodes is incomplete or outdated. */
-#include <errno.h>
 #include <string.h>
 
 #include "speaker/failover/failover.h"
@@ -32,13 +31,13 @@ START_TEST(dead_peer_is_not_a_foreign_host)
         failover_fixture_set_candidates(&w, 2, A "=n1,n2 " B "=n1,n2");
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        failover_fixture_stop(&w, 0, true);
+        failover_fixture_freeze(&w, 0, true);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         /* A new desired set must not make n1 forget the dead peer. */
         failover_fixture_set_candidates(&w, 1, A "=n1,n2 " B "=n1,n2 10.0.0.3=n1,n2");
         failover_fixture_measure(&w);
-        failover_fixture_stop(&w, 0, false);
+        failover_fixture_freeze(&w, 0, false);
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
@@ -76,16 +75,18 @@ START_TEST(node_that_answers_is_tracked_as_owner)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_measure(&w);
         failover_fixture_kill(&w, 1); /* n2 knows that n1 is the owner now */
-        failover_fixture_run(&w, 600);
+        failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
 }
 END_TEST
 
 /* When the LAN heals, the candidate lists on each side no longer contain the nodes of the other side. The
- * original order must still decide the conflict. */
-START_TEST(original_ranking_decides_after_lan_heals)
+ * higher epoch decides the conflict, and the failback follows once the lists are complete again. */
+START_TEST(higher_epoch_wins_after_lan_heals)
 {
-        failover_fixture_start_three(&w, CANDIDATES);
+        failover_fixture_init(&w, 3, CANDIDATES);
+        w.gateway_lan = 0; /* Otherwise the isolated node would take nothing. */
+        failover_fixture_start_all(&w, 1000);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
         failover_fixture_run(&w, 8000);
         failover_fixture_set_candidates(&w, 0, A "=n0 " B "=n0");
@@ -98,7 +99,7 @@ START_TEST(original_ranking_decides_after_lan_heals)
         w.nodes[0].lan = 1;
         w.nodes[0].gossip_partition = 1 + _i % 2;
         failover_fixture_run(&w, 3000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 1200);
         ck_assert_uint_lt(w.double_ms[1], 1200);
@@ -112,9 +113,8 @@ START_TEST(original_ranking_decides_after_lan_heals)
 END_TEST
 
 /* Gossip is partitioned permanently. The owner stays visible on the LAN at first, and then the LAN is
- * partitioned for a while. After the LAN heals, all VIPs that were taken over go back, although only one
- * VIP is probed per second. */
-START_TEST(all_vips_return_after_lan_heals)
+ * partitioned for a while. After the LAN heals, all VIPs must have one owner again. */
+START_TEST(all_conflicts_end_after_lan_heals)
 {
         static const char *const with = "10.0.0.1=n0,n1 10.0.0.2=n0,n1 10.0.0.3=n0,n1 10.0.0.4=n0,n1";
         static const char *const own = "10.0.0.1=n0 10.0.0.2=n0 10.0.0.3=n0 10.0.0.4=n0";
@@ -141,7 +141,7 @@ START_TEST(all_vips_return_after_lan_heals)
         failover_fixture_run(&w, 6000);
         for (size_t i = 0; i < 4; i++)
                 ck_assert_uint_lt(w.double_ms[i], 1200);
-        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.4", 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.4", 1), 1);
 }
 END_TEST
 
@@ -153,6 +153,7 @@ START_TEST(first_candidate_is_forgotten_last)
                 A "=n0,n5" };
 
         failover_fixture_init(&w, 6, A "=n0,n1,n2,n3,n4,n5");
+        w.gateway_lan = 0; /* Otherwise the isolated node would take nothing. */
         for (size_t i = 0; i < 6; i++)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 1000);
@@ -180,8 +181,10 @@ START_TEST(old_ping_miss_expires)
         const char *owner;
         unsigned probes_before;
 
-        failover_fixture_start_three(&w, CANDIDATES);
-        failover_on_ping_missed(w.nodes[1].failover, "n0", 1, w.now_ms);
+        failover_fixture_init(&w, 3, CANDIDATES);
+        w.nodes[0].earlier = true;
+        failover_fixture_start_all(&w, 1000);
+        failover_on_fast_ping(w.nodes[1].failover, "n0", false, w.now_ms);
         failover_fixture_run(&w, 3000);
         probes_before = w.n_probes;
         failover_fixture_run(&w, 5000);
@@ -192,17 +195,15 @@ START_TEST(old_ping_miss_expires)
 END_TEST
 
 /* Adds a member whose MAC addresses are unknown: it has no metadata yet, or metadata that lists no links. */
-static void add_peer_without_macs(size_t at, const char *node, bool native)
+static void add_peer_without_macs(size_t at, size_t node, bool native)
 {
-        const struct node_meta none = { .native = native };
+        const struct node_meta none = { .native = native, .ownership = native };
         uint8_t bytes[NODE_META_MAX];
         size_t n = native ? node_meta_encode(bytes, &none) : 0;
-        struct failover *d = w.nodes[at].failover;
 
         if (!native)
-                ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_DEAD, NULL, w.now_ms), 0);
-        ck_assert_int_eq(
-                failover_update_peer(d, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n), w.now_ms), 0);
+                failover_fixture_tell(&w, at, node, FAILOVER_PEER_DEAD, NULL);
+        failover_fixture_tell(&w, at, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n));
 }
 
 START_TEST(new_peer_is_not_a_foreign_host)
@@ -211,11 +212,11 @@ START_TEST(new_peer_is_not_a_foreign_host)
         bool native = _i & 1, again = _i & 2;
 
         failover_fixture_start_three(&w, CANDIDATES);
-        add_peer_without_macs(0, again ? "n2" : "n3", native);
-        failover_on_announcement(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms);
+        add_peer_without_macs(0, again ? 2 : 3, native);
+        failover_fixture_claim(&w, 0, again ? w.nodes[2].mac : mac);
         if (native)
                 failover_tick(w.nodes[0].failover, w.now_ms);
-        failover_on_announcement(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms);
+        failover_fixture_claim(&w, 0, again ? w.nodes[2].mac : mac);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
         failover_fixture_run(&w, 4000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -224,16 +225,22 @@ START_TEST(new_peer_is_not_a_foreign_host)
         ck_assert(again !=
                 failover_is_foreign_host(w.nodes[0].failover, 0, again ? w.nodes[2].mac : mac, w.now_ms));
         /* By now, a new peer would have advertised its MAC addresses. */
-        failover_on_announcement(w.nodes[0].failover, 0, mac, w.now_ms);
+        failover_fixture_claim(&w, 0, mac);
+        failover_fixture_run(&w, 110); /* The host has 100 ms to identify itself. */
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
 END_TEST
 
-/* n0 restarts during a gossip partition and knows no peers. It treats the owner of its VIP as a foreign
+static bool drop_frames(const struct failover_fixture_packet *p)
+{
+        return p->type != FAILOVER_FIXTURE_FRAME;
+}
+
+/* n0 restarts while no messages get through, and knows no peers. It treats the owner of its VIP as a foreign
  * host until memberlist identifies that node. */
 START_TEST(foreign_host_turns_out_to_be_a_peer)
 {
-        struct failover_blocked_vip blocked;
+        struct failover_blocked_vip blocked[3];
 
         failover_fixture_init(&w, 3, CANDIDATES);
         for (size_t i = 1; i < 3; i++)
@@ -241,11 +248,12 @@ START_TEST(foreign_host_turns_out_to_be_a_peer)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         w.nodes[0].gossip_partition = 2;
+        w.tap = drop_frames;
         failover_fixture_start(&w, 0);
         /* End at various times between two probes for the foreign host. */
         failover_fixture_run(&w, 6000 + 500 * (uint64_t)_i);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), 2);
-        ck_assert(blocked.foreign);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, blocked, 3), 2);
+        ck_assert(blocked[0].foreign);
         failover_fixture_measure(&w);
         w.nodes[0].gossip_partition = 1;
         failover_fixture_run(&w, 1000);
@@ -257,7 +265,7 @@ START_TEST(foreign_host_turns_out_to_be_a_peer)
 }
 END_TEST
 
-/* While n2 hands over to n1, a late announcement from n0 arrives. n2 must still fast-ping n1 as the owner. */
+/* While n2 hands over to n1, a late announcement from n0 arrives. n2 must still watch n1 as the owner. */
 START_TEST(late_announcement_does_not_change_the_owner)
 {
         failover_fixture_init(&w, 3, A "=n1,n2,n0");
@@ -266,9 +274,10 @@ START_TEST(late_announcement_does_not_change_the_owner)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_start(&w, 1);
-        failover_tick(w.nodes[2].failover, w.now_ms);
+        for (int ms = 0; ms < 100 && failover_fixture_count(&w, 2, FAILOVER_YIELDING) == 0; ms++)
+                failover_fixture_run(&w, 1);
         ck_assert_int_eq(failover_get_state(w.nodes[2].failover, 0), FAILOVER_YIELDING);
-        failover_on_announcement(w.nodes[2].failover, 0, w.nodes[0].mac, w.now_ms);
+        failover_fixture_claim(&w, 2, w.nodes[0].mac);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_kill(&w, 1);
@@ -279,11 +288,13 @@ END_TEST
 
 #define N0_EXCLUDED A "=n1,n2 " B "=n1,n2"
 
-/* n0 learns that it is no longer a candidate, and the API server fails before any other node learns of
- * that. */
+/* n0 learns that it is no longer a candidate, and the API server fails before any other node learns
+ * that it has become one. */
 START_TEST(owner_answers_until_successor_learns_of_the_move)
 {
         failover_fixture_start_three(&w, CANDIDATES);
+        for (size_t i = 1; i < 3; i++)
+                failover_fixture_set_candidates(&w, i, A "=n0 " B "=n1,n2");
         failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
         failover_fixture_run(&w, 4000);
         ck_assert_uint_eq(w.nodes[0].handovers_delayed, 0);
@@ -304,6 +315,8 @@ END_TEST
 START_TEST(successor_dies_during_delayed_handover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
+        for (size_t i = 1; i < 3; i++)
+                failover_fixture_set_candidates(&w, i, A "=n0 " B "=n1,n2");
         failover_fixture_set_candidates(&w, 0, N0_EXCLUDED);
         failover_fixture_run(&w, 10000);
         failover_fixture_kill(&w, 1);
@@ -316,12 +329,13 @@ START_TEST(successor_dies_during_delayed_handover)
 }
 END_TEST
 
-/* n1 would announce on a different LAN, so n0 cannot hear whether n1 has taken over. n0 stops after a
+/* n1 is mute and would announce on another LAN, so n0 cannot hear whether n1 has taken over. n0 stops after a
  * timeout. */
 START_TEST(handover_to_other_subnet_times_out)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.nodes[1].other_subnet = w.nodes[2].other_subnet = true;
+        w.nodes[1].earlier = w.nodes[2].earlier = true;
         for (size_t i = 0; i < 3; i++)
                 failover_fixture_start(&w, i);
         failover_fixture_run(&w, 1000);
@@ -335,8 +349,8 @@ START_TEST(handover_to_other_subnet_times_out)
 }
 END_TEST
 
-/* The LAN is partitioned, but gossip is not. When the LAN heals, each of the two nodes is yielding the VIP
- * to the other. */
+/* The LAN is partitioned, but gossip is not. Each of two nodes believes that the other should own
+ * the VIP. */
 START_TEST(two_nodes_yield_to_each_other)
 {
         failover_fixture_start_three(&w, CANDIDATES);
@@ -346,14 +360,13 @@ START_TEST(two_nodes_yield_to_each_other)
         failover_fixture_run(&w, 3000);
         failover_fixture_set_candidates(&w, 1, A "=n0,n2 " B "=n1,n2");
         failover_fixture_run(&w, 2000 + 470 * (uint64_t)_i);
-        ck_assert_int_eq(failover_get_state(w.nodes[0].failover, 0), FAILOVER_YIELDING);
-        ck_assert_int_eq(failover_get_state(w.nodes[1].failover, 0), FAILOVER_YIELDING);
+
         w.nodes[0].lan = 1;
         failover_fixture_measure(&w);
         failover_fixture_run(&w, 10000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 9000);
+        ck_assert_uint_eq(w.double_ms[0] + w.moves[0], 0);
         failover_fixture_set_candidates(&w, 1, N0_EXCLUDED);
         failover_fixture_set_candidates(&w, 2, N0_EXCLUDED);
         failover_fixture_run(&w, 1000);
@@ -362,22 +375,20 @@ START_TEST(two_nodes_yield_to_each_other)
 }
 END_TEST
 
-/* An update of n0's metadata was lost, so n1 wrongly believes that n0 is leaving. A push/pull resolves the
- * disagreement. */
-START_TEST(outdated_metadata_is_fixed_by_push_pull)
+/* An update of n0's metadata was lost, so n1 wrongly believes that n0 is leaving. The statements of n0
+ * take precedence. */
+START_TEST(outdated_metadata_moves_nothing)
 {
-        const struct node_meta m = { .native = true, .leaving = true };
+        const struct node_meta m = { .native = true, .ownership = true, .leaving = true };
         struct failover_blocked_vip blocked;
         uint8_t bytes[NODE_META_MAX];
 
         failover_fixture_start_three(&w, CANDIDATES);
-        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE,
-                                 node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
-                0);
+        failover_fixture_tell(
+                &w, 1, 0, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)));
         failover_fixture_run(&w, 500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 1);
-        ck_assert_str_eq(blocked.node, "n0");
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 0);
         failover_fixture_run(&w, 4000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 0);
@@ -438,6 +449,7 @@ START_TEST(mac_moves_to_a_renamed_node)
                 failover_fixture_run(&w, 1000);
         }
         /* If two nodes advertise the same MAC address, it stays with the node that was already alive. */
+        failover_fixture_set_all(&w, A "=n2,n1");
         failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
@@ -475,22 +487,20 @@ START_TEST(any_shared_subnet_allows_probing)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
         struct node_meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 };
-        const struct node_meta m = { .native = true, .links = &link, .n_links = 1 };
+        const struct node_meta m = { .native = true, .ownership = true, .links = &link, .n_links = 1 };
         uint8_t bytes[NODE_META_MAX];
-        const char *owner;
 
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.nodes[1].other_subnet = true;
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
         failover_fixture_run(&w, 1000);
-        ck_assert_int_eq(failover_update_peer(w.nodes[1].failover, "n0", FAILOVER_PEER_ALIVE,
-                                 node_meta_decode(bytes, node_meta_encode(bytes, &m)), w.now_ms),
-                0);
+        failover_fixture_tell(
+                &w, 1, 0, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)));
         failover_fixture_run(&w, 1000);
-        ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
+
         failover_fixture_kill(&w, 0);
-        failover_fixture_run(&w, 600);
+        failover_fixture_run(&w, 1000);
         ck_assert(failover_fixture_answers(&w, 1, A));
 }
 END_TEST
@@ -517,7 +527,7 @@ START_TEST(restarted_node_learns_the_current_owner)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         /* The owner repeats its announcement periodically. */
-        failover_on_announcement(w.nodes[1].failover, 0, w.nodes[2].mac, w.now_ms);
+        failover_fixture_claim(&w, 1, w.nodes[2].mac);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_kill(&w, 2);
@@ -531,7 +541,7 @@ static void assign_n0_mac(size_t at, const char *node)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
 
-        ck_assert_int_eq(failover_set_peer_macs(w.nodes[at].failover, node, macs, 1), 0);
+        failover_add_peer_macs(w.nodes[at].failover, node, macs, 1);
 }
 
 /* A legacy speaker that owns VIPs is cut off from gossip. The other nodes declare it dead and get new
@@ -573,7 +583,7 @@ START_TEST(partitioned_legacy_owner_blocks_takeover)
 }
 END_TEST
 
-START_TEST(set_peer_macs_out_of_memory)
+START_TEST(add_peer_macs_out_of_memory)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
         struct failover *d;
@@ -585,12 +595,12 @@ START_TEST(set_peer_macs_out_of_memory)
         d = w.nodes[1].failover;
         ck_assert(!failover_is_owner_mac(d, 0, w.nodes[0].mac));
         alloc_fault_arm(0);
-        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), -ENOMEM);
+        failover_add_peer_macs(d, "n0", macs, 1);
         ck_assert(alloc_fault_disarm());
-        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), 0);
+        failover_add_peer_macs(d, "n0", macs, 1);
         /* An empty list keeps the known addresses. */
-        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 0), 0);
-        ck_assert_int_eq(failover_set_peer_macs(d, "n9", macs, 1), 0);
+        failover_add_peer_macs(d, "n0", macs, 0);
+        failover_add_peer_macs(d, "n9", macs, 1);
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(d, 0, w.nodes[0].mac));
 }
@@ -625,7 +635,7 @@ END_TEST
 START_TEST(restored_desired_set_clears_leaving_flag)
 {
         CLEANUP(desired_freep) struct desired *set = NULL;
-        struct failover_flags flags;
+
         struct ip ip;
 
         failover_fixture_init(&w, 1, A "=n0");
@@ -638,7 +648,7 @@ START_TEST(restored_desired_set_clears_leaving_flag)
         set->vips[0].probe_first = true;
         desired_seal(set);
         ck_assert_int_eq(failover_set_desired(w.nodes[0].failover, set, w.now_ms), 0);
-        ck_assert(failover_get_flags(w.nodes[0].failover, &flags) && !flags.leaving);
+        ck_assert(!failover_get_flags(w.nodes[0].failover).leaving);
         failover_fixture_kill(&w, 0);
 }
 END_TEST
@@ -651,8 +661,8 @@ static Suite *suite(void)
         tcase_add_checked_fixture(t, NULL, teardown);
         tcase_add_test(t, dead_peer_is_not_a_foreign_host);
         tcase_add_test(t, node_that_answers_is_tracked_as_owner);
-        tcase_add_loop_test(t, original_ranking_decides_after_lan_heals, 0, 10);
-        tcase_add_test(t, all_vips_return_after_lan_heals);
+        tcase_add_loop_test(t, higher_epoch_wins_after_lan_heals, 0, 10);
+        tcase_add_test(t, all_conflicts_end_after_lan_heals);
         tcase_add_test(t, first_candidate_is_forgotten_last);
         tcase_add_test(t, old_ping_miss_expires);
         tcase_add_loop_test(t, new_peer_is_not_a_foreign_host, 0, 4);
@@ -661,7 +671,7 @@ static Suite *suite(void)
         tcase_add_test(t, successor_dies_during_delayed_handover);
         tcase_add_test(t, handover_to_other_subnet_times_out);
         tcase_add_loop_test(t, two_nodes_yield_to_each_other, 0, 20);
-        tcase_add_test(t, outdated_metadata_is_fixed_by_push_pull);
+        tcase_add_test(t, outdated_metadata_moves_nothing);
         tcase_add_test(t, unranked_owners_break_the_tie);
         tcase_add_loop_test(t, foreign_host_turns_out_to_be_a_peer, 0, 10);
         tcase_add_test(t, mac_moves_to_a_renamed_node);
@@ -669,7 +679,7 @@ static Suite *suite(void)
         tcase_add_test(t, any_shared_subnet_allows_probing);
         tcase_add_test(t, restarted_node_learns_the_current_owner);
         tcase_add_test(t, partitioned_legacy_owner_blocks_takeover);
-        tcase_add_test(t, set_peer_macs_out_of_memory);
+        tcase_add_test(t, add_peer_macs_out_of_memory);
         tcase_add_test(t, node_without_desired_set_gets_no_vips);
         tcase_add_test(t, restored_desired_set_clears_leaving_flag);
         suite_add_tcase(s, t);

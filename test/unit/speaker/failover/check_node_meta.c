@@ -20,7 +20,7 @@ static const struct node_meta_link links[] = {
         { "eth1", { 2, 0, 0, 0, 0, 2 }, false, false, subnets + 2, 1 },
         { "bond0.4094", { 2, 0, 0, 0, 0, 3 }, true, false, NULL, 0 },
 };
-static const struct node_meta sample = { true, true, false, false, false, links, ARRAY_LEN(links) };
+static const struct node_meta sample = { true, false, true, false, false, false, links, ARRAY_LEN(links) };
 
 START_TEST(encode_decode_round_trip)
 {
@@ -51,7 +51,7 @@ START_TEST(encoding_is_stable)
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
                 'h', '0', 1, 4, 24, 192, 0, 2 };
         struct node_meta_link link = links[0];
-        struct node_meta m = { true, true, false, false, false, &link, 1 };
+        struct node_meta m = { true, false, true, false, false, false, &link, 1 };
         uint8_t bytes[NODE_META_MAX];
 
         link.n_subnets = 1;
@@ -94,7 +94,7 @@ START_TEST(excess_links_are_omitted)
 {
         static struct node_meta_link many[40];
         uint8_t bytes[NODE_META_MAX];
-        struct node_meta m = { true, false, true, false, false, many, ARRAY_LEN(many) }, *got;
+        struct node_meta m = { true, false, false, true, false, false, many, ARRAY_LEN(many) }, *got;
 
         for (size_t i = 0; i < ARRAY_LEN(many); i++) {
                 many[i] = links[0];
@@ -149,39 +149,19 @@ START_TEST(reachability_depends_on_links_and_subnets)
 }
 END_TEST
 
-static const struct {
-        const char *what;
-        /* The other node's subnet, and the local interface to check (NULL for any). */
-        const char *subnet, *interface;
-        bool up, shared;
-} shared_subnet_cases[] = {
-        { "the same subnet", "192.0.2.0/24", NULL, true, true },
-        { "on the named one", "192.0.2.0/24", "eth0", true, true },
-        { "not on the named one", "192.0.2.0/24", "eth1", true, false },
-        { "a smaller one", "192.0.2.0/25", NULL, true, false },
-        { "IPv6", "2001:db8::/64", NULL, true, true },
-        { "link-local", "fe80::/64", NULL, true, false },
-        { "the other one's link is down", "192.0.2.0/24", NULL, false, false },
-        { "ours is", "10.128.0.0/9", NULL, true, false },
-};
-
-START_TEST(detects_shared_subnet)
+/* The flag is an addition, so the metadata of an earlier release decodes as before. */
+START_TEST(ownership_flag_is_optional)
 {
-        const char *const names[] = { shared_subnet_cases[_i].interface };
-        size_t n = names[0] ? 1 : 0;
-        struct ip_prefix subnet;
-        const struct node_meta_link link = {
-                .name = "br0", .up = shared_subnet_cases[_i].up, .subnets = &subnet, .n_subnets = 1
-        };
-        const struct node_meta other = { .native = true, .links = &link, .n_links = 1 },
-                               none = { .native = false };
-        struct err e;
+        uint8_t bytes[] = { 'm', 'l', 'b', 'C', 1, 15, 0 }, again[NODE_META_MAX];
+        struct node_meta *m;
 
-        ck_assert_int_eq(ip_prefix_parse(&subnet, shared_subnet_cases[_i].subnet, &e), 0);
-        ck_assert_msg(node_meta_shares_subnet(&sample, names, n, &other) == shared_subnet_cases[_i].shared,
-                "%s", shared_subnet_cases[_i].what);
-        ck_assert(!node_meta_shares_subnet(&sample, names, n, &none) &&
-                !node_meta_shares_subnet(&none, names, n, &sample));
+        bytes[5] |= _i ? 16 : 0;
+        m = node_meta_decode(bytes, sizeof(bytes));
+        ck_assert(m->native && m->in_failback_delay && m->leaving && m->truncated && m->ineligible);
+        ck_assert_int_eq(m->ownership, _i);
+        ck_assert_uint_eq(node_meta_encode(again, m), sizeof(bytes));
+        ck_assert_mem_eq(again, bytes, sizeof(bytes));
+        free(m);
 }
 END_TEST
 
@@ -287,7 +267,7 @@ static Suite *suite(void)
         tcase_add_test(t, excess_links_are_omitted);
         tcase_add_loop_test(
                 t, reachability_depends_on_links_and_subnets, 0, (int)ARRAY_LEN(reachability_cases));
-        tcase_add_loop_test(t, detects_shared_subnet, 0, (int)ARRAY_LEN(shared_subnet_cases));
+        tcase_add_loop_test(t, ownership_flag_is_optional, 0, 2);
         tcase_add_test(t, members_reports_joins_and_leaves);
         tcase_add_loop_test(t, members_counts_dampened_link_as_reachable, 0, 2);
         suite_add_tcase(s, t);
