@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests which replies to a probe keep a node from announcing a new VIP. */
+#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/unit.h"
+
+#define A "10.0.0.1"
+
+static struct failover_fixture w;
+
+static void teardown(void)
+{
+        failover_fixture_fini(&w);
+}
+
+static void start_with(enum failover_fixture_foreign foreign)
+{
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
+        w.foreign = foreign;
+        w.foreign_ip = A;
+        for (size_t i = 0; i < 3; i++)
+                failover_fixture_start(&w, i);
+        failover_fixture_run(&w, 60000);
+}
+
+static const struct {
+        enum failover_fixture_foreign foreign;
+        uint64_t max_ms;
+        unsigned warnings;
+} harmless[] = {
+        { FAILOVER_FIXTURE_STALE_ENTRY, 2000, 1 },
+        { FAILOVER_FIXTURE_PROXY_GATEWAY, 2000, 1 },
+        { FAILOVER_FIXTURE_PROXY_ROUTER, 2000, 1 },
+        { FAILOVER_FIXTURE_PROBING_SWITCH, 1000, 0 },
+};
+
+START_TEST(reply_without_a_host_does_not_block)
+{
+        start_with(harmless[_i].foreign);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_lt(w.silent_ms[0], harmless[_i].max_ms);
+        ck_assert_int_eq(w.nodes[0].proxy_warnings, harmless[_i].warnings);
+        ck_assert_int_eq(w.nodes[0].conflicts + w.nodes[0].blocked + w.moves[0], 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_measure(&w);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_uint_lt(w.silent_ms[0], 1000);
+        ck_assert_int_eq(w.nodes[1].conflicts, 0);
+}
+END_TEST
+
+START_TEST(real_host_blocks)
+{
+        start_with(_i ? FAILOVER_FIXTURE_FIREWALLED_HOST : FAILOVER_FIXTURE_REAL_HOST);
+        ck_assert_int_eq(w.nodes[0].announced + w.nodes[1].announced + w.nodes[2].announced, 0);
+        ck_assert_int_eq(w.nodes[0].conflicts, 1);
+        ck_assert_int_eq(w.nodes[0].proxy_warnings + w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
+        w.foreign_ip = NULL;
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+}
+END_TEST
+
+START_TEST(yielded_vip_stays_yielded_without_probes)
+{
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
+        w.conf.probes = 0;
+        w.conf.policy = FAILOVER_POLICY_YIELD;
+        failover_fixture_start_all(&w, 1000);
+        w.foreign_ip = A;
+        failover_fixture_claim(&w, 0, (const uint8_t[6]){ 0xde, 0xad, 0, 0, 0, 1 });
+        for (int i = 0; i < 20; i++) {
+                failover_fixture_run(&w, 700);
+                ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
+                failover_fixture_set_all(&w, i % 2 ? A "=n0,n1,n2" : A "=n0,n2,n1 10.0.0.2=n0");
+                failover_fixture_set_link(&w, 0, true);
+        }
+        ck_assert_int_eq(w.moves[0], 0);
+}
+END_TEST
+
+START_TEST(first_use_waits_for_the_packet_sockets)
+{
+        failover_fixture_init(&w, 2, A "=n0,n1");
+        w.nodes[0].no_socket = true;
+        failover_fixture_start_all(&w, 500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
+        w.nodes[0].no_socket = false;
+        failover_fixture_set_link(&w, 0, true);
+        failover_fixture_run(&w, 300);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("failover_first_use");
+        TCase *t = tcase_create("failover_first_use");
+
+        tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_loop_test(t, reply_without_a_host_does_not_block, 0, ARRAY_LEN(harmless));
+        tcase_add_loop_test(t, real_host_blocks, 0, 2);
+        tcase_add_test(t, yielded_vip_stays_yielded_without_probes);
+        tcase_add_test(t, first_use_waits_for_the_packet_sockets);
+        tcase_set_timeout(t, 60);
+        suite_add_tcase(s, t);
+        return unit_main(s);
+}

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the forwarding check: a VIP leaves a node that does not forward, and dead Pods move nothing. */
+#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/unit.h"
+
+#define A  "10.0.0.1"
+#define V6 "fd00::1"
+
+static struct failover_fixture w;
+
+static void teardown(void)
+{
+        failover_fixture_fini(&w);
+}
+
+#define BOTH     A "=n0,n1,n2 " V6 "=n0,n1,n2"
+#define DELAY_MS 30000
+
+/* Starts the nodes with the default failback delay, and lets the first delay pass. */
+static void start(void)
+{
+        w.conf.failback_ms = w.conf.failback_ms ? w.conf.failback_ms : DELAY_MS;
+        w.follow_members = true;
+        failover_fixture_start_all(&w, DELAY_MS + 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+}
+
+static void start_three(void)
+{
+        failover_fixture_init(&w, 3, BOTH);
+        start();
+}
+
+static void expect_no_move(uint64_t max_silent_ms)
+{
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 0);
+        for (size_t v = 0; v < w.measured->n; v++) {
+                ck_assert_int_eq(w.moves[v] + w.double_ms[v], 0);
+                ck_assert_uint_le(w.silent_ms[v], max_silent_ms);
+        }
+}
+
+/* Each VIP has moved once, from n0 to node @to, with one event. */
+static void expect_one_move(int to, enum failover_move why, uint64_t max_outage_ms)
+{
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), to);
+        for (size_t v = 0; v < w.measured->n; v++) {
+                ck_assert_int_eq(w.moves[v], 1);
+                ck_assert_uint_le(w.outage_ms[v], max_outage_ms);
+        }
+        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), w.measured->n);
+        ck_assert_int_eq(w.nodes[to].moved[why], w.measured->n);
+        ck_assert_int_eq(w.nodes[to].moved_from, 0);
+}
+
+static void set_forwarding(size_t i, bool on)
+{
+        w.nodes[i].no_forwarding[0] = w.nodes[i].no_forwarding[1] = !on;
+}
+
+static void init(bool two_nodes)
+{
+        failover_fixture_init(&w, two_nodes ? 2 : 3, two_nodes ? A "=n0,n1 " V6 "=n0,n1" : BOTH);
+}
+
+START_TEST(owner_that_stops_forwarding_hands_over)
+{
+        init(_i % 2);
+        start();
+        failover_fixture_run(&w, 65 * (uint64_t)_i);
+        set_forwarding(0, false);
+        failover_fixture_run(&w, 120000);
+        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
+        ck_assert_int_eq(w.nodes[1].forwarding_warnings, 2);
+        set_forwarding(0, true);
+        failover_fixture_run(&w, DELAY_MS - 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 5000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+}
+END_TEST
+
+START_TEST(owner_without_speaker_and_forwarding_is_replaced)
+{
+        start_three();
+        failover_fixture_crash(&w, 0);
+        failover_fixture_run(&w, 5000);
+        set_forwarding(0, false);
+        failover_fixture_run(&w, 10000);
+        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
+}
+END_TEST
+
+/* The owner's VLAN is gone, but it has a carrier and gossips. */
+START_TEST(owner_without_its_lan_hands_over)
+{
+        init(_i % 2);
+        w.udp_only = _i & 2;
+        start();
+        failover_fixture_run(&w, 65 * (uint64_t)_i);
+        w.nodes[0].lan = 2;
+        failover_fixture_run(&w, 120000);
+        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
+}
+END_TEST
+
+START_TEST(standby_without_its_lan_moves_nothing)
+{
+        init(_i % 2);
+        w.udp_only = _i / 2;
+        start();
+        w.nodes[1].lan = 2;
+        failover_fixture_run(&w, 60000);
+        expect_no_move(0);
+}
+END_TEST
+
+START_TEST(only_the_failed_address_family_moves)
+{
+        start_three();
+        w.nodes[0].no_forwarding[_i] = true;
+        failover_fixture_run(&w, 60000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i == 0);
+        ck_assert_int_eq(failover_fixture_owner(&w, V6, 1), _i == 1);
+        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 1);
+        ck_assert_uint_lt(w.outage_ms[_i], 3000);
+}
+END_TEST
+
+START_TEST(warn_and_off_move_nothing)
+{
+        init(false);
+        w.conf.forwarding = _i ? FAILOVER_FORWARDING_OFF : FAILOVER_FORWARDING_WARN;
+        start();
+        w.n_syns = 0;
+        set_forwarding(0, false);
+        failover_fixture_run(&w, 60000);
+        expect_no_move(0);
+        ck_assert_int_eq(w.nodes[1].forwarding_warnings, _i ? 0 : 2);
+        ck_assert_int_eq(w.n_syns > 0, !_i);
+}
+END_TEST
+
+START_TEST(dead_pods_move_nothing)
+{
+        init(_i % 2);
+        start();
+        for (uint64_t ms = 300; ms < 20000; ms += ms / 2 + 13 * (uint64_t)_i) {
+                w.dead_pods_percent = 100;
+                failover_fixture_run(&w, ms);
+                w.dead_pods_percent = 0;
+                failover_fixture_run(&w, 3000);
+        }
+        expect_no_move(0);
+        ck_assert_int_eq(w.nodes[1].forwarding_warnings, 0);
+}
+END_TEST
+
+START_TEST(mostly_dead_pods_move_nothing)
+{
+        init(_i);
+        start();
+        w.dead_pods_percent = 67;
+        failover_fixture_run(&w, 600000);
+        expect_no_move(0);
+}
+END_TEST
+
+START_TEST(vip_that_never_answered_is_reported_as_unchecked)
+{
+        struct ip unchecked[4];
+
+        init(false);
+        set_forwarding(0, false);
+        start();
+        failover_fixture_run(&w, 60000);
+        expect_no_move(0);
+        ck_assert_int_eq(failover_get_unchecked(w.nodes[1].failover, unchecked, 4), 2);
+        set_forwarding(0, true);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_get_unchecked(w.nodes[1].failover, unchecked, 4), 0);
+}
+END_TEST
+
+START_TEST(direct_server_return_allows_a_failback)
+{
+        init(false);
+        w.direct_return = true;
+        start();
+        failover_fixture_run(&w, 60000);
+        expect_no_move(0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 10000);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, DELAY_MS + 5000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(w.moves[0], 2);
+}
+END_TEST
+
+START_TEST(rebooted_node_gets_no_vip_until_it_forwards)
+{
+        init(_i);
+        start();
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 20000);
+        set_forwarding(0, false);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 120000);
+        expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, 999);
+        set_forwarding(0, true);
+        failover_fixture_run(&w, DELAY_MS + 5000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_uint_lt(w.outage_ms[0], 1000);
+}
+END_TEST
+
+START_TEST(at_most_25_packets_a_second_at_rest)
+{
+        const char *const lists[] = { A "=n0,n1", A "=n0,n1 " V6 "=n0,n1",
+                failover_fixture_many(1000, "n0,n1"), A "=n0,n1 " V6 "=n0,n1" };
+
+        failover_fixture_init(&w, 2, lists[_i]);
+        w.udp_only = _i == 3;
+        failover_fixture_start_all(&w, 10000);
+        ck_assert_int_eq(failover_fixture_count(&w, 0, FAILOVER_ACTIVE), w.measured->n);
+        w.n_packets = 0;
+        failover_fixture_run(&w, 20000);
+        ck_assert_uint_le(w.n_packets, 25 * 20);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("failover_forwarding");
+        TCase *t = tcase_create("failover_forwarding");
+
+        tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_loop_test(t, owner_that_stops_forwarding_hands_over, 0, 20);
+        tcase_add_test(t, owner_without_speaker_and_forwarding_is_replaced);
+        tcase_add_loop_test(t, owner_without_its_lan_hands_over, 0, 20);
+        tcase_add_loop_test(t, standby_without_its_lan_moves_nothing, 0, 4);
+        tcase_add_loop_test(t, only_the_failed_address_family_moves, 0, 2);
+        tcase_add_loop_test(t, warn_and_off_move_nothing, 0, 2);
+        tcase_add_loop_test(t, dead_pods_move_nothing, 0, 20);
+        tcase_add_loop_test(t, mostly_dead_pods_move_nothing, 0, 2);
+        tcase_add_test(t, vip_that_never_answered_is_reported_as_unchecked);
+        tcase_add_test(t, direct_server_return_allows_a_failback);
+        tcase_add_loop_test(t, rebooted_node_gets_no_vip_until_it_forwards, 0, 2);
+        tcase_add_loop_test(t, at_most_25_packets_a_second_at_rest, 0, 4);
+        tcase_set_timeout(t, 60);
+        suite_add_tcase(s, t);
+        return unit_main(s);
+}

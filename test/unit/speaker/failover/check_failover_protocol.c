@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that old, misdirected and forged packets move nothing, that only the listed transitions are allowed,
+ * and that the state machine survives allocation failures. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/base/rng.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/unit.h"
+
+#define A "10.0.0.1"
+
+static struct failover_fixture w;
+
+static void teardown(void)
+{
+        failover_fixture_fini(&w);
+}
+
+static struct failover_fixture_packet tape[4096];
+static uint8_t tape_bytes[ARRAY_LEN(tape)][256];
+static size_t n_tape;
+
+static bool is_message(const struct failover_fixture_packet *p)
+{
+        return p->type == FAILOVER_FIXTURE_DATAGRAM || p->type == FAILOVER_FIXTURE_FRAME;
+}
+
+static bool record(const struct failover_fixture_packet *p)
+{
+        if (!is_message(p) && p->type != FAILOVER_FIXTURE_CHECK_REPLY)
+                return true;
+        assert(n_tape < ARRAY_LEN(tape) && p->n <= sizeof(tape_bytes[0]));
+        tape[n_tape] = *p;
+        tape[n_tape].bytes = p->n > 0 ? memcpy(tape_bytes[n_tape], p->bytes, p->n) : NULL;
+        n_tape++;
+        return true;
+}
+
+enum replay { IN_ORDER, REVERSED, TO_NEXT_NODE, ON_THE_LAN, N_REPLAYS };
+
+/* Queues the recorded packets, spread over @ms. */
+static void replay(enum replay how, uint64_t ms)
+{
+        w.tap = NULL;
+        ck_assert_uint_gt(n_tape, 0);
+        for (size_t i = 0; i < n_tape; i++) {
+                struct failover_fixture_packet p = tape[how == REVERSED ? n_tape - 1 - i : i];
+
+                p.at_ms = w.now_ms + 1 + i * ms / n_tape;
+                p.to = how == TO_NEXT_NODE ? (p.to + 1) % 3 : p.to;
+                p.type = how == ON_THE_LAN && is_message(&p) ? FAILOVER_FIXTURE_FRAME : p.type;
+                failover_fixture_inject(&w, &p);
+        }
+}
+
+static void start_recording(void)
+{
+        failover_fixture_start_three(&w, A "=n0,n1,n2");
+        n_tape = 0;
+        w.tap = record;
+}
+
+/* The recording has offers and acceptances. In the second half of the cases all speakers have restarted. */
+START_TEST(replayed_handover_moves_nothing)
+{
+        start_recording();
+        failover_fixture_set_all(&w, A "=n1,n2");
+        failover_fixture_run(&w, 100);
+        failover_fixture_set_all(&w, A "=n0,n1,n2");
+        failover_fixture_run(&w, 100);
+        w.tap = NULL;
+        for (size_t i = 0; _i >= N_REPLAYS && i < 3; i++) {
+                failover_fixture_crash(&w, i);
+                failover_fixture_start(&w, i);
+                failover_fixture_run(&w, 300);
+        }
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_measure(&w);
+        replay(_i % N_REPLAYS, 1000);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(w.moves[0] + w.silent_ms[0] + w.double_ms[0], 0);
+}
+END_TEST
+
+/* The recording has heartbeats, and the replies to the pings during a pause of the owner's speaker. */
+START_TEST(replay_keeps_no_dead_owner_alive)
+{
+        start_recording();
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, 1000);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 1500);
+        failover_fixture_kill(&w, 0);
+        replay(_i, 2000);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(w.moves[0], 1);
+}
+END_TEST
+
+static bool hold_back_n0(const struct failover_fixture_packet *p)
+{
+        return p->from != 0 || !is_message(p) || !record(p);
+}
+
+/* An offer is held back until the owner has withdrawn it. It arrives long after, or just after. */
+START_TEST(held_back_offer_moves_nothing)
+{
+        start_recording();
+        w.tap = hold_back_n0;
+        failover_fixture_set_candidates(&w, 0, A "=n1,n2");
+        failover_fixture_run(&w, 100);
+        w.tap = NULL;
+        failover_fixture_set_candidates(&w, 0, A "=n0,n1,n2");
+        failover_fixture_run(&w, _i ? 10000 : 300);
+        replay(IN_ORDER, 10);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(w.moves[0] + w.nodes[1].announced, 0);
+}
+END_TEST
+
+/* The owner's messages are held back for five seconds, and trickle in after it has died. */
+START_TEST(held_back_messages_keep_no_dead_owner_alive)
+{
+        start_recording();
+        w.tap = hold_back_n0;
+        failover_fixture_run(&w, 5000);
+        failover_fixture_kill(&w, 0);
+        replay(IN_ORDER, 5000);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+}
+END_TEST
+
+static void forge_replies(size_t as, uint64_t ms)
+{
+        struct failover_fixture_packet p = { .type = FAILOVER_FIXTURE_CHECK_REPLY, .to = 1 };
+        struct rng rng = { 7 };
+
+        memcpy(p.mac, w.nodes[as].mac, 6);
+        for (p.at_ms = w.now_ms + 1; p.at_ms < w.now_ms + ms; p.at_ms += 2) {
+                p.token = (uint32_t)(p.at_ms % 3 ? rng_next(&rng) : rng_below(&rng, 4));
+                failover_fixture_inject(&w, &p);
+        }
+}
+
+START_TEST(forged_ping_replies_keep_no_dead_owner_alive)
+{
+        failover_fixture_start_three(&w, A "=n0,n1,n2");
+        failover_fixture_kill(&w, 0);
+        forge_replies(0, 1000);
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+}
+END_TEST
+
+START_TEST(false_syn_acks_hide_no_forwarding_failure)
+{
+        start_recording();
+        failover_fixture_run(&w, 10000);
+        w.nodes[0].no_forwarding[0] = true;
+        if (_i)
+                replay(REVERSED, 3000);
+        else
+                forge_replies(0, 3000);
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+}
+END_TEST
+
+/* All Pods are dead, and the false replies suggest that another node still forwards. */
+START_TEST(false_syn_acks_fail_no_owner)
+{
+        start_recording();
+        w.dead_pods_percent = 60;
+        failover_fixture_run(&w, 10000);
+        w.tap = NULL;
+        w.dead_pods_percent = 100;
+        if (_i == 0)
+                replay(IN_ORDER, 3000);
+        else
+                forge_replies((size_t)_i, 3000);
+        failover_fixture_run(&w, 10000);
+        ck_assert_int_eq(w.moves[0] + w.nodes[1].forwarding_warnings, 0);
+}
+END_TEST
+
+/* One row for each state, with an x for each state that may follow. */
+static const char *const transitions[FAILOVER_N_STATES] = {
+        [FAILOVER_BACKUP] = "xx.x..x.x",
+        [FAILOVER_CHECKING_OWNER] = "xxx...x..",
+        [FAILOVER_PROXYING] = "xxx...x..",
+        [FAILOVER_PROBING] = "x..xxxx..",
+        [FAILOVER_VERIFYING] = "x..xxxx..",
+        [FAILOVER_BLOCKED] = "x..x.x...",
+        [FAILOVER_ACTIVE] = "x.....xxx",
+        [FAILOVER_YIELDING] = "x.....xxx",
+        [FAILOVER_RECHECKING] = "x.....x.x",
+};
+static enum failover_state seen[3];
+static unsigned visited;
+
+/* A state can be passed through within one input, so this checks that a path exists. */
+static bool can_reach(enum failover_state from, enum failover_state to, unsigned steps)
+{
+        bool found = transitions[from][to] == 'x';
+
+        for (unsigned via = 0; !found && steps > 1 && via < FAILOVER_N_STATES; via++)
+                found = transitions[from][via] == 'x' && can_reach(via, to, steps - 1);
+        return found;
+}
+
+static void watch_states(uint64_t ms)
+{
+        while (ms-- > 0) {
+                failover_fixture_run(&w, 1);
+                for (size_t i = 0; i < 3; i++) {
+                        enum failover_state state = w.nodes[i].failover
+                                ? failover_get_state(w.nodes[i].failover, 0)
+                                : FAILOVER_BACKUP;
+
+                        if (!can_reach(seen[i], state,
+                                    seen[i] == FAILOVER_BACKUP || seen[i] == FAILOVER_BLOCKED ? 2 : 1))
+                                ck_abort_msg("n%zu: %s to %s", i, failover_state_name(seen[i]),
+                                        failover_state_name(state));
+                        seen[i] = state;
+                        visited |= 1u << state;
+                }
+        }
+}
+
+/* Takes the VIP through every state. */
+static void tour(void (*run)(uint64_t ms))
+{
+        w.foreign_ip = A;
+        for (size_t i = 0; i < 3; i++)
+                failover_fixture_start(&w, i);
+        run(1500);
+        w.foreign_ip = NULL;
+        run(3000);
+        failover_fixture_crash(&w, 0);
+        run(1000);
+        failover_fixture_start(&w, 0);
+        run(1000);
+        failover_fixture_set_all(&w, A "=n1,n2");
+        run(1500);
+        failover_fixture_kill(&w, 1);
+        run(5000);
+}
+
+START_TEST(states_follow_the_transition_table)
+{
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
+        tour(watch_states);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        ck_assert_int_eq(visited, (1u << FAILOVER_N_STATES) - 1);
+        for (unsigned a = 0; a < FAILOVER_N_STATES; a++)
+                for (unsigned b = 0; b < a; b++)
+                        ck_assert_str_ne(failover_state_name(a), failover_state_name(b));
+}
+END_TEST
+
+static void run_plainly(uint64_t ms)
+{
+        failover_fixture_run(&w, ms);
+}
+
+START_TEST(any_allocation_may_fail)
+{
+        for (unsigned n = 0;; n++) {
+                failover_fixture_init(&w, 3, A "=n0,n1,n2");
+                alloc_fault_arm(n);
+                tour(run_plainly);
+                if (!alloc_fault_disarm()) {
+                        ck_assert_uint_gt(n, 20);
+                        break;
+                }
+                ck_assert_msg(
+                        failover_fixture_owner(&w, A, 1) == 2 && w.double_ms[0] < 10, "allocation %u", n);
+                failover_fixture_fini(&w);
+        }
+}
+END_TEST
+
+START_TEST(failed_set_update_changes_nothing)
+{
+        CLEANUP(desired_freep) struct desired *empty = NULL;
+
+        failover_fixture_start_three(&w, A "=n0,n1,n2");
+        ck_assert_int_eq(desired_new(&empty, 0), 0);
+        alloc_fault_arm(0);
+        ck_assert_int_eq(_i ? failover_begin_partial(w.nodes[0].failover, empty)
+                            : failover_set_desired(w.nodes[0].failover, empty, w.now_ms),
+                -ENOMEM);
+        ck_assert(alloc_fault_disarm());
+        failover_fixture_run(&w, 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(w.silent_ms[0], 0);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("failover_protocol");
+        TCase *t = tcase_create("failover_protocol");
+
+        tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_loop_test(t, replayed_handover_moves_nothing, 0, 2 * N_REPLAYS);
+        tcase_add_loop_test(t, replay_keeps_no_dead_owner_alive, 0, N_REPLAYS);
+        tcase_add_loop_test(t, held_back_offer_moves_nothing, 0, 2);
+        tcase_add_test(t, held_back_messages_keep_no_dead_owner_alive);
+        tcase_add_test(t, forged_ping_replies_keep_no_dead_owner_alive);
+        tcase_add_loop_test(t, false_syn_acks_hide_no_forwarding_failure, 0, 2);
+        tcase_add_loop_test(t, false_syn_acks_fail_no_owner, 0, 3);
+        tcase_add_test(t, states_follow_the_transition_table);
+        tcase_add_test(t, any_allocation_may_fail);
+        tcase_add_loop_test(t, failed_set_update_changes_nothing, 0, 2);
+        tcase_set_timeout(t, 60);
+        suite_add_tcase(s, t);
+        return unit_main(s);
+}

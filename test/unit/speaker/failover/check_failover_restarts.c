@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that a VIP stays on a node that still serves it: while the node's speaker restarts, and during short
+ * faults of the network. */
+#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/unit.h"
+
+#define A  "10.0.0.1"
+#define V6 "fd00::1"
+
+static struct failover_fixture w;
+
+static void teardown(void)
+{
+        failover_fixture_fini(&w);
+}
+
+#define BOTH     A "=n0,n1,n2 " V6 "=n0,n1,n2"
+#define DELAY_MS 30000
+
+/* Starts the nodes with the default failback delay, and lets the first delay pass. */
+static void start(void)
+{
+        w.conf.failback_ms = w.conf.failback_ms ? w.conf.failback_ms : DELAY_MS;
+        w.follow_members = true;
+        failover_fixture_start_all(&w, DELAY_MS + 1000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+}
+
+static void start_three(void)
+{
+        failover_fixture_init(&w, 3, BOTH);
+        start();
+}
+
+static void expect_no_move(uint64_t max_silent_ms)
+{
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 0);
+        for (size_t v = 0; v < w.measured->n; v++) {
+                ck_assert_int_eq(w.moves[v] + w.double_ms[v], 0);
+                ck_assert_uint_le(w.silent_ms[v], max_silent_ms);
+        }
+}
+
+/* Each VIP has moved once, from n0 to node @to, with one event. */
+static void expect_one_move(int to, enum failover_move why, uint64_t max_outage_ms)
+{
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), to);
+        for (size_t v = 0; v < w.measured->n; v++) {
+                ck_assert_int_eq(w.moves[v], 1);
+                ck_assert_uint_le(w.outage_ms[v], max_outage_ms);
+        }
+        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), w.measured->n);
+        ck_assert_int_eq(w.nodes[to].moved[why], w.measured->n);
+        ck_assert_int_eq(w.nodes[to].moved_from, 0);
+}
+
+START_TEST(rolling_restart_moves_nothing)
+{
+        static const char *const lists[] = { A "=n0,n1 " V6 "=n1,n0", A "=n0,n1,n2 " V6 "=n2,n0,n1",
+                A "=n0,n1,n2,n3,n4,n5,n6,n7 " V6 "=n5,n4,n3,n2,n1,n0,n7,n6" };
+        static const size_t sizes[] = { 2, 3, 8 };
+
+        failover_fixture_init(&w, sizes[_i], lists[_i]);
+        start();
+        for (size_t i = 0; i < w.n; i++) {
+                failover_fixture_terminate(&w, i);
+                failover_fixture_run(&w, 3000);
+                failover_fixture_start(&w, i);
+                failover_fixture_run(&w, 1000);
+        }
+        failover_fixture_run(&w, 2 * DELAY_MS);
+        expect_no_move(49);
+}
+END_TEST
+
+START_TEST(killed_speaker_moves_nothing)
+{
+        static const uint64_t away_ms[] = { 10, 600, 3000, 50000 };
+
+        start_three();
+        failover_fixture_crash(&w, 0);
+        failover_fixture_run(&w, away_ms[_i]);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 2 * DELAY_MS);
+        expect_no_move(999);
+}
+END_TEST
+
+START_TEST(paused_speaker_moves_nothing)
+{
+        start_three();
+        failover_fixture_stop(&w, 0, true);
+        failover_fixture_run(&w, _i ? 10000 : 600);
+        failover_fixture_stop(&w, 0, false);
+        failover_fixture_run(&w, 2 * DELAY_MS);
+        expect_no_move(999);
+}
+END_TEST
+
+/* The owner's firewall drops pings, so only a SYN for the VIP shows that its node is alive. */
+START_TEST(killed_speaker_behind_a_firewall_moves_nothing)
+{
+        failover_fixture_init(&w, 3, BOTH);
+        w.nodes[0].no_pings = true;
+        start();
+        failover_fixture_crash(&w, 0);
+        failover_fixture_run(&w, 20000);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 1000);
+        expect_no_move(999);
+}
+END_TEST
+
+START_TEST(half_a_second_of_loss_moves_nothing)
+{
+        start_three();
+        failover_fixture_run(&w, 67 * (uint64_t)_i);
+        w.nodes[0].dropping = true;
+        failover_fixture_run(&w, 500);
+        w.nodes[0].dropping = false;
+        failover_fixture_run(&w, 10000);
+        expect_no_move(500);
+}
+END_TEST
+
+START_TEST(isolated_standby_never_announces)
+{
+        start_three();
+        for (int i = 0; i < 10; i++) {
+                w.nodes[1].dropping = true;
+                failover_fixture_run(&w, 400 + 100 * (uint64_t)_i);
+                w.nodes[1].dropping = false;
+                failover_fixture_run(&w, 300 + 170 * (uint64_t)i);
+        }
+        expect_no_move(0);
+        ck_assert_int_eq(w.nodes[1].announced + w.nodes[2].announced, 0);
+}
+END_TEST
+
+START_TEST(slow_link_moves_nothing)
+{
+        start_three();
+        failover_fixture_run(&w, 131 * (uint64_t)(_i / 2));
+        w.nodes[0].delay_ms = _i % 2 ? 300 : 150;
+        failover_fixture_run(&w, 30000);
+        expect_no_move(0);
+}
+END_TEST
+
+START_TEST(restart_grace_expires)
+{
+        start_three();
+        if (_i)
+                failover_fixture_terminate(&w, 0);
+        else
+                failover_fixture_crash(&w, 0);
+        failover_fixture_run(&w, 59000);
+        ck_assert_int_eq(w.moves[0], 0);
+        ck_assert_int_eq(failover_fixture_count(&w, 1, FAILOVER_PROXYING), 2);
+        failover_fixture_run(&w, 2000);
+        expect_one_move(1, FAILOVER_MOVE_SPEAKER_DOWN, 0);
+        ck_assert_uint_lt(w.silent_ms[0], 1000);
+}
+END_TEST
+
+START_TEST(no_restart_grace_hands_over)
+{
+        failover_fixture_init(&w, 3, BOTH);
+        w.conf.restart_grace_ms = 0;
+        start();
+        if (_i)
+                failover_fixture_terminate(&w, 0);
+        else
+                failover_fixture_crash(&w, 0);
+        failover_fixture_run(&w, 10000);
+        expect_one_move(1, _i ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_SPEAKER_DOWN, 0);
+        ck_assert_uint_lt(w.silent_ms[0], _i ? 1 : 1000);
+}
+END_TEST
+
+START_TEST(shutdown_moves_once)
+{
+        bool draining = _i % 2;
+
+        start_three();
+        w.nodes[0].draining = draining;
+        failover_fixture_set_candidates(&w, 0, BOTH);
+        failover_fixture_terminate(&w, 0);
+        failover_fixture_run(&w, _i / 2 ? 10000 : 0);
+        failover_fixture_kill(&w, 0);
+        failover_fixture_run(&w, 10000);
+        expect_one_move(1, draining ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN, draining ? 0 : 999);
+}
+END_TEST
+
+START_TEST(standby_restarts_while_proxying)
+{
+        start_three();
+        failover_fixture_terminate(&w, 0);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_count(&w, 1, FAILOVER_PROXYING), 2);
+        if (_i)
+                failover_fixture_terminate(&w, 1);
+        else
+                failover_fixture_crash(&w, 1);
+        failover_fixture_run(&w, 2000);
+        ck_assert_int_eq(failover_fixture_count(&w, 2, FAILOVER_PROXYING), 2);
+        failover_fixture_start(&w, 1);
+        failover_fixture_run(&w, 10000);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 2 * DELAY_MS);
+        expect_no_move(999);
+}
+END_TEST
+
+START_TEST(label_change_moves_a_vip_whose_speaker_is_away)
+{
+        start_three();
+        failover_fixture_terminate(&w, 0);
+        failover_fixture_run(&w, 10000);
+        failover_fixture_set_all(&w, A "=n1,n2 " V6 "=n1,n2");
+        failover_fixture_run(&w, 1500);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 2 * DELAY_MS);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        expect_one_move(1, FAILOVER_MOVE_INELIGIBLE, 0);
+        ck_assert_int_eq(w.silent_ms[0] + w.double_ms[0], 0);
+}
+END_TEST
+
+/* The restarted speaker has only its state file at first, which lacks a VIP. */
+START_TEST(incomplete_set_releases_nothing)
+{
+        start_three();
+        failover_fixture_terminate(&w, 0);
+        failover_fixture_run(&w, 1000);
+        w.nodes[0].incomplete = true;
+        w.candidates = V6 "=n0,n1,n2";
+        failover_fixture_start(&w, 0);
+        failover_fixture_run(&w, 10000);
+        w.nodes[0].incomplete = false;
+        failover_fixture_set_candidates(&w, 0, BOTH);
+        failover_fixture_run(&w, 1000);
+        expect_no_move(49);
+}
+END_TEST
+
+/* An upgrade from a release without ownership messages, and a rollback to it. */
+START_TEST(upgrade_and_rollback_keep_every_vip_answered)
+{
+        static const uint64_t away_ms[] = { 100, 2000, 8000 };
+
+        failover_fixture_init(&w, 3, A "=n0,n1,n2 10.0.0.2=n1,n2,n0 10.0.0.3=n2,n0,n1 " V6 "=n0,n2,n1");
+        w.nodes[0].earlier = w.nodes[1].earlier = w.nodes[2].earlier = true;
+        w.conf.failback_ms = 10000;
+        start();
+        for (size_t step = 0; step < 6; step++) {
+                size_t i = _i % 2 ? 2 - step % 3 : step % 3;
+
+                failover_fixture_terminate(&w, i);
+                failover_fixture_run(&w, away_ms[_i / 4]);
+                w.nodes[i].earlier = step >= 3;
+                failover_fixture_start(&w, i);
+                failover_fixture_run(&w, _i & 2 || step % 3 == 2 ? 15000 : 2000);
+                for (size_t v = 0; v < 4; v++)
+                        ck_assert_msg(w.silent_ms[v] < 1000 && w.double_ms[v] < 1000,
+                                "step %zu, VIP %zu: silent for %d ms, two owners for %d ms", step, v,
+                                (int)w.silent_ms[v], (int)w.double_ms[v]);
+                if (step % 3 == 2)
+                        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+                ck_assert_int_eq(w.nodes[i].conflicts, 0);
+                failover_fixture_measure(&w);
+        }
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("failover_restarts");
+        TCase *t = tcase_create("failover_restarts");
+
+        tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_loop_test(t, rolling_restart_moves_nothing, 0, 3);
+        tcase_add_loop_test(t, killed_speaker_moves_nothing, 0, 4);
+        tcase_add_loop_test(t, paused_speaker_moves_nothing, 0, 2);
+        tcase_add_test(t, killed_speaker_behind_a_firewall_moves_nothing);
+        tcase_add_loop_test(t, half_a_second_of_loss_moves_nothing, 0, 20);
+        tcase_add_loop_test(t, isolated_standby_never_announces, 0, 12);
+        tcase_add_loop_test(t, slow_link_moves_nothing, 0, 20);
+        tcase_add_loop_test(t, restart_grace_expires, 0, 2);
+        tcase_add_loop_test(t, no_restart_grace_hands_over, 0, 2);
+        tcase_add_loop_test(t, shutdown_moves_once, 0, 4);
+        tcase_add_loop_test(t, standby_restarts_while_proxying, 0, 2);
+        tcase_add_test(t, label_change_moves_a_vip_whose_speaker_is_away);
+        tcase_add_test(t, incomplete_set_releases_nothing);
+        tcase_add_loop_test(t, upgrade_and_rollback_keep_every_vip_answered, 0, 12);
+        tcase_set_timeout(t, 60);
+        suite_add_tcase(s, t);
+        return unit_main(s);
+}
