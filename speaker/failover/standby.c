@@ -114,14 +114,15 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
         uint64_t node_ms = MAX(MAX(p->ping_ms, p->vouched_ms), p->ping_ms ? 0 : p->claim_ms);
         /* Without a candidate list this node does not know its rank, so it lets two others go first. */
         size_t rank = failover_desired(d, v)->candidates ? o->ahead : 2;
-        uint64_t silent_ms = MAX(p->silent_ms, v->owner_ms), stagger_ms = rank * STAGGER_MS(d);
-        uint64_t down_ms = MAX(silent_ms, node_ms) + T_MS(d) + stagger_ms;
+        uint64_t stagger_ms = rank * STAGGER_MS(d), down_ms;
         bool node_alive = !silent || (node_ms > p->silent_ms && p->rounds < ROUNDS_MIN), proxies;
 
         if (v->state == FAILOVER_BACKUP) {
                 failover_enter(d, v, FAILOVER_CHECKING_OWNER, now_ms);
-                v->waiting_ms = silent ? silent_ms : now_ms;
+                /* An older silence dates from when this node had no link, or another owner. */
+                v->waiting_ms = v->checked_ms = silent ? now_ms - HEARTBEAT_MS(d) : now_ms;
         }
+        down_ms = MAX(MAX(p->silent_ms, v->checked_ms), node_ms) + T_MS(d) + stagger_ms;
         if (unexplained && !failed)
                 v->waiting_ms = MAX(v->waiting_ms, MAX(p->claim_ms, p->vouched_ms));
         if (silent && (p->rounds >= ROUNDS_MIN || v->link.lan == 0))

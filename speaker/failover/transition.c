@@ -120,7 +120,6 @@ void failover_stand_down(struct failover *d, struct failover_vip *v, enum failov
                 memcpy(ev.mac, s->mac, 6);
         d->status_changed |= v->owner && v->owner->gossip_cut;
         v->owner = to;
-        v->owner_ms = now_ms;
         v->last_owner = to ? to : v->last_owner;
         v->waiting_ms = 0;
         v->wanted = false;
