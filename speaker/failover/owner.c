@@ -133,7 +133,8 @@ static void step_rechecking(struct failover *d, struct failover_vip *v, uint64_t
         bool all_talk = v->n_slots > 1 && failover_desired(d, v)->candidates;
 
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++)
-                all_talk &= s->peer == d->self || (s->peer->speaks && s->peer->contact == CONTACT_OK);
+                all_talk &= s->peer == d->self ||
+                        (s->peer->speaks && s->peer->contact == CONTACT_OK && s->epoch <= v->epoch);
         if (!(all_talk && failover_is_confirmed(d, v)) && v->link.lan != 0) {
                 if (!failover_is_due(d, v,
                             v->next_ms ? v->next_ms : v->since_ms + (all_talk ? RECHECK_GAP_MS : 0), now_ms))
