@@ -119,7 +119,9 @@ static uint16_t handle_about(struct failover *d, const struct ownership_message 
         if (!(m->flags & OWNERSHIP_REQUEST)) {
                 if (m->about_age != OWNERSHIP_AGE_NONE && asked_ms > p->vouched_ms + m->about_age) {
                         p->vouched_ms = asked_ms - m->about_age;
-                        p->rounds = p->vouched_ms > p->silent_ms ? 0 : p->rounds;
+                        p->rounds = p->vouched_ms > p->silent_ms && now_ms - p->vouched_ms < T_MS(d) / 2
+                                ? 0
+                                : p->rounds;
                 }
                 return OWNERSHIP_AGE_NONE;
         }
