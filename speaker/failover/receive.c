@@ -259,6 +259,7 @@ void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 
                 return;
         } else if (by && by->speaks) {
                 failover_slot_mark(d, v, failover_slot_get(d, v, by));
+                by->urgent = true;
         } else if (by && v->state != FAILOVER_BACKUP && failover_slot_get(d, v, by)) {
                 failover_stand_down(
                         d, v, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms); /* A mute peer took over. */
