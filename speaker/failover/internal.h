@@ -193,6 +193,7 @@ struct failover {
         uint32_t witness_token, verify_token;
         struct ip witness_vip; /* A VIP on the LAN on which witnesses were last asked for. */
         unsigned gateway_lan; /* The LAN on which a gateway that is not a peer has been a witness; or 0. */
+        uint64_t gateway_ms; /* When a witness that is not a peer last answered. */
         bool isolated; /* No witness has answered for as long as a takeover needs. */
         uint64_t udp_ms, lan_ms; /* When the last message arrived by UDP, and on the LAN. */
         bool cut_off; /* Neither gossip nor the API server is reachable. */

@@ -215,6 +215,7 @@ void failover_on_check_reply(struct failover *d, const uint8_t mac[static 6], ui
                 if (on && !by && !d->gateway_lan &&
                         d->conf.is_gateway(d->conf.ctx, failover_index(d, on), mac))
                         d->gateway_lan = on->link.lan;
+                d->gateway_ms = by ? d->gateway_ms : now_ms;
                 failover_on_witness(d, now_ms);
         }
         if (v && v->state == FAILOVER_VERIFYING && mac_equal(v->mac, mac)) {

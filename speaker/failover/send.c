@@ -167,7 +167,9 @@ static void ping_owner(struct failover *d, struct failover_peer *p, uint64_t now
                 (void)d->conf.probe(d->conf.ctx, failover_index(d, v), p->decoy ? NOBODY_MAC : p->route.mac);
         }
         if (witnesses.to.lan == 0 || now_ms - d->witness_asked_ms < ROUND_MS(d) ||
-                (p->watch == WATCH_CHECK ? p->rounds < 2 || now_ms - d->peer_witness_ms < T_MS(d) / 6
+                (p->watch == WATCH_CHECK ? p->rounds < 2 ||
+                                        (now_ms - d->peer_witness_ms < T_MS(d) / 6 &&
+                                                d->gateway_lan != witnesses.to.lan)
                                          : d->gateway_lan != 0))
                 return;
         d->witness_vip = p->sample;

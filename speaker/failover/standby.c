@@ -142,7 +142,9 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
                 d->isolated |= now_ms - d->witness_ms > T_MS(d) / 2;
                 if (failover_is_witnessed(d, now_ms) ||
                         now_ms >= down_ms + (d->gateway_lan == v->link.lan ? NO_GATEWAY_MS : BLIND_MS)) {
-                        take_over(d, v, owner, FAILOVER_MOVE_NODE_DOWN, failover_is_witnessed(d, now_ms),
+                        take_over(d, v, owner, FAILOVER_MOVE_NODE_DOWN,
+                                d->gateway_lan == v->link.lan ? now_ms - d->gateway_ms < T_MS(d)
+                                                              : failover_is_witnessed(d, now_ms),
                                 now_ms);
                         return;
                 }
