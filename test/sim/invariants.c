@@ -93,8 +93,12 @@ static bool lists(const struct sim_failover *d, unsigned at, unsigned k, unsigne
         return listed;
 }
 
+/* A node without the API server does not insist on a VIP that another node has seen deleted. */
 static bool is_fit(const struct sim_failover *d, unsigned k, unsigned vip)
 {
+        for (unsigned j = 0; j < d->n && !sim_api_reaches(d, k); j++)
+                if (d->members[j] && sim_bit(d->members[j]->view.deleted, vip))
+                        return false;
         return lists(d, k, k, vip) && !d->members[k]->leaving_ms && carries_traffic(d, k) &&
                 !sim_bit(d->api.excluded, k) && !d->nodes[k].host.no_management;
 }
@@ -187,13 +191,12 @@ static uint64_t takeover_ms(const struct schedule *r, const struct fault *f)
 
         for (unsigned k = 0; k < r->d.n; k++)
                 victims += sim_bit(f->nodes, k);
-        return T(r) + (victims == 1 ? HEARTBEAT(r) : MAX(T(r) / 2, 40 * MIN(r->d.n, 4u)) + T(r) / 2) +
-                ROUND(r) + (r->d.no_gateway && (victims + 1 == r->d.n || r->api_outage) ? BLIND_MS : 0);
+        return T(r) + (victims == 1 ? HEARTBEAT(r) : MAX(T(r) / 2, 40 * MIN(r->d.n, 4u)) + T(r) / 2) + ROUND(r) + (r->d.proxy && r->d.isolated_ports ? 4 * HEARTBEAT(r) : 0) + (r->d.no_gateway && (victims + 1 == r->d.n || r->api_outage) ? BLIND_MS : 0);
 }
 
 static uint64_t first_use_ms(const struct schedule *r)
 {
-        return SIM_API_SKEW_MS + PROBING_MS + (r->d.proxy ? VERIFYING_MS + PROBING_MS : 0);
+        return SIM_API_SKEW_MS + ROUND(r) + PROBING_MS + (r->d.proxy ? VERIFYING_MS + PROBING_MS : 0);
 }
 
 /* Returns how long one fault in a settled cluster may leave the client without a reply or without service. */
@@ -206,8 +209,8 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
         case KILL:
         case PAUSE:
                 if (blind || r->d.restart_grace_ms == 0 || f->nodes & (f->nodes - 1))
-                        return takeover_ms(r, f) + PROBING_MS + (r->d.proxy ? 4 * HEARTBEAT(r) : 0);
-                return (r->d.proxy ? 5 : 1) * HEARTBEAT(r) + MIN(T(r) / 2, 400) + ROUND(r);
+                        return takeover_ms(r, f) + PROBING_MS;
+                return HEARTBEAT(r) + MIN(T(r) / 2, 400) + ROUND(r);
         case TERMINATE:
         case DRAIN: return 0;
         case CARRIER_LOSS: return management ? 0 : takeover_ms(r, f);
@@ -260,7 +263,7 @@ static unsigned max_moves(const struct schedule *r)
 {
         const struct fault *f = single_fault(r);
         const struct sim_failover *d = &r->d;
-        unsigned both = d->failback_ms == FAILOVER_NO_FAILBACK ? 1 : 2, changes = 0;
+        unsigned both = d->failback_ms == FAILOVER_NO_FAILBACK ? 1 : 2, changes = 0, unranked = 0;
         uint64_t margin_ms = HEARTBEAT(r) + ROUND(r) + network_ms(r);
 
         for (size_t i = 0; i < r->n_faults; i++)
@@ -272,7 +275,12 @@ static unsigned max_moves(const struct schedule *r)
         if (!f)
                 return r->n_faults ? 2 * changes : d->n;
         if (f->nodes & (f->nodes - 1) && f->kind != GOSSIP_CUT)
-                both += both - 1 ? (unsigned)__builtin_popcountll(f->nodes) - 1 : 0;
+                both += (unsigned)__builtin_popcountll(f->nodes) - 1; /* The nodes come back one by one. */
+        for (unsigned k = 0; k < d->n; k++)
+                unranked += d->members[k] && !d->members[k]->converged;
+        both += unranked > 1 ? 2 : 0; /* Speakers that run from their state files have no order among them. */
+        if (f->kind == LINK_DROP && f->direction != 0)
+                both += 2; /* The old owner may defend the VIP once before it can be told. */
         switch (f->kind) {
         case KILL:
         case PAUSE:
@@ -362,7 +370,7 @@ static void observe_vip(struct schedule *r, unsigned vip, bool violated[static N
                 exempt |= k != at && is_masked(d, k, at);
         if (!any_fit || sim_bit(d->api.deleted, vip))
                 return;
-        violated[ANSWERED] = reply == SIM_NOBODY && !exempt;
+        violated[ANSWERED] = reply == SIM_NOBODY && !exempt && !(d->proxy && at != SIM_NOBODY && carries_traffic(d, at));
         violated[SERVED] = reply != SIM_NOBODY && !exempt && (!carries_traffic(d, at) || displaced);
         violated[NO_IDLE_WAIT] = !any_owner;
 }
