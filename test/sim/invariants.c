@@ -191,7 +191,9 @@ static uint64_t takeover_ms(const struct schedule *r, const struct fault *f)
 
         for (unsigned k = 0; k < r->d.n; k++)
                 victims += sim_bit(f->nodes, k);
-        return T(r) + (victims == 1 ? HEARTBEAT(r) : MAX(T(r) / 2, 40 * MIN(r->d.n, 4u)) + T(r) / 2) + ROUND(r) + (r->d.proxy && r->d.isolated_ports ? 4 * HEARTBEAT(r) : 0) + (r->d.no_gateway && (victims + 1 == r->d.n || r->api_outage) ? BLIND_MS : 0);
+        return T(r) + (victims == 1 ? HEARTBEAT(r) : MAX(T(r) / 2, 40 * MIN(r->d.n, 4u)) + T(r) / 2) +
+                ROUND(r) + (r->d.proxy && r->d.isolated_ports ? 4 * HEARTBEAT(r) : 0) +
+                (r->d.no_gateway && (victims + 1 == r->d.n || r->api_outage) ? BLIND_MS : 0);
 }
 
 static uint64_t first_use_ms(const struct schedule *r)
@@ -370,7 +372,8 @@ static void observe_vip(struct schedule *r, unsigned vip, bool violated[static N
                 exempt |= k != at && is_masked(d, k, at);
         if (!any_fit || sim_bit(d->api.deleted, vip))
                 return;
-        violated[ANSWERED] = reply == SIM_NOBODY && !exempt && !(d->proxy && at != SIM_NOBODY && carries_traffic(d, at));
+        violated[ANSWERED] =
+                reply == SIM_NOBODY && !exempt && !(d->proxy && at != SIM_NOBODY && carries_traffic(d, at));
         violated[SERVED] = reply != SIM_NOBODY && !exempt && (!carries_traffic(d, at) || displaced);
         violated[NO_IDLE_WAIT] = !any_owner;
 }
