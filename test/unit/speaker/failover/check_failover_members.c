@@ -509,7 +509,7 @@ END_TEST
  * taken the VIP over in the meantime. */
 START_TEST(restarted_node_learns_the_current_owner)
 {
-        failover_fixture_init(&w, 3, A "=n0,n1,n2");
+        failover_fixture_init(&w, 3, A "=n0+1,n1+1,n2"); /* Without a preference, n2 would wait for n0. */
         w.conf.failback_ms = 2000;
         failover_fixture_start(&w, 1);
         failover_fixture_start(&w, 2);
