@@ -138,8 +138,9 @@ static uint64_t next_request_ms(const struct failover *d, const struct failover_
                 return now_ms;
         if (p->watch == WATCH_CHECK && p->rounds > 1)
                 return p->sent_ms + ROUND_MS(d);
+        /* If two nodes watch each other, one must be first, so that its request serves both. */
         if (p->watch >= WATCH_FAST)
-                return p->sent_ms + HEARTBEAT_MS(d);
+                return p->sent_ms + HEARTBEAT_MS(d) - (p->id > d->self->id ? HEARTBEAT_MS(d) / 14 : 0);
         if (p->silent_ms &&
                 (p->n_slots > 0 || (p->status == FAILOVER_PEER_DEAD && now_ms - p->status_ms < SEEK_DEAD_MS)))
                 return p->sent_ms + MIN(MAX((p->sent_ms - p->silent_ms) / 8, ROUND_MS(d)), RETRY_MAX_MS);
