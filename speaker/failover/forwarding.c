@@ -179,8 +179,8 @@ static void start_check(
         s->next_ms = now_ms + 4 * GAP_MS(d);
         to = route_of(v, failover_slot_find(v, p)->mac);
         test_peer(d, v, p, s, 0);
-        if (!s->by_syn || !s->pinged)
-                failover_ping(d, p, &to, NULL, s->token + TOKEN_PING);
+        for (unsigned i = 0; i < (!s->pinged ? 4 : !s->by_syn); i++)
+                failover_ping(d, p, &to, NULL, s->token + TOKEN_PING + i);
         if (v->syns < UNCHECKED_SYNS && ++v->syns == UNCHECKED_SYNS)
                 d->status_changed |= !v->answered;
 }
