@@ -30,7 +30,7 @@ GATE: dict[str, Part] = {
     "asan": lambda: stages.unit_stage("asan"),
     "threads": lambda: stages.unit_stage("tsan", only=stages.THREADS),
     "corpus": stages.corpus_stage,
-    "rings": lambda: stages.sim_stage(250),
+    "rings": lambda: stages.sim_stage(250, 250),
     "values": lambda: stages.files_stage(*(f"test/chart/test_{n}.py" for n in (
         "alerts", "invariants", "metrics_doc", "seccomp", "values"))),
     "gate-lab": stages.gate_lab_stage,
@@ -40,7 +40,7 @@ LONG: dict[str, Part] = {
     "clang": lambda: stages.unit_stage("release", lint.tool("clang-14", "clang") or "clang"),
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
-    "sim": lambda: stages.sim_stage(1000),
+    "sim": lambda: stages.sim_stage(1000, 20000),
     "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
     "controller": e2e("service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes", "invalid_config",
                       "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),

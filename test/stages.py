@@ -135,9 +135,11 @@ def corpus_stage() -> Iterator[Result]:
         yield Result(f"corpus {corpus.name}", PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])
 
 
-def sim_stage(rounds: int) -> Iterator[Result]:
-    """Simulates random fault schedules for memberlist, and half as many for failover. Then checks that each injectable bug is caught."""
-    rounds, chunk = int(os.environ.get("SIM_ROUNDS", rounds)), 250
+def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
+    """Simulates random fault schedules for memberlist and for failover. Then checks that each injectable bug is caught.
+
+    $SIM_ROUNDS replaces both numbers of schedules."""
+    rounds, failover_rounds = (int(os.environ.get("SIM_ROUNDS", n)) for n in (rounds, failover_rounds))
     built = make("sim")
     if built.returncode != 0:
         yield Result("build of the simulator", FAIL, built.stderr[-3000:])
@@ -147,14 +149,15 @@ def sim_stage(rounds: int) -> Iterator[Result]:
         return subprocess.run([str(ROOT / "build/sim"), *args], cwd=ROOT, capture_output=True, text=True)
 
     faults = run(["--faults"]).stdout.split()
+    chunks = [(f"sim {what}seeds from {first}", ["--first", str(first), flag, str(min(size, n - first))])
+              for what, flag, n, size in (("", "--rounds", rounds, 250), ("failover ", "--duty-rounds", failover_rounds, 1000))
+              for first in range(0, n, size)]
     with ThreadPoolExecutor(2) as pool:
-        firsts = range(0, rounds, chunk)
-        some = ["--rounds", "249", "--duty-rounds", "249"]
-        for first, r in zip(firsts, pool.map(
-                lambda f: run(["--first", str(f), "--rounds", str(min(chunk, rounds - f)),
-                               "--duty-rounds", str(min(chunk, rounds - f) // 2)]), firsts)):
-            yield Result(f"sim seeds from {first}", PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])
-        for fault, r in zip(faults, pool.map(lambda f: run(["--fault", f, *some]), faults)):
+        for (name, _), r in zip(chunks, pool.map(lambda c: run(c[1]), chunks)):
+            yield Result(name, PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])
+        # With a failover bug, the simulator reports only the invariant that must catch it.
+        for fault, r in zip(faults, pool.map(
+                lambda f: run(["--fault", f, "--duty-rounds" if f.startswith("failover-") else "--rounds", "249"]), faults)):
             noticed = r.returncode == 1 and "FAILED" in r.stdout
             yield Result(f"sim notices {fault}", PASS if noticed else FAIL, r.stdout[-1000:] + r.stderr[-1000:])
 

@@ -21,7 +21,7 @@ DEATHS = int(os.environ.get("SIM_DEATHS", "100"))
 HOURS = int(os.environ.get("SIM_HOURS", "24"))
 PAIRS, LOST_OF_1000, CHUNK = 100, 50, 500
 BUILDING = threading.Lock()
-GOAL_S = {3: None, 100: 0.7, 1000: 0.8}
+GOAL_S = {3: 1.0, 100: 1.0, 1000: 1.0}
 
 
 def sim(*args: str) -> subprocess.CompletedProcess:
@@ -63,7 +63,7 @@ def false_alarms() -> Iterator[Row]:
     with ThreadPoolExecutor(2) as pool:
         done = list(pool.map(lambda seed: figures("--false-alarms", f"{HOURS}:{each}:{LOST_OF_1000}:{seed}"), (1, 1001)))
     yield Row(f"false take-overs in {HOURS} hours at {LOST_OF_1000 / 10:g}% loss, {sum(int(d[2]) for d in done)} watched pairs",
-              sum(d[0] for d in done), 0, "", f"{sum(int(d[-1]) for d in done)} pings missed")
+              sum(d[0] for d in done), 0, "", f"{sum(int(d[-1]) for d in done)} packets lost")
 
 
 def packets() -> Iterator[Row]:
@@ -71,6 +71,16 @@ def packets() -> Iterator[Row]:
     yield Row("packets a second for a watched pair", pair, 20, "", f"a member that watches nobody: {at_rest:g}")
 
 
+def failover_cost() -> Iterator[Row]:
+    """Measures ownership messages, checks and their replies at rest. Memberlist's own packets are not included."""
+    pair, mean, most, heap_kib = figures("--failover-cost", "100:1000")
+    yield Row("packets per second between an owner and its standby, 100 nodes and 1,000 IPs (simulated)", pair, 25, "",
+              f"3 nodes and 1,000 IPs: {figures('--failover-cost', '3:1000')[0]:g}")
+    yield Row("packets per second that one node sends for failover, the most of all", most, None, "", f"mean {mean:g}")
+    yield Row("heap of one node's failover state, the most of all", heap_kib / 1024, 2, " MiB")
+
+
 def bench() -> Iterator[Row]:
     yield from packets()
+    yield from failover_cost()
     yield from outage()

@@ -294,7 +294,7 @@ static void print_settings(const struct schedule *r)
         }
 }
 
-/* Most clusters are small, because they find the most bugs per CPU second. One of the 125 seeds in `make
+/* Most clusters are small, because they find the most bugs per CPU second. One of the 250 seeds in `make
  * test` has a large cluster, and one seed in `make test-all` has 1,000 members. */
 unsigned sim_failover_schedule_members(uint64_t seed)
 {
