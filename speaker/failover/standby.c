@@ -121,6 +121,9 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
                 failover_enter(d, v, FAILOVER_CHECKING_OWNER, now_ms);
                 /* An older silence dates from when this node had no link, or another owner. */
                 v->waiting_ms = v->checked_ms = silent ? now_ms - HEARTBEAT_MS(d) : now_ms;
+                /* The question about the owner starts the better candidates' checks within their head start. */
+                for (size_t i = 0; i < o->self; i++)
+                        o->v[i]->peer->urgent |= silent && o->v[i]->peer != p;
         }
         down_ms = MAX(MAX(p->silent_ms, v->checked_ms), node_ms) + T_MS(d) + stagger_ms;
         if (unexplained && !failed)
