@@ -242,6 +242,11 @@ void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 
 
         if (v->due_ms <= now_ms && v->fitness == FITNESS_N)
                 failover_evaluate(d, v, now_ms);
+        if (proxy && by &&
+                v->state == FAILOVER_RECHECKING) { /* Only the peer can tell if the claim is real. */
+                by->urgent = true;
+                failover_wake(d, 0);
+        }
         if (!v->slots || (sender && sender != by) || (proxy && !(by && failover_peer_is_reachable(d, by))))
                 return; /* A standby that answers for the owner, or another proxy. */
         if (by) {
