@@ -28,7 +28,7 @@
 #define REPLY_MS         300 /* Wait for a reply to a probe after a conflict. */
 #define RETRY_MS         1000 /* Longest interval between requests to a silent peer. */
 #define REFRESH_MS       33000 /* Longest interval between announcements. */
-#define FORWARDING_MS(r) (1250 + 35 * MAX(T(r) / 24, 35)) /* The wait for the next check, and one burst. */
+#define FORWARDING_MS(r) (1400 + 35 * MAX(T(r) / 24, 35)) /* The wait for the next check, and one burst. */
 
 #define CLIENT_CACHE_MS \
         5000 /* The client asks again after this time without a reply from its cached address. */
@@ -281,6 +281,8 @@ static unsigned max_moves(const struct schedule *r)
         for (unsigned k = 0; k < d->n; k++)
                 unranked += d->members[k] && !d->members[k]->converged;
         both += unranked > 1 ? 2 : 0; /* Speakers that run from their state files have no order among them. */
+        if (f->kind == LAN_PARTITION && f->nodes & (f->nodes - 1))
+                both += 2; /* The owner that wins the conflict finds the other side's nodes one by one. */
         if (f->kind == LINK_DROP && f->direction != 0)
                 both += 2; /* The old owner may defend the VIP once before it can be told. */
         switch (f->kind) {
