@@ -204,7 +204,10 @@ enum fitness failover_slot_fitness(
 /* A mute owner knows this node's failback delay only from the metadata, where it applies to all VIPs. */
 static bool is_held(const struct failover *d, const struct failover_vip *v, const struct failover_slot *s)
 {
-        if (!v->owner)
+        /* A delay that never ends keeps the VIP where it is, but does not choose the successor. */
+        if (!v->owner ||
+                (d->conf.failback_ms == FAILOVER_NO_FAILBACK && v->owner == d->self &&
+                        !fitness_can_announce(v->fitness)))
                 return false;
         if (s->peer == d->self)
                 return d->failback_until_ms && (v->held || (v->owner != d->self && !v->owner->speaks));
