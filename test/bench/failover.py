@@ -98,10 +98,17 @@ def at_rest(labs: Labs) -> Iterator[Row]:
     """Measures the busiest speaker with ten IPs for each node."""
     s = labs.scenario(default_failback=True, **situations.size(NODES))
     s.reusable = False
-    s.start_speakers()
-    speakers = list(s.lab.speakers.values())
+    proxies = [node.kube_proxy for node in s.lab.nodes if node.kube_proxy]
+    for proxy in proxies:  # one sync for each Service on each node would occupy the machine for minutes
+        proxy.kill()
     for n in range(NODES * 5):
         s.lab.service(f"web{n}", s.lab.web, ipFamilyPolicy="RequireDualStack")
+    s.services = {f"web{n}": [s.lab.wait_address(f"web{n}")] for n in range(NODES * 5)}
+    for node, proxy in zip(s.lab.nodes, proxies):
+        proxy.start()
+        s.wait_rules(node)
+    s.start_speakers()
+    speakers = list(s.lab.speakers.values())
     s.lab.wait_announced(120)
     time.sleep(10)  # a new IP is announced repeatedly for 5 s
     before, started = [p.cpu_seconds() for p in speakers], time.monotonic()
