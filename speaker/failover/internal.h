@@ -212,6 +212,10 @@ struct failover_order { /* The candidates that can announce a VIP, best first; s
         size_t ahead; /* Number of nodes before this one, without the owner; SIZE_MAX if this node is absent. */
 };
 
+/* One claim after a decoy probe may be an announcement or a late reply. Several are the work of a proxy. */
+#define PROXIED_MIN 2
+#define PROXIED_MAX 8
+
 #define NOBODY_MAC ((const uint8_t[6]){ 0x02, 'm', 'l', 'b', 0, 0 })
 
 static inline bool mac_equal(const uint8_t a[static 6], const uint8_t b[static 6])

@@ -90,7 +90,7 @@ void failover_owner_on_claim(struct failover *d, struct failover_vip *v, struct 
 {
         bool same = mac_equal(v->mac, mac), talks = by && by->speaks;
 
-        if (talks && by->proxied && by->contact == CONTACT_LOST)
+        if (talks && by->proxied > PROXIED_MIN && by->contact == CONTACT_LOST)
                 return; /* The network answers for this MAC address, whether or not the peer is alive. */
         if (v->state == FAILOVER_ACTIVE && v->next_ms) {
                 v->replies |= same && v->probes_sent > 0;

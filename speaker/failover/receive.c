@@ -7,10 +7,7 @@
  * echo gets an empty reply, which gives the sender a stamp for its next attempt. */
 #include "speaker/failover/internal.h"
 
-#define ECHO_MS(d) (2 * T_MS(d) + 3000)
-/* One claim after a decoy probe may be an announcement or a late reply. Several are the work of a proxy. */
-#define PROXIED_MIN    2
-#define PROXIED_MAX    8
+#define ECHO_MS(d)     (2 * T_MS(d) + 3000)
 #define WITNESS_TOKENS 16 /* Number of recent witness checks whose replies count. */
 
 /* Returns the time at which this node issued @stamp. */
