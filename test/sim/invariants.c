@@ -212,7 +212,8 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
         case PAUSE:
                 if (blind || r->d.restart_grace_ms == 0 || f->nodes & (f->nodes - 1))
                         return takeover_ms(r, f) + PROBING_MS;
-                return HEARTBEAT(r) + MIN(T(r) / 2, 400) + ROUND(r);
+                return HEARTBEAT(r) +
+                        MAX(MIN(T(r) / 2, 400), r->d.drops_echo ? HEARTBEAT(r) + 3 * ROUND(r) : 0) + ROUND(r);
         case TERMINATE:
         case DRAIN: return 0;
         case CARRIER_LOSS: return management ? 0 : takeover_ms(r, f);
@@ -283,6 +284,9 @@ static unsigned max_moves(const struct schedule *r)
         both += unranked > 1 ? 2 : 0; /* Speakers that run from their state files have no order among them. */
         if (f->kind == LAN_PARTITION && f->nodes & (f->nodes - 1))
                 both += 2; /* The owner that wins the conflict finds the other side's nodes one by one. */
+        if ((f->kind == KILL || f->kind == PAUSE) && d->proxy &&
+                (d->restart_grace_ms == 0 || d->isolated_ports))
+                both++; /* The standbys recognize the proxy at different times, so a later one may act first. */
         if (f->kind == LINK_DROP && f->direction != 0)
                 both += 2; /* The old owner may defend the VIP once before it can be told. */
         switch (f->kind) {
@@ -306,7 +310,8 @@ static unsigned max_moves(const struct schedule *r)
                 if (f->repeats == 0 && f->duration_ms + margin_ms < T(r))
                         return 0;
                 /* No node tests a held node, so it may take the VIP back between two faults. */
-                if (d->management && d->failback_ms < 2 * (f->repeats + 1) * f->duration_ms)
+                if ((d->management || f->duration_ms < T(r) + margin_ms) &&
+                        d->failback_ms < 2 * (f->repeats + 1) * f->duration_ms)
                         return both * (f->repeats + 1);
                 /* fall through */
         case CARRIER_LOSS: return d->failback_ms > 2 * f->duration_ms ? both : both * (f->repeats + 1);
