@@ -138,6 +138,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         struct failover_peer *successor; /* YIELDING: the node that the VIP is offered to, if any. */
         uint64_t list_digest; /* Identifies the candidate list that the slots were built from. */
         uint64_t changed_stamp; /* A reply confirms the statement only if it echoes a later stamp. */
+        uint64_t best_ms; /* Since when this node, as a standby, is first in the order; 0 if it is not. */
         uint64_t checked_ms; /* Since when the owner's silence counts. */
         uint64_t since_ms; /* When the current state was entered. */
         /* Since when this node waits for another: for a claim, a returning speaker, an offer, or

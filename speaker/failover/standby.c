@@ -58,15 +58,11 @@ static void follow_owner(
 {
         bool wanted = false;
 
-        if (v->state != FAILOVER_BACKUP || o->self != 0)
-                v->waiting_ms = 0;
+        v->best_ms = o->self != 0 ? 0 : v->best_ms ? v->best_ms : now_ms;
         failover_enter(d, v, FAILOVER_BACKUP, now_ms);
-        if (o->self == 0) {
-                v->waiting_ms = v->waiting_ms ? v->waiting_ms : now_ms;
-                if (failover_is_due(d, v, v->waiting_ms + SKEW_MS, now_ms)) {
-                        wanted = failover_api_is(d, true, SKEW_MS, now_ms);
-                        failover_wake_vip(d, v, now_ms + SKEW_MS / 2);
-                }
+        if (v->best_ms && failover_is_due(d, v, v->best_ms + SKEW_MS, now_ms)) {
+                wanted = failover_api_is(d, true, SKEW_MS, now_ms);
+                failover_wake_vip(d, v, now_ms + SKEW_MS / 2);
         }
         if (wanted != v->wanted)
                 failover_slot_mark(d, v, failover_slot_find(v, v->owner));

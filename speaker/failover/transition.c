@@ -121,7 +121,7 @@ void failover_stand_down(struct failover *d, struct failover_vip *v, enum failov
         d->status_changed |= v->owner && v->owner->gossip_cut;
         v->owner = to;
         v->last_owner = to ? to : v->last_owner;
-        v->waiting_ms = 0;
+        v->waiting_ms = v->best_ms = 0;
         v->wanted = false;
         failover_enter(d, v, FAILOVER_BACKUP, now_ms);
         if (report)
