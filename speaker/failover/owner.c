@@ -90,8 +90,11 @@ void failover_owner_on_claim(struct failover *d, struct failover_vip *v, struct 
 {
         bool same = mac_equal(v->mac, mac), talks = by && by->speaks;
 
-        if (talks && by->proxied > PROXIED_MIN && by->contact == CONTACT_LOST)
-                return; /* The network answers for this MAC address, whether or not the peer is alive. */
+        /* The network answers for this MAC address whether or not the peer is alive, so only the peer can tell. */
+        if (talks && by->proxied > PROXIED_MIN && by->contact == CONTACT_LOST) {
+                by->urgent = true;
+                return;
+        }
         if (v->state == FAILOVER_ACTIVE && v->next_ms) {
                 v->replies |= same && v->probes_sent > 0;
                 v->next_ms = v->replies ? now_ms : v->next_ms;
