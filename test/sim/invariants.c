@@ -136,10 +136,11 @@ static bool is_blind(const struct sim_failover *d, unsigned k)
         return blind && (d->no_gateway || !lan_connects(d, k, d->n));
 }
 
-/* True if the only sign of a running speaker is its ARP reply, and a proxy gives the same reply. */
+/* True if the only sign of a running speaker is its ARP reply, and a proxy gives the same reply or
+ * heavy loss hides it. */
 static bool is_masked(const struct sim_failover *d, unsigned a, unsigned b)
 {
-        return d->proxy && lan_connects(d, a, b) && !can_talk(d, a, b);
+        return (d->proxy || d->s->loss > 100) && lan_connects(d, a, b) && !can_talk(d, a, b);
 }
 
 /* The forwarding check judges an owner only if the owner has answered the first standby before, and if that
@@ -366,7 +367,7 @@ static void observe_vip(struct schedule *r, unsigned vip, bool violated[static N
                 r->guessed |= is_blind(d, k) && k != r->first_owner[vip];
                 exempt |= !carries_traffic(d, k) &&
                         ((is_blind(d, k) && k != r->first_owner[vip]) || escapes_check(d, k, vip));
-                for (unsigned j = 0; j < d->n && d->proxy && d->drops_messages; j++)
+                for (unsigned j = 0; j < d->n && d->drops_messages; j++)
                         r->guessed |= j != k && sim_is_running(d->s, j) && is_masked(d, j, k);
                 for (unsigned j = 0; j < k && !d->nodes[k].host.no_carrier; j++)
                         violated[SINGLE_OWNER] |= sim_failover_answers(d, j, vip) &&
