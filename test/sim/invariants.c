@@ -316,9 +316,10 @@ static unsigned max_moves(const struct schedule *r)
                         return both * (f->repeats + 1);
                 /* fall through */
         case CARRIER_LOSS: return d->failback_ms > 2 * f->duration_ms ? both : both * (f->repeats + 1);
+        case LOSS: /* Gossip is then the only sign of a running speaker, and T is all the time it gets. */
+                return d->proxy && d->drops_messages && d->restart_grace_ms == 0 ? 2 * d->n : 0;
         case GOSSIP_CUT:
         case LATENCY:
-        case LOSS:
         case API_CUT:
         case API_DOWN:
         case ISOLATED_PORTS: return 0;
