@@ -159,8 +159,8 @@ static void on_list(void *ctx, const struct kube_response *res)
                 set_list_error(l, SNAP_NOT_SERVED, res->error);
         else if (r == ERR_MALFORMED) /* The response is probably a proxy's error page or a login page. */
                 return finish(f,
-                        err_set(f->e, r, "what answers at %s is no API server of Kubernetes",
-                                kube_server(f->kube)));
+                        err_set(f->e, r, "what answers at %s is no API server of Kubernetes%s",
+                                kube_server(f->kube), kube_proxy_note(f->kube)));
         else if (res->status == 0)
                 return finish(f,
                         err_set(f->e, r, "cannot reach the API server at %s: %s", kube_server(f->kube),
@@ -588,8 +588,8 @@ static void on_timeout(uv_timer_t *t)
         struct fetch_state *f = container_of(t, struct fetch_state, timer);
 
         finish(f,
-                err_set(f->e, -ETIMEDOUT, "the API server at %s did not answer within %u s",
-                        kube_server(f->kube), f->conf->timeout_s));
+                err_set(f->e, -ETIMEDOUT, "the API server at %s did not answer within %u s%s",
+                        kube_server(f->kube), f->conf->timeout_s, kube_proxy_note(f->kube)));
 }
 
 /* Returns true if RBAC lets the user read the Service but not the pools, L2Advertisements or Nodes. `why`

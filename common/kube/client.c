@@ -680,6 +680,11 @@ const char *kube_server(const struct kube *k)
         return k->conf.server;
 }
 
+const char *kube_proxy_note(const struct kube *k)
+{
+        return k->transport.proxy_note;
+}
+
 bool kube_reachable(const struct kube *k)
 {
         return k->reachable;

@@ -13,6 +13,7 @@
 #include <sys/queue.h>
 
 #include "common/base/buf.h"
+#include "common/base/proxy.h"
 #include "common/kube/creds.h"
 #include "common/kube/kube.h"
 
@@ -36,8 +37,11 @@ struct kube_transport {
          * kube_set_fallback_servers()); "" if no fallback is in use. */
         char fallback_addr[IP_TEXT_MAX + 8];
         char *user_agent;
-        /* Proxy URL; "" disables proxying, and NULL uses the proxy environment variables. */
-        const char *proxy;
+        struct proxy proxy;
+        char *proxy_userinfo; /* NUL-terminated copy of proxy.userinfo, or NULL. */
+        char proxy_note[128]; /* See kube_proxy_note(). */
+        /* Trusted CAs if the configuration has none, from $SSL_CERT_FILE and $SSL_CERT_DIR; may be NULL. */
+        const char *system_ca_file, *system_ca_dirs;
         bool is_tls;
         const struct kube_conf *conf;
         const struct creds *creds;

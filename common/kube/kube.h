@@ -66,6 +66,9 @@ void kube_set_read_batching(struct kube *k, bool enable);
 #define KUBE_FALLBACK_MAX 8
 void kube_set_fallback_servers(struct kube *k, const struct ip *ips, size_t n, uint16_t port);
 const char *kube_server(const struct kube *k);
+/* Returns a suffix for error messages, such as " (via proxy http://proxy:3128 from HTTPS_PROXY)", or "" if no
+ * proxy is used. The error of a kube_response already has it where the proxy may be the cause. */
+const char *kube_proxy_note(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
 struct metrics *kube_metrics(const struct kube *k); /* The registry passed to kube_new(); may be NULL. */
 /* True if the server is responding. Any HTTP response sets this, whatever its status; a request that fails

@@ -263,6 +263,15 @@ static int error_from_curl(CURLcode code, CURL *easy)
         }
 }
 
+/* Names the proxy, if there is one, at the end of r->error. Shortens the error if both do not fit. */
+static void add_proxy_note(struct kube_request *r)
+{
+        const char *note = r->transport ? r->transport->proxy_note : "";
+        size_t size = strlen(note) + 1;
+
+        memcpy(r->error + strnlen(r->error, sizeof(r->error) - size), note, size);
+}
+
 /* Sets r->error to the message of the meta/v1 Status in the body, or to the bare HTTP status if there is no
  * message. */
 static void read_error_message(struct kube_request *r)
@@ -272,10 +281,12 @@ static void read_error_message(struct kube_request *r)
 
         if (r->body.len > 0 && json_parse(&tree, r->body.p, r->body.len) == 0)
                 message = json_str_at(tree, "message", "");
-        if (message[0] != '\0')
+        if (message[0] != '\0') {
                 (void)snprintf(r->error, sizeof(r->error), "%.*s", (int)sizeof(r->error) - 1, message);
-        else
-                (void)snprintf(r->error, sizeof(r->error), "HTTP status %d", r->status);
+                return;
+        }
+        (void)snprintf(r->error, sizeof(r->error), "HTTP status %d", r->status);
+        add_proxy_note(r);
 }
 
 void kube_request_finish(struct kube_request *r, CURLcode code)
@@ -301,6 +312,8 @@ void kube_request_finish(struct kube_request *r, CURLcode code)
                         "the client certificate and its key cannot be used: no PEM, not a pair, or encrypted");
         else if (r->error[0] == '\0')
                 (void)snprintf(r->error, sizeof(r->error), "%s", curl_easy_strerror(code));
+        if (r->easy && code != CURLE_OK) /* kube_request_fail() has not cleared r->easy, so curl failed. */
+                add_proxy_note(r);
         if (r->easy && code == CURLE_OK)
                 recycle_handle(r);
         free_handle(r);
@@ -312,6 +325,8 @@ void kube_request_fail(struct kube_request *r, int code, const char *message)
         r->code = code;
         if (message != r->error)
                 (void)snprintf(r->error, sizeof(r->error), "%s", message);
+        if (code == -ETIMEDOUT)
+                add_proxy_note(r);
 }
 
 struct kube_response kube_request_response(const struct kube_request *r)

@@ -2,8 +2,10 @@
 /* The connection settings that all requests of a client share (server URL, proxy, TLS), and the curl handles
  * that are configured with them. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/kube/internal.h"
 
@@ -57,17 +59,39 @@ static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *n
         return r;
 }
 
-/* True if the server is on this machine (kind, minikube, a tunnel). Like Go programs, this client ignores the
- * proxy environment variables for such a server. */
-static bool is_loopback(CURLU *u)
+static int set_proxy(struct kube_transport *t, CURLU *u, struct err *e)
 {
-        char *host = url_part(u, CURLUPART_HOST);
-        bool yes = host &&
-                (strcmp(host, "localhost") == 0 || strncmp(host, "127.", 4) == 0 ||
-                        strcmp(host, "[::1]") == 0);
+        char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT);
+        const struct proxy_query q = { .host = host,
+                .port = port,
+                .is_tls = t->is_tls,
+                .proxy_url = t->conf->proxy_url,
+                .env = environ };
+        int r = host && port ? proxy_select(&t->proxy, &q, e) : -ENOMEM;
 
         curl_free(host);
-        return yes;
+        curl_free(port);
+        if (r < 0 || !t->proxy.source)
+                return r;
+        (void)snprintf(t->proxy_note, sizeof(t->proxy_note), " (via proxy %.90s from %.11s)", t->proxy.url,
+                t->proxy.source);
+        if (t->proxy.userinfo && !(t->proxy_userinfo = strndup(t->proxy.userinfo, t->proxy.userinfo_len)))
+                return -ENOMEM;
+        return 0;
+}
+
+/* As in Go, an unreadable $SSL_CERT_FILE is ignored, and a readable one does not replace the system's
+ * directory of certificates. */
+static void set_system_cas(struct kube_transport *t)
+{
+        const char *file = getenv("SSL_CERT_FILE"), *dirs = getenv("SSL_CERT_DIR");
+
+        if (file && access(file, R_OK) == 0) {
+                t->system_ca_file = file;
+                t->system_ca_dirs = "/etc/ssl/certs";
+        }
+        if (dirs && dirs[0] != '\0')
+                t->system_ca_dirs = dirs;
 }
 
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
@@ -89,7 +113,9 @@ int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf
         if (r == 0 && !(t.host = host_and_port(u)))
                 r = -ENOMEM;
         t.is_tls = strncmp(conf->server, "https:", 6) == 0;
-        t.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_loopback(u) ? "" : NULL;
+        set_system_cas(&t);
+        if (r == 0) /* The proxy depends on the real host, which set_tls_server_name() replaces in @u. */
+                r = set_proxy(&t, u, e);
         if (r == 0 && conf->tls_server_name)
                 r = set_tls_server_name(&t, u, conf->tls_server_name);
         else if (r == 0)
@@ -135,6 +161,7 @@ void kube_transport_fini(struct kube_transport *t)
         free(t->host);
         free(t->host_header);
         free(t->user_agent);
+        free(t->proxy_userinfo);
         *t = (struct kube_transport){ .base_url = NULL };
 }
 
@@ -152,11 +179,28 @@ static bool set_blob(CURL *easy, CURLoption option, const char *text)
         return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
 }
 
+/* Sets the CAs that the server and an https:// proxy are verified with. client-go uses the same for both. */
+static bool build_trust(CURL *easy, const struct kube_transport *t)
+{
+        const char *ca = creds_text(t->creds, CREDS_CA);
+
+        if (ca)
+                return set_blob(easy, CURLOPT_CAINFO_BLOB, ca) &&
+                        set_blob(easy, CURLOPT_PROXY_CAINFO_BLOB, ca);
+        if (t->system_ca_file &&
+                (curl_easy_setopt(easy, CURLOPT_CAINFO, t->system_ca_file) != CURLE_OK ||
+                        curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, t->system_ca_file) != CURLE_OK))
+                return false;
+        return !t->system_ca_dirs ||
+                (curl_easy_setopt(easy, CURLOPT_CAPATH, t->system_ca_dirs) == CURLE_OK &&
+                        curl_easy_setopt(easy, CURLOPT_PROXY_CAPATH, t->system_ca_dirs) == CURLE_OK);
+}
+
 static bool build_tls(CURL *easy, const struct kube_transport *t)
 {
         long verify = t->conf->insecure ? 0 : 1;
 
-        return set_blob(easy, CURLOPT_CAINFO_BLOB, creds_text(t->creds, CREDS_CA)) &&
+        return build_trust(easy, t) &&
                 set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(t->creds, CREDS_CERT)) &&
                 set_blob(easy, CURLOPT_SSLKEY_BLOB, creds_text(t->creds, CREDS_KEY)) &&
                 /* Set an empty password, because curl dereferences NULL if the key is encrypted and no
@@ -164,6 +208,8 @@ static bool build_tls(CURL *easy, const struct kube_transport *t)
                 curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "") == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify) == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2 * verify) == CURLE_OK &&
+                curl_easy_setopt(easy, CURLOPT_PROXY_SSL_VERIFYPEER, verify) == CURLE_OK &&
+                curl_easy_setopt(easy, CURLOPT_PROXY_SSL_VERIFYHOST, 2 * verify) == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK;
 }
 
@@ -186,9 +232,11 @@ static bool build_transport(CURL *h, const struct kube_transport *t)
                 curl_easy_setopt(h, CURLOPT_PATH_AS_IS, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK;
 
-        if (ok && t->proxy)
-                ok = curl_easy_setopt(h, CURLOPT_PROXY, t->proxy) == CURLE_OK;
-        return ok;
+        /* PROXY and NOPROXY are set even if empty, because curl would otherwise read the environment. */
+        return ok && curl_easy_setopt(h, CURLOPT_PROXY, t->proxy.url) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_NOPROXY, "") == CURLE_OK &&
+                (!t->proxy_userinfo ||
+                        curl_easy_setopt(h, CURLOPT_PROXYUSERPWD, t->proxy_userinfo) == CURLE_OK);
 }
 
 CURL *kube_transport_new_handle(const struct kube_transport *t)
