@@ -14,14 +14,14 @@
 
 #include "cli/fetch.h"
 #include "cli/options.h"
+#include "cli/plugin_policy.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
 #include "common/kube/execrun.h"
 #include "common/runtime/log.h"
 
-#define IN_POD_SECRETS_DIR "/var/run/secrets/kubernetes.io/"
-#define WATCH_INTERVAL_S   2
+#define WATCH_INTERVAL_S 2
 /* Longest error text that still leaves room in the message for the advice to save the cluster again with
  * COMPLETENESS_SAVE_COMMAND. */
 #define ERROR_PREFIX_MAX 80
@@ -42,6 +42,7 @@ static const unsigned command_kinds[CLI_N_COMMANDS] = {
 
 struct cli_state {
         const char *program;
+        bool in_controller; /* Runs as `controller explain`. */
         struct cli_options opts;
         struct kube_conf kube;
         int64_t credentials_expire_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
@@ -127,8 +128,8 @@ static int load_from_files(struct cli_state *cli, struct err *e)
         return r;
 }
 
-/* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, inside a Pod, from the
- * ServiceAccount. Returns NULL if the namespace has to be detected. */
+/* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, for `controller explain`,
+ * from the controller's ServiceAccount. The plugin can run in any Pod, so its ServiceAccount says nothing about the installation. Returns NULL if the namespace has to be detected. */
 static const char *configured_namespace(const struct cli_state *cli)
 {
         const char *env = getenv("METALLB_NAMESPACE");
@@ -137,17 +138,20 @@ static const char *configured_namespace(const struct cli_state *cli)
                 return cli->opts.install_ns;
         if (env && env[0] != '\0')
                 return env;
-        return cli->kube.token_file &&
-                        strncmp(cli->kube.token_file, IN_POD_SECRETS_DIR, strlen(IN_POD_SECRETS_DIR)) == 0
+        return cli->in_controller && cli->kube.token_file &&
+                        strcmp(cli->kube.token_file, KUBE_CONF_POD_DIR "/token") == 0
                 ? cli->kube.ns
                 : NULL;
 }
 
 static int refresh_credentials(struct cli_state *cli, struct err *e)
 {
+        int r;
+
         if (!cli->kube.exec || time(NULL) < cli->credentials_expire_s)
                 return 0;
-        return execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
+        r = plugin_policy_check(&cli->kube, e);
+        return r < 0 ? r : execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
 }
 
 static int load_from_cluster(struct cli_state *cli, struct cli_check_probes *probes, struct err *e)
@@ -297,7 +301,8 @@ static int run_cluster_command(struct cli_state *cli)
         int r = 0;
 
         if (!is_offline(&cli->opts))
-                r = kube_conf_load(&cli->kube, cli->opts.kubeconfig, cli->opts.context, &e);
+                r = kube_conf_load_as_kubectl(
+                        &cli->kube, cli->opts.kubeconfig, cli->opts.context, KUBE_CONF_POD_DIR, &e);
         if (r == 0 && cli->opts.command == CLI_CMD_WHY)
                 r = parse_service_name(cli, &e);
         if (r == 0 && cli->opts.command == CLI_CMD_PLAN)
@@ -337,9 +342,12 @@ static int run_local_command(struct cli_state *cli)
         return write_output(cli, &out);
 }
 
-int cli_main(const char *program, int argc, char *const *argv)
+static int run_program(const char *program, bool in_controller, int argc, char *const *argv)
 {
-        struct cli_state cli = { .program = program, .current = SNAPSHOT_INIT, .to_apply = SNAPSHOT_INIT };
+        struct cli_state cli = { .program = program,
+                .in_controller = in_controller,
+                .current = SNAPSHOT_INIT,
+                .to_apply = SNAPSHOT_INIT };
         struct err e = { "" };
         int r;
 
@@ -360,4 +368,14 @@ int cli_main(const char *program, int argc, char *const *argv)
         snapshot_fini(&cli.to_apply);
         kube_conf_fini(&cli.kube);
         return r;
+}
+
+int cli_main(const char *program, int argc, char *const *argv)
+{
+        return run_program(program, false, argc, argv);
+}
+
+int cli_main_in_controller(int argc, char *const *argv)
+{
+        return run_program("controller explain", true, argc, argv);
 }

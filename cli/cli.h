@@ -7,3 +7,5 @@
 /* Runs the tool: parses the command line (skipping argv[0]), reads the cluster, prints the result and returns
  * the exit code. @program is the command name to show in help texts and errors. */
 int cli_main(const char *program, int argc, char *const *argv);
+/* Like cli_main(), for `controller explain`. The install namespace defaults to that of the Pod. */
+int cli_main_in_controller(int argc, char *const *argv);

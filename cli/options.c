@@ -86,7 +86,7 @@ static const struct {
         { F_IGNORE_EXCLUDE, 0, "ignore-exclude-lb", NULL, FOR_CLUSTER_COMMANDS,
                 "nodes with the exclude label announce too; default: what the speakers are told" },
         { F_KUBECONFIG, 0, "kubeconfig", "FILE", FOR_CLUSTER_COMMANDS,
-                "how to reach the API server; default: $KUBECONFIG, the pod's account, ~/.kube/config" },
+                "how to reach the API server; default: $KUBECONFIG, ~/.kube/config, the pod's account" },
         { F_CONTEXT, 0, "context", "NAME", FOR_CLUSTER_COMMANDS,
                 "context of the kubeconfig; default: its current one" },
         { F_TIMEOUT, 0, "timeout", "SECONDS", FOR_CLUSTER_COMMANDS, "give up after this time; default 15" },

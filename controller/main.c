@@ -544,7 +544,7 @@ int main(int argc, char **argv)
         int status;
 
         if (argc > 1 && strcmp(argv[1], "explain") == 0)
-                return cli_main("controller explain", argc - 1, argv + 1);
+                return cli_main_in_controller(argc - 1, argv + 1);
         if (controller_options_parse(&c.opt, &found, argc, argv, getenv, &e) < 0)
                 return usage(e.text);
         if (found.help)

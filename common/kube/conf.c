@@ -13,8 +13,11 @@
 #include "common/kube/file.h"
 #include "common/kube/kubeconfig.h"
 
-#define IN_CLUSTER_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
-#define FILES_MAX      16 /* Maximum number of files used from $KUBECONFIG. */
+struct conf_files { /* The kubeconfig files that exist, in order of precedence. */
+        struct kubeconfig_file *v;
+        size_t n;
+        char *paths; /* Storage for the paths in `v`. */
+};
 
 static char *join_path(const char *dir, const char *name)
 {
@@ -77,57 +80,117 @@ static int load_file(cJSON **ret, const char *path, struct err *e)
         return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 
-/* If @is_required is true, @list is one file name and the file must exist. Otherwise @list is a
- * colon-separated list of files, some of which may be missing. */
-static int load_files(
-        struct kube_conf *ret, const char *list, bool is_required, const char *context, struct err *e)
+static void files_fini(struct conf_files *f)
 {
-        CLEANUP(freep) char *copy = strdup(list);
-        struct kubeconfig_file files[FILES_MAX];
-        size_t n = 0;
-        char *rest = copy;
-        int r = copy ? 0 : -ENOMEM;
+        for (size_t i = 0; i < f->n; i++)
+                cJSON_Delete(f->v[i].tree);
+        free(f->v);
+        free(f->paths);
+}
 
-        for (const char *path; r == 0 && n < FILES_MAX && (path = strsep(&rest, is_required ? "" : ":"));) {
-                if (path[0] == '\0')
+static bool is_set(const char *text)
+{
+        return text && text[0] != '\0';
+}
+
+/* Reads the file @path, which must exist. If @path is not set, reads those files of $KUBECONFIG that exist, or
+ * else ~/.kube/config if it exists. */
+static int read_files(struct conf_files *f, const char *path, struct err *e)
+{
+        const char *env = getenv("KUBECONFIG"), *home = getenv("HOME");
+        bool is_list = !is_set(path) && is_set(env);
+        char *rest;
+
+        if (is_set(path))
+                f->paths = strdup(path);
+        else
+                f->paths = is_list ? strdup(env) : join_path(home ? home : "", ".kube/config");
+        f->v = calloc(is_list ? KUBE_CONF_FILES_MAX : 1, sizeof(*f->v));
+        if (!f->paths || !f->v)
+                return -ENOMEM;
+        rest = f->paths;
+        for (const char *name; (name = strsep(&rest, is_list ? ":" : ""));) {
+                int r;
+
+                if (!is_set(path) && access(name, F_OK) < 0 && (errno == ENOENT || errno == ENOTDIR))
                         continue;
-                files[n] = (struct kubeconfig_file){ .tree = NULL, .path = path };
-                r = load_file(&files[n].tree, path, e);
-                if (r == 0)
-                        n++;
-                else if (r == -ENOENT && !is_required)
-                        r = 0;
+                if (f->n == KUBE_CONF_FILES_MAX)
+                        return err_set(e, ERR_TOO_BIG,
+                                "KUBECONFIG lists more than %d files: list fewer, or merge them with `kubectl config view --flatten`",
+                                KUBE_CONF_FILES_MAX);
+                r = load_file(&f->v[f->n].tree, name, e);
+                if (r < 0)
+                        return r;
+                f->v[f->n++].path = name;
         }
-        if (r == 0 && n == 0)
-                r = err_set(e, -ENOENT, "no kubeconfig at %s", list);
-        if (r == 0)
-                r = kubeconfig_resolve(ret, files, n, context, e);
-        for (size_t i = 0; i < n; i++)
-                cJSON_Delete(files[i].tree);
-        return r;
+        return 0;
+}
+
+static int resolve_files(
+        struct kube_conf *ret, const struct conf_files *f, const char *context, struct err *e)
+{
+        const char *env = getenv("KUBECONFIG");
+
+        if (f->n > 0)
+                return kubeconfig_resolve(ret, f->v, f->n, context, e);
+        if (is_set(env))
+                return err_set(e, -ENOENT, "no kubeconfig at %s", env);
+        if (context)
+                return err_set(e, -ENOENT,
+                        "context \"%s\" needs a kubeconfig, but %s does not exist: use --kubeconfig or KUBECONFIG",
+                        context, f->paths);
+        return err_set(e, -ENOENT,
+                "no Kubernetes API server is known: not in a pod, no --kubeconfig, no KUBECONFIG, no %s",
+                f->paths);
 }
 
 int kube_conf_load(struct kube_conf *ret, const char *path, const char *context, struct err *e)
 {
-        const char *env = getenv("KUBECONFIG"), *host = getenv("KUBERNETES_SERVICE_HOST"),
-                   *home = getenv("HOME");
-        const char *port = getenv("KUBERNETES_SERVICE_PORT");
-        CLEANUP(freep) char *fallback = NULL;
+        const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
+        CLEANUP(files_fini) struct conf_files f = { .v = NULL };
         int r;
 
-        if (path && path[0] != '\0')
-                return load_files(ret, path, true, context, e);
-        if (env && env[0] != '\0')
-                return load_files(ret, env, false, context, e);
-        if (host && host[0] != '\0' && port && port[0] != '\0')
-                return kube_conf_in_cluster(ret, IN_CLUSTER_DIR, host, port, e);
-        fallback = join_path(home ? home : "", ".kube/config");
-        if (!fallback)
-                return -ENOMEM;
-        r = load_files(ret, fallback, true, context, e);
-        if (r != -ENOENT || access(fallback, F_OK) == 0)
+        if (!is_set(path) && !is_set(getenv("KUBECONFIG")) && is_set(host) && is_set(port))
+                return kube_conf_in_cluster(ret, KUBE_CONF_POD_DIR, host, port, e);
+        r = read_files(&f, path, e);
+        return r < 0 ? r : resolve_files(ret, &f, context, e);
+}
+
+/* Sets c->ns to $POD_NAMESPACE, or else to the namespace of the service account in @dir, if there is one. */
+static int use_pod_namespace(struct kube_conf *c, const char *dir)
+{
+        const char *env = getenv("POD_NAMESPACE");
+        CLEANUP(freep) char *file = join_path(dir, "namespace");
+        struct file_stamp stamp;
+
+        free(TAKE(c->ns));
+        if (!is_set(env))
+                return !file || file_read(&c->ns, file, &stamp, NULL) == -ENOMEM ? -ENOMEM : 0;
+        c->ns = strdup(env);
+        return c->ns ? 0 : -ENOMEM;
+}
+
+int kube_conf_load_as_kubectl(
+        struct kube_conf *ret, const char *path, const char *context, const char *pod_dir, struct err *e)
+{
+        const char *host = getenv("KUBERNETES_SERVICE_HOST"), *port = getenv("KUBERNETES_SERVICE_PORT");
+        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
+        CLEANUP(files_fini) struct conf_files f = { .v = NULL };
+        CLEANUP(freep) char *token = join_path(pod_dir, "token");
+        bool in_pod, use_account;
+        int r = token ? read_files(&f, path, e) : -ENOMEM;
+
+        if (r < 0)
                 return r;
-        return err_set(e, r,
-                "no Kubernetes API server is known: not in a pod, no --kubeconfig, no KUBECONFIG, no %s",
-                fallback);
+        in_pod = is_set(host) && is_set(port) && access(token, F_OK) == 0;
+        use_account = in_pod && !context && !kubeconfig_current_context(f.v, f.n);
+        r = use_account ? kube_conf_in_cluster(&c, pod_dir, host, port, e)
+                        : resolve_files(&c, &f, context, e);
+        if (r == 0 && in_pod && (use_account || !c.ns))
+                r = use_pod_namespace(&c, pod_dir);
+        if (r < 0)
+                return r;
+        *ret = c;
+        c = (struct kube_conf){ .server = NULL };
+        return 0;
 }

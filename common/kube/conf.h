@@ -5,6 +5,9 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 
+#define KUBE_CONF_POD_DIR   "/var/run/secrets/kubernetes.io/serviceaccount"
+#define KUBE_CONF_FILES_MAX 1000 /* Maximum number of existing files in $KUBECONFIG. */
+
 struct kube_conf { /* The struct owns all its strings. A setting that is not configured is NULL. */
         char *server; /* URL such as "https://10.96.0.1:443", without a trailing slash. */
         char *ns; /* Namespace of the service account or of the kubeconfig context; may be NULL. */
@@ -18,6 +21,7 @@ struct kube_conf { /* The struct owns all its strings. A setting that is not con
         /* The user's exec credential plugin configuration as JSON, and the path of the kubeconfig that
          * contains it. See execrun.h. */
         char *exec, *exec_kubeconfig;
+        char *exec_cluster_config; /* The cluster's extension for that plugin, as JSON. */
         char *impersonate_headers; /* Impersonate-* request headers, one per line. */
         char *proxy_url; /* NULL means that HTTPS_PROXY, HTTP_PROXY and NO_PROXY apply, as in client-go. */
         bool is_service; /* True if `server` is the cluster IP of the Service default/kubernetes. */
@@ -33,6 +37,12 @@ struct kube_conf { /* The struct owns all its strings. A setting that is not con
  * @context selects the kubeconfig context; NULL means the current context. Returns 0, or a negative code with
  * a message in @e. Reads files synchronously, so call this before the event loop runs. */
 int kube_conf_load(struct kube_conf *ret, const char *path, const char *context, struct err *e) MUST_CHECK;
+/* Like kube_conf_load(), but in kubectl's order, so that both reach the same cluster. The kubeconfig (@path,
+ * $KUBECONFIG or ~/.kube/config) comes first. The service account in @pod_dir is used only if neither @context
+ * nor a current-context selects a context. In a Pod, the namespace defaults to $POD_NAMESPACE and then to the
+ * service account's. @pod_dir is KUBE_CONF_POD_DIR, except in tests. */
+int kube_conf_load_as_kubectl(struct kube_conf *ret, const char *path, const char *context,
+        const char *pod_dir, struct err *e) MUST_CHECK;
 /* Returns 0 or -ENOMEM. */
 int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from) MUST_CHECK;
 void kube_conf_fini(struct kube_conf *c); /* Wipes and frees all strings. Idempotent. */

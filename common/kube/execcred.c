@@ -157,6 +157,8 @@ void execcred_format_request(struct buf *out, struct arena *a, const struct exec
                 buf_adds(out, conf->insecure ? ",\"insecure-skip-tls-verify\":true" : "");
                 if (ca)
                         add_ca_data(out, a, ca);
+                if (conf->exec_cluster_config)
+                        buf_addf(out, ",\"config\":%s", conf->exec_cluster_config);
                 buf_adds(out, "},");
         }
         buf_addf(out, "\"interactive\":%s}}", is_interactive ? "true" : "false");

@@ -17,14 +17,15 @@ struct kubeconfig_entry { /* A context, cluster or user entry, and the path of t
         const char *path;
 };
 
-#define N_STRING_FIELDS 15
+#define N_STRING_FIELDS 16
 
 /* Fills @ret with pointers to all string fields of @c. */
 static void string_fields(struct kube_conf *c, char **ret[static N_STRING_FIELDS])
 {
         char **all[N_STRING_FIELDS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token,
                 &c->token_file, &c->cert_file, &c->key_file, &c->cert_data, &c->key_data, &c->tls_server_name,
-                &c->proxy_url, &c->exec, &c->exec_kubeconfig, &c->impersonate_headers };
+                &c->proxy_url, &c->exec, &c->exec_kubeconfig, &c->exec_cluster_config,
+                &c->impersonate_headers };
 
         memcpy(ret, all, sizeof(all));
 }
@@ -192,6 +193,22 @@ static int copy_exec(struct kube_conf *c, const struct kubeconfig_entry *at)
         return c->exec && c->exec_kubeconfig ? 0 : -ENOMEM;
 }
 
+/* Copies the cluster's settings for the exec credential plugin, such as an audience or a cluster name. */
+static int copy_exec_extension(struct kube_conf *c, const struct kubeconfig_entry *cluster)
+{
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, json_at(cluster->node, "extensions")) {
+                const cJSON *value = json_at(item, "extension");
+
+                if (!value || strcmp(json_str_at(item, "name", ""), "client.authentication.k8s.io/exec") != 0)
+                        continue;
+                c->exec_cluster_config = cJSON_PrintUnformatted(value);
+                return c->exec_cluster_config ? 0 : -ENOMEM;
+        }
+        return 0;
+}
+
 /* Appends a header line, unless @value is absent or empty. Returns false if @value contains a line break,
  * which would end the header early. */
 static bool add_header(struct buf *b, const char *name, const cJSON *value)
@@ -271,16 +288,24 @@ static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, con
         return r;
 }
 
+const char *kubeconfig_current_context(const struct kubeconfig_file *files, size_t n)
+{
+        const char *current = NULL;
+
+        for (size_t i = 0; i < n && !current; i++)
+                current = text_at(files[i].tree, "current-context");
+        return current;
+}
+
 int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
         const char *context, struct err *e)
 {
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
-        const char *current = context, *cluster_name, *user_name;
+        const char *current = context ? context : kubeconfig_current_context(files, n), *cluster_name,
+                   *user_name;
         struct kubeconfig_entry at, cluster, user;
         int r;
 
-        for (size_t i = 0; i < n && !current; i++)
-                current = text_at(files[i].tree, "current-context");
         if (!current)
                 return err_set(e, -ENOENT, "%s has no current-context", n > 0 ? files[0].path : "no file");
         at = find_entry(files, n, "contexts", current, "context");
@@ -300,6 +325,8 @@ int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *file
                 r = load_cluster(&c, &cluster, e);
         if (r == 0 && user.node)
                 r = load_user(&c, &user, user_name, e);
+        if (r == 0 && c.exec)
+                r = copy_exec_extension(&c, &cluster);
         if (r < 0)
                 return r;
         *ret = c;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/yaml.h"
 #include "common/kube/conf.h"
 #include "common/kube/file.h"
@@ -330,6 +331,65 @@ START_TEST(home_kubeconfig_is_last_fallback)
 }
 END_TEST
 
+START_TEST(kubeconfig_env_has_a_file_limit)
+{
+        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
+        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+        struct err e = { "" };
+
+        write_file("one", "");
+        write_file("two", OK);
+        for (int i = 1; i < KUBE_CONF_FILES_MAX; i++)
+                buf_addf(&list, "%s:%s:", path_in_dir("one"), path_in_dir("missing"));
+        buf_adds(&list, path_in_dir("two"));
+        ck_assert_int_eq(setenv("KUBECONFIG", buf_str(&list), 1), 0);
+        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
+        ck_assert_str_eq(conf.token, "t");
+        buf_addf(&list, ":%s", path_in_dir("one"));
+        ck_assert_int_eq(setenv("KUBECONFIG", buf_str(&list), 1), 0);
+        ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), ERR_TOO_BIG);
+        ck_assert_ptr_nonnull(strstr(e.text, "more than 1000 files"));
+}
+END_TEST
+
+#define POD_SERVER   "https://10.96.0.1:443"
+#define NO_NAMESPACE "current-context: a\ncontexts: [{name: a, context: {cluster: c}}]\n" CLUSTER("")
+
+static const struct {
+        const char *home_config, *env_file, *context, *pod_ns; /* Each may be NULL. */
+        const char *server, *ns; /* `server` is NULL if loading must fail. */
+} in_pod[] = {
+        { NULL, NULL, NULL, NULL, POD_SERVER, "tools" }, { NULL, NULL, NULL, "env", POD_SERVER, "env" },
+        { NULL, NULL, "a", NULL, NULL, NULL }, { CLUSTERS, NULL, NULL, NULL, POD_SERVER, "tools" },
+        { OK, NULL, NULL, "env", "https://10.0.0.1:6443", "shop" }, { OK, NULL, "b", NULL, NULL, NULL },
+        { OK, "missing", NULL, NULL, POD_SERVER, "tools" },
+        { NO_NAMESPACE, NULL, NULL, NULL, "https://h", "tools" },
+        { NO_NAMESPACE, NULL, "a", "env", "https://h", "env" },
+        { CONTEXTS, NULL, NULL, NULL, NULL, NULL }, /* A broken kubeconfig must not select another cluster. */
+};
+
+START_TEST(kubectl_order_applies_in_a_pod)
+{
+        CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
+        struct err e = { "" };
+
+        write_file("token", "secret");
+        write_file("namespace", "tools");
+        ck_assert_int_eq(mkdir(path_in_dir(".kube"), 0700), 0);
+        if (in_pod[_i].home_config)
+                write_file(".kube/config", in_pod[_i].home_config);
+        ck_assert_int_eq(
+                setenv("KUBECONFIG", in_pod[_i].env_file ? path_in_dir(in_pod[_i].env_file) : "", 1), 0);
+        ck_assert_int_eq(setenv("POD_NAMESPACE", in_pod[_i].pod_ns ? in_pod[_i].pod_ns : "", 1), 0);
+        ck_assert_int_eq(setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1", 1), 0);
+        ck_assert_int_eq(setenv("KUBERNETES_SERVICE_PORT", "443", 1), 0);
+        ck_assert_int_eq(kube_conf_load_as_kubectl(&conf, NULL, in_pod[_i].context, dir, &e),
+                in_pod[_i].server ? 0 : -ENOENT);
+        ck_assert_pstr_eq(conf.server, in_pod[_i].server);
+        ck_assert_pstr_eq(conf.ns, in_pod[_i].ns);
+}
+END_TEST
+
 START_TEST(in_cluster_config_is_loaded)
 {
         struct kube_conf conf = { .server = NULL };
@@ -435,6 +495,8 @@ int main(void)
         tcase_add_test(tc, explicit_path_is_read);
         tcase_add_test(tc, kubeconfig_env_files_are_merged);
         tcase_add_test(tc, home_kubeconfig_is_last_fallback);
+        tcase_add_test(tc, kubeconfig_env_has_a_file_limit);
+        tcase_add_loop_test(tc, kubectl_order_applies_in_a_pod, 0, (int)ARRAY_LEN(in_pod));
         tcase_add_test(tc, in_cluster_config_is_loaded);
         tcase_add_test(tc, file_read_accepts_only_bounded_text);
         suite_add_tcase(s, tc);

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fuzzes the kuberc parser. A file must either be rejected with a message, or give a policy whose allowlist
+ * has no empty command. */
+#include <errno.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include "cli/kuberc.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(64);
+        struct kuberc_policy p = { .allow_all = false };
+        struct err e = { "" };
+        int r = a ? kuberc_parse(&p, a, (const char *)data, size, &e) : -ENOMEM;
+
+        if (r < 0 && r != -ENOMEM && e.text[0] == '\0')
+                abort();
+        if (p.allow_all && (r < 0 || p.n_allowlist > 0))
+                abort();
+        for (size_t i = 0; i < p.n_allowlist; i++)
+                if (p.allowlist[i][0] == '\0')
+                        abort();
+        return 0;
+}
