@@ -141,7 +141,8 @@ static void *open_one(void *arg)
         (void)pcap_set_snaplen(p, ps->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
         (void)pcap_set_promisc(p, 0);
         (void)pcap_set_immediate_mode(p, 1);
-        (void)pcap_set_buffer_size(p, (int)ps->buffer_bytes);
+        /* libpcap rounds the size down to whole pages, and the kernel rejects an empty ring buffer. */
+        (void)pcap_set_buffer_size(p, MAX((int)ps->buffer_bytes, getpagesize()));
         (void)pcap_set_protocol_linux(p, ps->family == IP_V4 ? ETH_TYPE_ARP : ETH_TYPE_IPV6);
         (void)pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
         status = pcap_activate(p);

@@ -41,7 +41,7 @@ struct packet_socket_conf {
         const char *name; /* interface name; copied */
         unsigned ifindex;
         enum ip_family family;
-        uint32_t buffer_bytes; /* size of the capture ring buffer */
+        uint32_t buffer_bytes; /* size of the capture ring buffer; at least one page is used */
         /* Borrowed until packet_socket_set_filter() replaces it or the socket is closed. */
         const struct bpf_socket_filter *filter;
         /* Called for each frame. @at_ns is the kernel's receive time in nanoseconds since the Unix epoch. */
