@@ -36,7 +36,7 @@
 #define EVENT_FLUSH_TIMEOUT_MS 4000
 #define DRAIN_POLL_MS          10
 #define NO_NET_RAW_MESSAGE \
-        "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
+        "no packet socket can be opened without the capability NET_RAW, so nothing is announced; " PACKET_SOCKET_NET_RAW_FIX
 
 struct speaker {
         struct speaker_options opt;

@@ -149,7 +149,7 @@ static void *open_one(void *arg)
         if (status < 0)
                 (void)err_set(&ps->error, 0, "%s: %s", ps->open_name,
                         status == PCAP_ERROR_PERM_DENIED
-                                ? "no permission for a packet socket (capability NET_RAW)"
+                                ? "no permission for a packet socket (capability NET_RAW); " PACKET_SOCKET_NET_RAW_FIX
                                 : status == PCAP_ERROR ? pcap_geterr(p)
                                                        : pcap_statustostr(status));
         else if (pcap_setnonblock(p, 1, text) < 0)

@@ -21,6 +21,11 @@
 
 struct packet_socket;
 
+/* The end of every message about a missing NET_RAW capability. */
+#define PACKET_SOCKET_NET_RAW_FIX \
+        "add NET_RAW to the container, and if the image has lost its file capability, set the chart value " \
+        "speaker.runAsRoot=true"
+
 /* Concurrent open batches, and likewise close batches. libuv's pool has four threads. */
 #define PACKET_SOCKET_BATCHES 2
 

@@ -122,6 +122,7 @@ def test_speaker_is_not_ready_without_net_raw(lab: Lab) -> None:
         lab.wait_for("the speaker has synced", lambda: speaker.lines(msg="synced with the API server"))
         assert not lab.program_ready(speaker)
         assert "NET_RAW" in speaker.log()
+        assert speaker.lines(op="startup", msg=lambda m: "speaker.runAsRoot" in m)
     finally:
         speaker.launcher = []
         speaker.stop()

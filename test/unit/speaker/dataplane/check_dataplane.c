@@ -418,6 +418,7 @@ START_TEST(missing_net_raw_is_reported_once)
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
         dataplane_fixture_until(&b, warned, NULL, "it says so");
         ck_assert_msg(strstr(b.last_warning, "NET_RAW"), "%s", b.last_warning);
+        ck_assert_msg(strstr(b.last_warning, "speaker.runAsRoot"), "%s", b.last_warning);
         for (unsigned i = 0; i < 3000; i++) /* Wait a few seconds, until the second attempt has failed too. */
                 dataplane_fixture_step(&b);
         ck_assert_uint_eq(b.n_warnings, 1); /* One warning covers all four sockets. */
