@@ -148,9 +148,10 @@ static void step_probing(struct failover *d, struct failover_vip *v, uint64_t no
         if (n > 0 && !failover_is_due(d, v, v->next_ms, now_ms))
                 return;
         if (v->probes_sent < n && failover_send_probe(d, v, NULL, now_ms)) {
-                /* If many VIPs are being probed, one probe each must do. */
-                v->probes_sent =
-                        d->tokens < PROBE_BURST / 2 && !v->blocked_ms ? (uint8_t)n : v->probes_sent + 1;
+                /* If many VIPs are being probed, one probe each must do, except with --conflict-probe=full. */
+                bool once = d->tokens < PROBE_BURST / 2 && !v->blocked_ms && gap_ms <= FAILOVER_PROBE_GAP_MS;
+
+                v->probes_sent = once ? (uint8_t)n : v->probes_sent + 1;
                 v->next_ms = now_ms + gap_ms;
                 failover_wake_vip(d, v, v->next_ms);
         } else if (v->probes_sent < n && !(quick && d->tokens == 0)) { /* Two answers are better than none. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests probing by the dataplane thread on a real LAN: VIPs that are announced only if no other host has
  * them. */
+#include <linux/filter.h>
+#include <linux/if_packet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -415,6 +417,43 @@ START_TEST(probes_after_suspend_without_memberlist)
 }
 END_TEST
 
+/* With a longer gap than that of --conflict-probe=quick, every VIP gets all its probes. */
+START_TEST(full_probing_is_not_shortened_for_many_vips)
+{
+        enum { N = 400 };
+        const struct dataplane_conf conf = {
+                .node = "n1", .probes = 3, .probe_gap_ms = FAILOVER_PROBE_GAP_MS + 1
+        };
+        const char *list[N + 1] = { NULL };
+        char texts[N][IP_TEXT_MAX];
+        struct tpacket_stats stats;
+        socklen_t len = sizeof(stats);
+        /* This filter accepts ARP frames without a sender address. */
+        struct sock_filter code[] = { BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 12),
+                BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_TYPE_ARP, 0, 3),
+                BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 28), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1),
+                BPF_STMT(BPF_RET | BPF_K, 64), BPF_STMT(BPF_RET | BPF_K, 0) };
+        const struct sock_fprog probes_only = { ARRAY_LEN(code), code };
+        struct dataplane_fixture b;
+        int b0;
+
+        if (!setup_lan(&b0))
+                return;
+        ck_assert_int_eq(setsockopt(b0, SOL_SOCKET, SO_ATTACH_FILTER, &probes_only, sizeof(probes_only)), 0);
+        for (unsigned i = 0; i < N; i++) {
+                (void)snprintf(texts[i], sizeof(texts[i]), "10.0.%u.%u", i / 200, 1 + i % 200);
+                list[i] = texts[i];
+        }
+        dataplane_fixture_start(&b, &conf);
+        dataplane_fixture_publish_probe_first(&b, NULL, list);
+        until_probe_results(&b, N);
+        /* The count includes the frames that did not fit into the socket's buffer. */
+        ck_assert_int_eq(getsockopt(b0, SOL_PACKET, PACKET_STATISTICS, &stats, &len), 0);
+        ck_assert_uint_ge(stats.tp_packets, 3 * N);
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("dataplane_probe");
@@ -425,6 +464,7 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, blocks_when_another_host_answers, 0, (int)ARRAY_LEN(family_cases));
         tcase_add_test(tc, later_conflict_does_not_change_probe_result);
         tcase_add_test(tc, sends_three_arp_probes);
+        tcase_add_test(tc, full_probing_is_not_shortened_for_many_vips);
         tcase_add_test(tc, probing_waits_for_an_interface);
         tcase_add_test(tc, failed_socket_does_not_delay_probes);
         tcase_add_test(tc, probes_after_suspend);
