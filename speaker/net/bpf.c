@@ -176,6 +176,15 @@ void bpf_build_filter(struct bpf_socket_filter *ret, enum ip_family family, cons
         emit(ret, BPF_RET | BPF_K, 0, 0, 0);
 }
 
+void bpf_restrict_to_iface(struct bpf_socket_filter *ret, const struct bpf_socket_filter *f, unsigned ifindex)
+{
+        ret->n = 0;
+        emit_load(ret, BPF_W, (uint32_t)(SKF_AD_OFF + SKF_AD_IFINDEX));
+        emit_require(ret, ifindex);
+        for (unsigned i = 0; i < f->n; i++) /* Jumps are relative, so they stay valid. */
+                emit(ret, f->v[i].code, f->v[i].k, f->v[i].jt, f->v[i].jf);
+}
+
 void bpf_build_fallback(struct bpf_socket_filter *ret, enum ip_family family)
 {
         emit_prologue(ret, family);

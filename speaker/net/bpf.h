@@ -49,6 +49,10 @@ void bpf_ranges_add(struct bpf_ranges *r, const struct ip *ip);
  * accepts nothing. */
 void bpf_build_filter(struct bpf_socket_filter *ret, enum ip_family family, const struct bpf_ranges *vips,
         const struct bpf_ranges *active);
+/* Copies @f, preceded by a test that drops frames unless interface @ifindex has received them. The kernel also
+ * passes the frames of an upper device, such as a VLAN or macvlan interface, to the sockets of its parent. */
+void bpf_restrict_to_iface(
+        struct bpf_socket_filter *ret, const struct bpf_socket_filter *f, unsigned ifindex);
 /* Builds a short filter for a kernel that rejects the result of bpf_build_filter(). It accepts all ARP
  * frames, or all neighbor solicitations and advertisements. */
 void bpf_build_fallback(struct bpf_socket_filter *ret, enum ip_family family);

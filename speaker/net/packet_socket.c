@@ -205,25 +205,26 @@ static void close_work(uv_work_t *w)
         run_in_parallel(container_of(w, struct packet_socket_batch, work)->list, close_one);
 }
 
-static int attach_filter(int fd, const struct bpf_socket_filter *f)
+static int attach_filter(const struct packet_socket *ps, const struct bpf_socket_filter *f)
 {
-        struct sock_filter v[BPF_FILTER_INSNS_MAX];
-        struct sock_fprog prog = { .len = (unsigned short)f->n, .filter = v };
+        struct bpf_socket_filter restricted;
+        struct sock_fprog prog;
 
-        memcpy(v, f->v, f->n * sizeof(v[0])); /* sock_fprog needs a non-const pointer */
-        return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &prog, sizeof(prog)) < 0 ? -errno : 0;
+        bpf_restrict_to_iface(&restricted, f, ps->ifindex);
+        prog = (struct sock_fprog){ .len = (unsigned short)restricted.n, .filter = restricted.v };
+        return setsockopt(ps->fd, SOL_SOCKET, SO_ATTACH_FILTER, &prog, sizeof(prog)) < 0 ? -errno : 0;
 }
 
 static int attach_filter_or_fallback(struct packet_socket *ps)
 {
         struct bpf_socket_filter all;
-        int e = attach_filter(ps->fd, ps->filter);
+        int e = attach_filter(ps, ps->filter);
 
         if (e == 0)
                 return 0;
         /* The filter is too large for this kernel's optmem_max, so use a short one that accepts more. */
         bpf_build_fallback(&all, ps->family);
-        return attach_filter(ps->fd, &all);
+        return attach_filter(ps, &all);
 }
 
 static void ignore_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *frame)

@@ -173,7 +173,7 @@ START_TEST(arp_filter_accepts_every_vip)
         random_ips(ips, n, IP_V4, sets[_i].spread, &rng);
         build(&f, IP_V4, ips, n, n);
         expect_kernel_accepts(&f);
-        ck_assert_uint_le(f.n, BPF_FILTER_INSNS_MAX);
+        ck_assert_uint_le(f.n, BPF_FILTER_INSNS_MAX - 3); /* bpf_restrict_to_iface() adds three. */
         for (size_t i = 0; i < n; i++) {
                 ck_assert(passes_arp(&f, ARP_REQUEST, &far, &ips[i], PACKET_BROADCAST));
                 ck_assert(passes_arp(&f, ARP_REQUEST, &none, &ips[i], PACKET_HOST)); /* a probe */
