@@ -153,11 +153,12 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         (void)uv_timer_init(loop, &e->housekeeping_timer);
         (void)uv_timer_init(loop, &e->failover_timer);
         (void)uv_timer_init(loop, &e->selftest_timer);
+        (void)uv_timer_init(loop, &e->hold_timer);
         (void)uv_prepare_init(loop, &e->prepare);
         (void)uv_check_init(loop, &e->check);
-        /* Objects that must close before the engine is freed: the seven handles above, the link monitor and
+        /* Objects that must close before the engine is freed: the eight handles above, the link monitor and
          * the multicast groups. */
-        e->n_open = 9;
+        e->n_open = 10;
         /* Starting a handle fails only if the handle is closing. */
         (void)uv_timer_start(&e->housekeeping_timer, on_housekeeping_timer, HOUSEKEEPING_MS, HOUSEKEEPING_MS);
         (void)uv_prepare_start(&e->prepare, on_prepare);
@@ -186,6 +187,7 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
                 (uv_handle_t *)&e->housekeeping_timer,
                 (uv_handle_t *)&e->failover_timer,
                 (uv_handle_t *)&e->selftest_timer,
+                (uv_handle_t *)&e->hold_timer,
                 (uv_handle_t *)&e->prepare,
                 (uv_handle_t *)&e->check,
         };

@@ -11,7 +11,8 @@
  *
  * If several interfaces are on the same LAN (see net/segment.h), only one of them replies. Among the running
  * interfaces on which the VIP is allowed, the engine prefers an interface whose subnet contains the VIP, and
- * then the lowest interface index. */
+ * then the lowest interface index. Another interface replies, after a short wait, only to a host that the
+ * preferred interfaces do not hear. */
 #include <uv.h>
 
 #include "common/base/err.h"

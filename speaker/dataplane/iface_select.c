@@ -34,18 +34,32 @@ bool engine_can_announce_on(const struct desired_vip *v, const struct engine_ifa
                 engine_vip_allows_iface(v, iface);
 }
 
+/* True if @q is on the same LAN as @iface, and is preferred to it for @v. */
+static bool outranks(
+        const struct engine_iface *q, const struct engine_iface *iface, const struct desired_vip *v)
+{
+        return q->shared && engine_can_announce_on(v, q) &&
+                iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
+                segment_same(q->engine->segment, iface->index, q->index);
+}
+
 bool engine_is_preferred_iface(
         const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
 {
-        for (size_t i = 0; i < e->n_ifaces && iface->shared; i++) {
-                const struct engine_iface *q = e->ifaces[i];
-
-                if (q->shared && engine_can_announce_on(v, q) &&
-                        iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
-                        segment_same(e->segment, iface->index, q->index))
+        for (size_t i = 0; i < e->n_ifaces && iface->shared; i++)
+                if (outranks(e->ifaces[i], iface, v))
                         return false;
-        }
         return true;
+}
+
+bool engine_preferred_iface_hears(const struct engine *e, const struct desired_vip *v,
+        const struct engine_iface *iface, const uint8_t sender[static 6])
+{
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                if (outranks(e->ifaces[i], iface, v) &&
+                        senders_has(&e->senders, e->ifaces[i]->index, sender, uv_now(e->loop)))
+                        return true;
+        return false;
 }
 
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip)

@@ -30,6 +30,7 @@
 #include "speaker/net/ratelimit.h"
 #include "speaker/net/reach.h"
 #include "speaker/net/segment.h"
+#include "speaker/net/senders.h"
 
 enum {
         ENGINE_V4,
@@ -90,6 +91,14 @@ struct engine_exclude_cache_entry { /* Cached result of matching one interface a
         unsigned index; /* Interface index; 0 if the entry is free. */
         char name[LINKTAB_NAME_MAX];
         bool excluded;
+};
+
+/* A request that waits to see whether it also arrives on a preferred interface. */
+struct engine_held_request {
+        struct frame_info info;
+        uint64_t at_ns; /* The kernel's receive time. */
+        unsigned ifindex;
+        bool due; /* The request is decided when hold_timer next fires. */
 };
 
 struct engine {
@@ -158,6 +167,10 @@ struct engine {
         uv_timer_t housekeeping_timer; /* Runs periodic work, such as polling the sockets' drop counters. */
         uv_timer_t failover_timer; /* Fires at the failover state machine's next deadline. */
         uv_timer_t selftest_timer; /* Fires at the self-test's next deadline. */
+        uv_timer_t hold_timer; /* Runs while there are held requests. */
+        struct engine_held_request held[64];
+        size_t n_held;
+        struct senders senders; /* The senders of recent requests on interfaces that share a LAN. */
         /* Last time at which packet sockets were found to be opening, or a desired set was applied. */
         uint64_t opening_ms;
         /* The loop counts as stalled if it does not run for this long. An idle loop wakes up twice within
@@ -233,6 +246,10 @@ bool engine_can_announce_on(const struct desired_vip *v, const struct engine_ifa
 /* True if @iface is the interface that replies for @v, among this node's interfaces on the same LAN. */
 bool engine_is_preferred_iface(
         const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface);
+/* True if an interface on the same LAN that is preferred to @iface for @v has recently received a request from
+ * @sender. */
+bool engine_preferred_iface_hears(const struct engine *e, const struct desired_vip *v,
+        const struct engine_iface *iface, const uint8_t sender[static 6]);
 /* Returns the index of the interface on which the VIP's clients are expected. Among the interfaces that can
  * announce the VIP, prefers one on the VIP's subnet, and then the lowest index. Returns 0 if no interface can
  * announce the VIP. */

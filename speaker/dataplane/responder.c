@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles received ARP and NDP frames, and replies to requests. This path runs for every frame that passes
  * the kernel filter, so it allocates nothing and makes no system call other than the send. */
+#include <limits.h>
 #include <string.h>
 #include <time.h>
 
@@ -12,6 +13,9 @@
 #include "speaker/net/ndp.h"
 
 #define FRAME_MAX MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
+/* A held request waits for one to two of these intervals, so the loop reads the other sockets at least once. */
+#define HOLD_MS 20
+#define HELD    UINT_MAX /* A result of drop_reason(): the request is decided later. */
 
 /* Returns the local interface that sent a frame which arrived on @iface, or NULL if that is ambiguous. VLAN
  * interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the sender
@@ -83,9 +87,9 @@ static const struct ip *address_of(const struct engine_iface *iface)
         return NULL;
 }
 
-/* Returns 0 if the request should be answered with the MAC address *ret_mac, otherwise the reason for dropping
- * the request. */
-static unsigned drop_reason(struct engine_iface *iface, const struct frame_info *info,
+/* Returns 0 if the request should be answered with the MAC address *ret_mac, otherwise HELD or the reason for
+ * dropping the request. */
+static unsigned drop_reason(struct engine_iface *iface, const struct frame_info *info, bool was_held,
         struct engine_vip **ret, const uint8_t **ret_mac)
 {
         struct engine *e = iface->engine;
@@ -106,8 +110,13 @@ static unsigned drop_reason(struct engine_iface *iface, const struct frame_info 
         }
         if (iface->has_vip && linktab_link_has_ip(iface->link, &info->target))
                 return DATAPLANE_DROP_KERNEL;
-        if (!engine_is_preferred_iface(e, v, iface))
-                return DATAPLANE_DROP_SEGMENT;
+        if (!engine_is_preferred_iface(e, v, iface)) {
+                if (engine_preferred_iface_hears(e, v, iface, info->eth_src) ||
+                        linktab_by_mac(netlink_monitor_table(e->links), info->eth_src))
+                        return DATAPLANE_DROP_SEGMENT;
+                if (!was_held)
+                        return e->n_held < ARRAY_LEN(e->held) ? HELD : DATAPLANE_DROP_SEGMENT;
+        }
         return ratelimit_allow(e->limit, info->eth_src, uv_now(e->loop)) ? 0 : DATAPLANE_DROP_RATE;
 }
 
@@ -152,37 +161,37 @@ static bool is_stale(const struct engine *e, uint64_t at_ns)
         return now > at_ns && now - at_ns >= e->stall_ms * 1000000;
 }
 
-void engine_handle_frame(
-        struct engine_iface *iface, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
+static void on_hold_timer(uv_timer_t *t);
+
+static void hold_request(const struct engine_iface *iface, const struct frame_info *info, uint64_t at_ns)
 {
         struct engine *e = iface->engine;
+
+        if (e->n_held == 0)
+                timer_at(&e->hold_timer, on_hold_timer, uv_now(e->loop) + HOLD_MS);
+        e->held[e->n_held++] = (struct engine_held_request){ *info, at_ns, iface->index, false };
+}
+
+static void handle_request(
+        struct engine_iface *iface, const struct frame_info *info, uint64_t at_ns, bool was_held)
+{
+        struct engine *e = iface->engine;
+        const unsigned family = engine_family_index(&info->target);
         uint8_t out[FRAME_MAX];
-        enum frame_result result;
         struct engine_vip *vip = NULL;
         const uint8_t *mac = NULL;
-        struct frame_info info;
+        unsigned why = drop_reason(iface, info, was_held, &vip, &mac);
         uint64_t now;
-        unsigned why;
 
-        (void)engine_check_stall(e);
-        if (is_stale(e, at_ns)) {
-                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
+        if (why == HELD) {
+                hold_request(iface, info, at_ns);
                 return;
         }
-        result = family == ENGINE_V4 ? arp_classify(&info, frame, len, iface->mac)
-                                     : ndp_classify(&info, frame, len, iface->mac);
-        if (result != FRAME_OK) {
-                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)result);
-                return;
-        }
-        if (handle_claim(iface, family, &info) || info.target.family == IP_NONE)
-                return;
-        why = drop_reason(iface, &info, &vip, &mac);
         if (why == 0) {
                 if (family == ENGINE_V4)
-                        arp_build_reply(out, &info, mac);
+                        arp_build_reply(out, info, mac);
                 else
-                        ndp_build_reply(out, &info, mac);
+                        ndp_build_reply(out, info, mac);
                 /* A reply on the owner's behalf keeps this node's Ethernet source. Otherwise switches would learn
                  * the owner's MAC address on the wrong port. */
                 memcpy(out + 6, iface->mac, 6);
@@ -198,7 +207,58 @@ void engine_handle_frame(
                 return;
         }
         series_add(vip->metrics.responses, 1);
-        log_reply(iface, family, &info, mac);
+        log_reply(iface, family, info, mac);
         now = now_ns();
         series_observe(e->metrics.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
+}
+
+static void on_hold_timer(uv_timer_t *t)
+{
+        struct engine *e = container_of(t, struct engine, hold_timer);
+        size_t kept = 0;
+
+        if (e->closing)
+                return;
+        (void)engine_check_stall(e);
+        for (struct engine_held_request *r = e->held; r < e->held + e->n_held; r++) {
+                struct engine_iface *iface = engine_find_iface(e, r->ifindex);
+                const unsigned family = engine_family_index(&r->info.target);
+
+                if (!r->due) {
+                        r->due = true;
+                        e->held[kept++] = *r;
+                } else if (!iface || !engine_can_send(&iface->family[family]) || is_stale(e, r->at_ns)) {
+                        dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
+                } else {
+                        handle_request(iface, &r->info, r->at_ns, true);
+                }
+        }
+        e->n_held = kept;
+        if (kept > 0)
+                timer_at(t, on_hold_timer, uv_now(e->loop) + HOLD_MS);
+}
+
+void engine_handle_frame(
+        struct engine_iface *iface, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
+{
+        struct engine *e = iface->engine;
+        enum frame_result result;
+        struct frame_info info;
+
+        (void)engine_check_stall(e);
+        if (is_stale(e, at_ns)) {
+                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
+                return;
+        }
+        result = family == ENGINE_V4 ? arp_classify(&info, frame, len, iface->mac)
+                                     : ndp_classify(&info, frame, len, iface->mac);
+        if (result != FRAME_OK) {
+                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)result);
+                return;
+        }
+        if (handle_claim(iface, family, &info) || info.target.family == IP_NONE)
+                return;
+        if (iface->shared)
+                senders_record(&e->senders, iface->index, info.eth_src, uv_now(e->loop));
+        handle_request(iface, &info, at_ns, false);
 }
