@@ -255,6 +255,7 @@ static int open_dataplane(struct speaker *s, struct err *e)
         const bool full = strcmp(s->opt.conflict_probe, "full") == 0;
         const struct dataplane_conf conf = { .exclude_file = s->opt.exclude_file,
                 .refresh_ms = s->opt.refresh_s > 0 ? (uint32_t)s->opt.refresh_s * 1000 : UINT32_MAX,
+                .announce_rate = (uint32_t)s->opt.announce_rate,
                 .reg = s->metrics,
                 .node = s->opt.node_name,
                 .gossip = s->use_memberlist ? &s->memberlist : NULL,

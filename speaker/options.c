@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/runtime/progflags.h"
+#include "speaker/net/frame_limit.h"
 
 #define REFRESH_MAX_S 86400
 
@@ -28,6 +29,8 @@ static const struct flag_def defs[] = {
                 "seconds between unasked announcements of a settled address; 0 for none"),
         FLAG_INT("gratuitous-arp-interval", struct speaker_options, legacy_refresh_s, "0", NULL, 0, INT_MAX,
                 "MetalLB's name of --refresh-interval, which it overrides unless 0; a day at most"),
+        FLAG_INT("announce-rate", struct speaker_options, announce_rate, "0", NULL, 0, FRAME_LIMIT_MAX,
+                "most announcements and probes to send in any second, for switches that limit ARP; 5 to 1000, or 0 for no limit"),
         FLAG_INT("api-hold-ms", struct speaker_options, api_grace_ms, "1000", NULL, 0, 60000,
                 "for how long a vanished Node or L2Advertisement, or a Service's last endpoint, still counts"),
         FLAG_STRING("announced-file", struct speaker_options, state_file, "/var/lib/metallb/announced", NULL,
@@ -189,5 +192,9 @@ int speaker_options_check(const struct speaker_options *o, struct err *e)
                 return err_set(e, -EINVAL, "--node-name or METALLB_NODE_NAME is required");
         if (strspn(port, "0123456789") != strlen(port) || strlen(port) > 5 || strtol(port, NULL, 10) > 65535)
                 return err_set(e, -EINVAL, "--ml-bindport is no port number: \"%.40s\"", port);
+        if (o->announce_rate > 0 && o->announce_rate < FRAME_LIMIT_MIN)
+                return err_set(e, -EINVAL,
+                        "--announce-rate=%d is too low; use at least %d, or 0 for no limit", o->announce_rate,
+                        FRAME_LIMIT_MIN);
         return check_choices(o, e);
 }

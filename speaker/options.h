@@ -28,6 +28,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         int refresh_s; /* Seconds between periodic announcements; 0 means announce only on changes. */
         /* --gratuitous-arp-interval, MetalLB's name for refresh_s. Overrides refresh_s unless 0. */
         int legacy_refresh_s;
+        int announce_rate; /* Limit on announcements and probes per second; 0 means no limit. */
         int api_grace_ms; /* Grace period for deleted objects; see view_conf.grace_ms. */
         /* Path of the warm start file (control/warm_start.h); "" disables the file. */
         const char *state_file;

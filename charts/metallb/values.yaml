@@ -258,6 +258,8 @@ speaker:
   refreshInterval: null
   # The same under MetalLB's name; it counts if both are given, unless it is 0, the default there.
   gratuitousARPInterval: null
+  # Most announcements and probes that a node sends in any second, 5 to 1000, for switches that limit ARP. Null or 0: no limit.
+  announceRate: null
   # Milliseconds that a node must be silent before another node takes over its IPs, 50 to 30000. Null: 800.
   failoverTimeMs: null
   # Seconds for which IPs stay on a running node while its speaker is down, up to 3600. 0 moves them at once. Null: 60.

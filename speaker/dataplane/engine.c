@@ -87,6 +87,7 @@ static int create_components(struct engine *e)
         struct announce_conf conf = {
                 .refresh_ms = e->conf.refresh_ms,
                 .rate_s = e->conf.max_frames_s,
+                .limit_s = e->conf.announce_rate,
                 .rng = &e->rng,
                 .may_announce = engine_should_announce,
                 .primary_iface = engine_primary_ifindex,

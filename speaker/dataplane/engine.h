@@ -25,7 +25,7 @@ struct engine;
 
 struct engine_conf { /* Copied by engine_new(). */
         /* See dataplane_conf in thread.h. The engine applies no defaults. */
-        uint32_t refresh_ms, max_frames_s, max_sender_s;
+        uint32_t refresh_ms, max_frames_s, max_sender_s, announce_rate;
         struct metrics *reg; /* May be NULL. */
         /* Interfaces to exclude; NULL excludes none. The engine takes ownership if engine_new() succeeds. */
         struct exclude *exclude;

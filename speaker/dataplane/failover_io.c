@@ -76,10 +76,12 @@ static void on_announce(void *ctx, size_t vip)
 static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 {
         struct engine *e = ctx;
+        bool checks_owner = mac && failover_get_state(e->failover, vip) != FAILOVER_VERIFYING;
 
         if (uv_now(e->loop) - e->opening_ms < SOCKET_WAIT_MS && engine_any_socket_opening(e))
                 return 0;
-        return engine_send_probe(e, &e->desired->vips[vip], mac, !mac);
+        return engine_send_probe(e, &e->desired->vips[vip], mac,
+                checks_owner ? ENGINE_PROBE_OWNER_CHECK : ENGINE_PROBE_CONFLICT);
 }
 
 /* Reports whether another host answered the probes for a VIP that has desired_vip.probe_first set. */

@@ -292,10 +292,19 @@ void engine_report_links_if_changed(struct engine *e);
 void engine_notify_node_status(struct engine *e);
 
 /* ---- probe_io.c ---- */
-/* Sends a probe for the VIP to @mac, or to all hosts if @mac is NULL, and returns the number of frames sent.
- * IPv6 duplicate address detection probes signal that this node is about to use the address. If @use_dad is
- * false, they are sent only on interfaces without a link-local address. */
-unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad);
+enum engine_probe_type {
+        ENGINE_PROBE_CONFLICT, /* Precedes the use of a VIP, or resolves a conflict. */
+        ENGINE_PROBE_SELFTEST, /* Has the lowest priority under --announce-rate. */
+        /* Checks a silent owner. Exempt from --announce-rate, because a probe that is not sent looks like a
+         * missing reply. */
+        ENGINE_PROBE_OWNER_CHECK,
+};
+/* Sends a probe for the VIP to @mac, or to all hosts if @mac is NULL. Returns the number of frames sent, which is
+ * 0 if --announce-rate leaves no room. IPv6 duplicate address detection probes signal that this node is about to
+ * use the address. Except for a conflict probe to all hosts, they are sent only on interfaces without a
+ * link-local address. */
+unsigned engine_send_probe(
+        struct engine *e, const struct desired_vip *v, const uint8_t *mac, enum engine_probe_type type);
 /* True if a running interface has a packet socket that is neither open nor known to have failed. */
 bool engine_any_socket_opening(const struct engine *e);
 /* Called when the list of usable interfaces may have changed. */

@@ -78,16 +78,36 @@ static unsigned probe_on_iface(
         return sent;
 }
 
-unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad)
+/* Returns the number of frames that a probe for @v takes on @iface; 0 if @v is not probed there. */
+static unsigned frames_on_iface(const struct engine_iface *iface, const struct desired_vip *v, bool use_dad)
 {
-        unsigned sent = 0;
+        if (!engine_can_announce_on(v, iface) || !engine_is_client_facing(iface->engine, v, iface))
+                return 0;
+        return v->ip.family == IP_V6 && use_dad && link_local(iface) ? 2 : 1;
+}
 
+unsigned engine_send_probe(
+        struct engine *e, const struct desired_vip *v, const uint8_t *mac, enum engine_probe_type type)
+{
+        const bool urgent = type == ENGINE_PROBE_CONFLICT, use_dad = urgent && !mac;
+        const bool counted = type != ENGINE_PROBE_OWNER_CHECK;
+        const uint64_t now = uv_now(e->loop);
+        unsigned total = 0, sent = 0;
+
+        /* Wait until there is room for all interfaces, because the caller does not repeat a partial probe. */
+        for (size_t i = 0; i < e->n_ifaces && e->conf.announce_rate > 0; i++)
+                total += frames_on_iface(e->ifaces[i], v, use_dad);
+        if (counted && !announce_may_probe(e->announce, total, urgent, now))
+                return 0;
         for (size_t i = 0; i < e->n_ifaces; i++) {
-                struct engine_iface *iface = e->ifaces[i];
+                unsigned n = frames_on_iface(e->ifaces[i], v, use_dad);
 
-                if (engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
-                        engine_vip_allows_iface(v, iface) && engine_is_client_facing(e, v, iface))
-                        sent += probe_on_iface(iface, &v->ip, mac, use_dad);
+                if (n == 0 || (counted && !announce_may_probe(e->announce, n, true, now)))
+                        continue;
+                n = probe_on_iface(e->ifaces[i], &v->ip, mac, use_dad);
+                if (counted)
+                        announce_count_probes(e->announce, &v->ip, n, now);
+                sent += n;
         }
         return sent;
 }

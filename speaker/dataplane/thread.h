@@ -106,6 +106,7 @@ struct dataplane_conf {
         uint32_t refresh_ms; /* Interval between periodic announcements [30000]; UINT32_MAX disables them. */
         /* Limit on unsolicited frames per second, over all VIPs [500]; see net/announce.h. */
         uint32_t max_frames_s;
+        uint32_t announce_rate; /* --announce-rate; 0 means no strict limit. */
         uint32_t max_sender_s; /* Limit on replies per second to one sender [10000]. */
         struct metrics *reg; /* May be NULL. */
         const char *node; /* This node's name, as it appears in candidate lists. The string is borrowed. */

@@ -268,6 +268,7 @@ int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
                 .refresh_ms = dp->conf.refresh_ms ? dp->conf.refresh_ms : DEFAULT_REFRESH_MS,
                 .max_frames_s = dp->conf.max_frames_s ? dp->conf.max_frames_s : DEFAULT_FRAMES_PER_S,
                 .max_sender_s = dp->conf.max_sender_s ? dp->conf.max_sender_s : DEFAULT_SENDER_REPLIES_PER_S,
+                .announce_rate = dp->conf.announce_rate,
                 .reg = dp->conf.reg,
                 .exclude = *x,
                 .on_links = on_links,

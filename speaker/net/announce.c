@@ -22,18 +22,23 @@
 
 #define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
 /* When rate-limited, wait for this many milliseconds' worth of tokens instead of waking for every frame. */
-#define STEP_MS         10
-#define ITEM_TOKENS_MAX 2000 /* cost of the largest announce_item (two frames), in thousandths of a frame */
-#define RETRY_MS        10 /* initial delay before a failed send is retried */
-#define RETRY_DOUBLINGS 4u /* how many times the retry delay doubles */
-#define RETRIES_MAX     6 /* After this many retries, a VIP moves on to its other interfaces. */
-#define N_PHASES        (ANNOUNCE_ROUNDS + 1)
+#define STEP_MS           10
+#define ITEM_TOKENS_MAX   2000 /* cost of the largest announce_item (two frames), in thousandths of a frame */
+#define RETRY_MS          10 /* initial delay before a failed send is retried */
+#define RETRY_DOUBLINGS   4u /* how many times the retry delay doubles */
+#define RETRIES_MAX       6 /* After this many retries, a VIP moves on to its other interfaces. */
+#define SPREAD_STEP_MS    10 /* The random delay of a repeat is up to this long for each other VIP, */
+#define SPREAD_MAX_MS     300 /* but at most this long. */
+#define SLOW_FRAME_MS     (1000 / ANNOUNCE_SLOW_RATE_S + 1)
+#define SLOW_PAUSE_MAX_MS 1000 /* After this pause, a switch has forgotten the earlier frames. */
+#define N_PHASES          (ANNOUNCE_ROUNDS + 1)
 
 enum announce_priority { /* The ready queues, highest priority first. */
         PRIO_VIP_FIRST,
         PRIO_IFACE_FIRST,
         PRIO_SECOND_FORM,
         PRIO_PRIMARY_REPEAT,
+        PRIO_SLOW_ROUND,
         PRIO_VIP_SECONDARY,
         PRIO_IFACE_SECONDARY,
         PRIO_SECONDARY_REPEAT,
@@ -93,6 +98,10 @@ struct announce {
         /* Each frame is charged to total, and also to first_rounds (phases 0 and 1) or to repeats (later
          * phases and refreshes). */
         struct announce_bucket total, first_rounds, repeats;
+        struct frame_limit limit;
+        uint64_t slow_next_ms; /* when the slow round may send its next item */
+        uint64_t slow_until_ms; /* when the jobs in the queue PRIO_SLOW_ROUND stop waiting for slow_next_ms */
+        uint64_t seed; /* for the random delay of repeats */
         uint64_t refilled_ms; /* when the buckets were last refilled */
         struct announce_job *last_job; /* the job that produced the last item */
 };
@@ -102,7 +111,8 @@ int announce_new(struct announce **ret, const struct announce_conf *conf)
         struct announce *a;
 
         if (conf->refresh_ms < 1000 || conf->rate_s < 10 || !conf->rng || !conf->may_announce ||
-                !conf->primary_iface)
+                !conf->primary_iface || conf->limit_s > FRAME_LIMIT_MAX ||
+                (conf->limit_s > 0 && conf->limit_s < FRAME_LIMIT_MIN))
                 return -EINVAL;
         a = calloc(1, sizeof(*a));
         if (!a)
@@ -111,6 +121,8 @@ int announce_new(struct announce **ret, const struct announce_conf *conf)
         a->total = (struct announce_bucket){ conf->rate_s, ANNOUNCE_BUCKET_S * 1000, 0 };
         a->first_rounds = (struct announce_bucket){ conf->rate_s * ANNOUNCE_FIRST_ROUND_FACTOR, 25, 0 };
         a->repeats = (struct announce_bucket){ conf->rate_s, 200, 0 };
+        a->limit.frames = conf->limit_s;
+        a->seed = rng_next(conf->rng);
         *ret = a;
         return 0;
 }
@@ -166,6 +178,8 @@ static enum announce_priority priority_of(const struct announce_job *j)
                 return j->is_iface ? PRIO_IFACE_SECONDARY : PRIO_VIP_SECONDARY;
         if (j->phase == 0)
                 return j->is_iface ? PRIO_IFACE_FIRST : PRIO_VIP_FIRST;
+        if (j->phase == N_PHASES - 1 && j->ip.family == IP_V4)
+                return PRIO_SLOW_ROUND;
         return j->phase == 1 ? PRIO_SECOND_FORM : PRIO_PRIMARY_REPEAT;
 }
 
@@ -194,6 +208,8 @@ static void enqueue(struct announce *a, struct announce_job *j)
         enum announce_priority t = priority_of(j);
 
         assert(j->state == JOB_IDLE);
+        if (t == PRIO_SLOW_ROUND && !a->ready[t].head)
+                a->slow_until_ms = a->refilled_ms + ANNOUNCE_SLOW_MS;
         j->next = NULL;
         j->prev = a->ready[t].tail;
         *(j->prev ? &j->prev->next : &a->ready[t].head) = j;
@@ -396,10 +412,10 @@ static struct announce_bucket *bucket_of(struct announce *a, const struct announ
 }
 
 /* Returns whether the interface's job, rather than the VIP's, announces their pair. The pair belongs to the
- * burst that started later. */
+ * burst that started later, even if that burst ends first. */
 static bool iface_owns_pair(const struct announce_job *iface, const struct announce_job *vip)
 {
-        return iface->phase < N_PHASES && iface->seq > vip->seq;
+        return (iface->phase < N_PHASES || vip->phase < N_PHASES) && iface->seq > vip->seq;
 }
 
 /* Returns the forms that @j must send for a pair in its current phase, or 0 for none. */
@@ -490,7 +506,22 @@ static bool next_pair(
  * assuming that every VIP has as many interfaces as the VIP of @j. */
 static uint64_t refresh_ms(const struct announce *a, const struct announce_job *j)
 {
-        return MAX(a->conf.refresh_ms, (uint64_t)j->frames * a->vips.n * 5000 / a->conf.rate_s);
+        uint32_t rate_s = a->conf.limit_s ? MIN(a->conf.limit_s, a->conf.rate_s) : a->conf.rate_s;
+
+        return MAX(a->conf.refresh_ms, (uint64_t)j->frames * a->vips.n * 5000 / rate_s);
+}
+
+/* Returns the random delay of the next repeat. It depends only on the VIP and the phase, so that the jobs of
+ * other interfaces have no effect on it. */
+static uint64_t spread_ms(const struct announce *a, const struct announce_job *j)
+{
+        struct rng rng = { a->seed + j->phase };
+
+        if (j->is_iface)
+                return 0;
+        for (size_t i = 0; i < ip_bits(&j->ip) / 8; i++)
+                rng.state = rng_next(&rng) + j->ip.b[i];
+        return rng_below(&rng, MIN((a->vips.n - 1) * SPREAD_STEP_MS, (size_t)SPREAD_MAX_MS));
 }
 
 static void finish_phase(struct announce *a, struct announce_job *j, uint64_t now_ms)
@@ -507,7 +538,7 @@ static void finish_phase(struct announce *a, struct announce_job *j, uint64_t no
         if (j->phase == 1)
                 enqueue(a, j);
         else if (j->phase < N_PHASES)
-                schedule(a, j, now_ms + ANNOUNCE_GAP_MS);
+                schedule(a, j, now_ms + ANNOUNCE_GAP_MS + spread_ms(a, j));
         else if (j->secondary && !j->is_iface && a->conf.refresh_ms != UINT32_MAX)
                 schedule(a, j, now_ms + rng_jitter(a->conf.rng, refresh_ms(a, j), 10));
 }
@@ -518,13 +549,31 @@ static int64_t available_tokens(const struct announce *a, const struct announce_
         return a->total.tokens - (j->secondary ? (int64_t)a->total.rate_s * a->total.capacity_ms / 2 : 0);
 }
 
+/* Returns the time from which limit_s and the pace of the slow round allow @j to send. */
+static uint64_t allowed_ms(const struct announce *a, const struct announce_job *j)
+{
+        bool urgent = !j->secondary && j->phase <= 1;
+        uint64_t at = frame_limit_ready_ms(&a->limit, urgent || j->ip.family == IP_V6 ? 1 : 2, urgent);
+
+        return priority_of(j) == PRIO_SLOW_ROUND ? MAX(at, MIN(a->slow_next_ms, a->slow_until_ms)) : at;
+}
+
+/* Postpones the slow round by the time that @frames take at its rate. */
+static void delay_slow_round(struct announce *a, const struct ip *ip, unsigned frames, uint64_t now_ms)
+{
+        if (ip->family == IP_V4)
+                a->slow_next_ms = MIN(MAX(a->slow_next_ms, now_ms) + (uint64_t)frames * SLOW_FRAME_MS,
+                        now_ms + SLOW_PAUSE_MAX_MS);
+}
+
 /* Returns the highest-priority ready job that has enough tokens to send now, or NULL. */
 static struct announce_job *first_ready(struct announce *a)
 {
         for (unsigned t = 0; t < N_PRIORITIES; t++) {
                 struct announce_job *j = a->ready[t].head;
 
-                if (j && MIN(available_tokens(a, j), bucket_of(a, j)->tokens) >= ITEM_TOKENS_MAX)
+                if (j && MIN(available_tokens(a, j), bucket_of(a, j)->tokens) >= ITEM_TOKENS_MAX &&
+                        allowed_ms(a, j) <= a->refilled_ms)
                         return j;
         }
         return NULL;
@@ -560,6 +609,9 @@ bool announce_pop(struct announce *a, uint64_t now_ms, struct announce_item *ret
         while (budget > 0 && (j = first_ready(a)) != NULL) {
                 if (next_pair(a, j, &budget, ret)) {
                         spend(a, j, n_frames(ret));
+                        frame_limit_add(&a->limit, (unsigned)n_frames(ret), now_ms);
+                        if (!j->secondary)
+                                delay_slow_round(a, &ret->ip, (unsigned)n_frames(ret), now_ms);
                         a->last_job = j;
                         return true;
                 }
@@ -577,6 +629,7 @@ void announce_retry(struct announce *a, const struct announce_item *item, uint64
 
         assert(j && j->state == JOB_READY); /* announce_pop() has just returned an item of this job. */
         spend(a, j, -n_frames(item));
+        frame_limit_undo(&a->limit, (unsigned)n_frames(item));
         if (!j->is_iface && j->retries == RETRIES_MAX)
                 return;
         unschedule(a, j);
@@ -584,6 +637,17 @@ void announce_retry(struct announce *a, const struct announce_item *item, uint64
         schedule(a, j, now_ms + (RETRY_MS << MIN(j->retries, RETRY_DOUBLINGS)));
         if (j->retries < RETRIES_MAX)
                 j->retries++;
+}
+
+bool announce_may_probe(const struct announce *a, unsigned frames, bool urgent, uint64_t now_ms)
+{
+        return frame_limit_ready_ms(&a->limit, frames, urgent) <= now_ms;
+}
+
+void announce_count_probes(struct announce *a, const struct ip *ip, unsigned frames, uint64_t now_ms)
+{
+        frame_limit_add(&a->limit, frames, now_ms);
+        delay_slow_round(a, ip, frames, now_ms);
 }
 
 /* Returns the time until a bucket holds enough tokens for a few frames. */
@@ -600,13 +664,13 @@ uint64_t announce_deadline(struct announce *a)
 
         for (unsigned t = 0; t < N_PRIORITIES; t++) {
                 const struct announce_job *j = a->ready[t].head;
-                const struct announce_bucket *p = j ? bucket_of(a, j) : NULL;
+                uint64_t wait;
 
-                if (j)
-                        due = MIN(due,
-                                a->refilled_ms +
-                                        MAX(wait_ms(a->total.rate_s, available_tokens(a, j)),
-                                                wait_ms(p->rate_s, p->tokens)));
+                if (!j)
+                        continue;
+                wait = MAX(wait_ms(a->total.rate_s, available_tokens(a, j)),
+                        wait_ms(bucket_of(a, j)->rate_s, bucket_of(a, j)->tokens));
+                due = MIN(due, MAX(a->refilled_ms + wait, allowed_ms(a, j)));
         }
         return due;
 }

@@ -10,6 +10,11 @@
  * the VIP and the interface are in a burst, the pair belongs to the later burst, so that it is not sent
  * twice.
  *
+ * Spreading. Many switches drop ARP frames beyond 15 per second, and a burst in a fixed order would lose the
+ * same VIPs in every round. So each repeat of a VIP's burst has a small random delay. The last round of IPv4
+ * VIPs on their primary interface is sent at ANNOUNCE_SLOW_RATE_S frames per second, and waits for probes and
+ * for the earlier rounds. What remains of it after ANNOUNCE_SLOW_MS is sent at the normal rate.
+ *
  * Refreshes. After its burst, a VIP is announced every refresh_ms (with 10% jitter) for hosts that missed the
  * burst. The interval is stretched so that refreshes use at most a fifth of rate_s, because every host on the
  * LAN must process each frame.
@@ -26,16 +31,20 @@
  * per second, and to 200 ms worth of frames at once. First rounds may be ANNOUNCE_FIRST_ROUND_FACTOR times
  * faster, using tokens saved while idle. At most ANNOUNCE_BUCKET_S seconds of tokens are saved, half of them
  * reserved for primary interfaces. So at most rate_s * (t + ANNOUNCE_BUCKET_S) frames are sent in any t
- * seconds, even if VIPs or links flap.
+ * seconds, even if VIPs or links flap. If limit_s is set, announcements and probes together never exceed it
+ * (see frame_limit.h), and a third of it is reserved for probes and for first rounds on primary interfaces.
  *
  * Memory use is two small structs per VIP and two per interface; nothing is stored per pair. */
 #include "common/base/ip.h"
 #include "common/base/rng.h"
+#include "speaker/net/frame_limit.h"
 
 #define ANNOUNCE_ROUNDS             5
 #define ANNOUNCE_GAP_MS             1100
 #define ANNOUNCE_FIRST_ROUND_FACTOR 10
 #define ANNOUNCE_BUCKET_S           20
+#define ANNOUNCE_SLOW_RATE_S        12
+#define ANNOUNCE_SLOW_MS            5000
 
 struct announce;
 
@@ -50,6 +59,7 @@ struct announce_conf {
         /* Returns the ifindex on which the clients' requests for @ip arrive, or 0 if there is none. */
         unsigned (*primary_iface)(void *ctx, const struct ip *ip);
         void *ctx;
+        uint32_t limit_s; /* frames in any second, FRAME_LIMIT_MIN to FRAME_LIMIT_MAX; 0: no limit */
 };
 
 /* Creates a scheduler, copying @conf. An interface is tracked separately for each IP family. Returns 0,
@@ -91,5 +101,9 @@ bool announce_pop(struct announce *a, uint64_t now_ms, struct announce_item *ret
  * is retried shortly, while other jobs continue. If the interface stays blocked for half a second, the VIP
  * moves on to its other interfaces. */
 void announce_retry(struct announce *a, const struct announce_item *item, uint64_t now_ms);
+/* True if limit_s allows @frames probes now. Probes that are not @urgent have the same share as repeats. */
+bool announce_may_probe(const struct announce *a, unsigned frames, bool urgent, uint64_t now_ms);
+/* Counts @frames probes for @ip, which announce_may_probe() has allowed. */
+void announce_count_probes(struct announce *a, const struct ip *ip, unsigned frames, uint64_t now_ms);
 /* Returns when announce_pop() should be called next, in monotonic milliseconds, or UINT64_MAX for never. */
 uint64_t announce_deadline(struct announce *a);

@@ -566,6 +566,7 @@ def test_intervals_of_announcements(refresh: int | None, gratuitous: int | None,
 
 @pytest.mark.parametrize(("key", "value", "flag"), [
     ("failoverTimeMs", 100, "--failover-time-ms=100"),
+    ("announceRate", 10, "--announce-rate=10"),
     ("restartGrace", 0, "--restart-grace=0"),
     ("restartGrace", 3600, "--restart-grace=3600"),
     ("forwardingCheck", "warn", "--forwarding-check=warn"),
@@ -582,7 +583,8 @@ def test_failover_values(key: str, value: Any, flag: str) -> None:
 
 
 @pytest.mark.parametrize(("key", "value"), [("failoverTimeMs", 49), ("failoverTimeMs", 30001), ("restartGrace", -1),
-                                            ("forwardingCheck", True), ("failbackDelay", 3601), ("failbackDelay", "always")])
+                                            ("forwardingCheck", True), ("failbackDelay", 3601), ("failbackDelay", "always"),
+                                            ("announceRate", 4), ("announceRate", 1001)])
 def test_invalid_failover_values(key: str, value: Any) -> None:
     assert key in render_error({"speaker": {key: value}})
 

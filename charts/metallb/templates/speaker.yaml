@@ -103,6 +103,9 @@ spec:
             {{- with dig "gratuitousARPInterval" nil .Values.speaker }}
             - --gratuitous-arp-interval={{ int . }}
             {{- end }}
+            {{- with dig "announceRate" nil .Values.speaker }}
+            - --announce-rate={{ int . }}
+            {{- end }}
             {{- with dig "failoverTimeMs" nil .Values.speaker }}
             - --failover-time-ms={{ int . }}
             {{- end }}

@@ -52,20 +52,27 @@ static unsigned primary_iface(void *ctx, const struct ip *ip)
         return fx->primary_iface;
 }
 
-static void fixture_init(struct fixture *fx, uint32_t refresh_ms, uint32_t rate_s)
+static void fixture_init_with(
+        struct fixture *fx, uint32_t refresh_ms, uint32_t rate_s, uint32_t limit_s, uint64_t seed)
 {
         struct announce_conf conf = { .refresh_ms = refresh_ms,
                 .rate_s = rate_s,
+                .limit_s = limit_s,
                 .rng = &fx->rng,
                 .may_announce = may_announce,
                 .primary_iface = primary_iface,
                 .ctx = fx };
 
-        *fx = (struct fixture){ .now_ms = 1000000, .rng = { 42 }, .primary_iface = 3 };
+        *fx = (struct fixture){ .now_ms = 1000000, .rng = { seed }, .primary_iface = 3 };
         fx->log = calloc(LOG_MAX, sizeof(*fx->log));
         fx->frames = calloc(LOG_MAX, sizeof(*fx->frames));
         ck_assert(fx->log && fx->frames);
         ck_assert_int_eq(announce_new(&fx->a, &conf), 0);
+}
+
+static void fixture_init(struct fixture *fx, uint32_t refresh_ms, uint32_t rate_s)
+{
+        fixture_init_with(fx, refresh_ms, rate_s, 0, 42);
 }
 
 static void fixture_fini(struct fixture *fx)
@@ -163,7 +170,7 @@ START_TEST(new_validates_config)
 {
         struct rng rng = { 1 };
         struct announce_conf conf = { new_cases[_i].refresh_ms, new_cases[_i].rate_s, &rng, may_announce,
-                primary_iface, NULL };
+                primary_iface, NULL, 0 };
         struct announce *a = NULL;
         int r = announce_new(&a, &conf);
 
@@ -463,7 +470,7 @@ START_TEST(thousand_vips_follow_priority_and_rate)
 END_TEST
 
 /* However many interfaces there are, each VIP is announced on its primary interface as early as on a node
- * with only that interface. */
+ * with only that interface. The slow round has no fixed order, so its frames are compared by position. */
 START_TEST(other_interfaces_do_not_delay_primary)
 {
         static const unsigned iface_counts[] = { 20, 100 };
@@ -472,7 +479,7 @@ START_TEST(other_interfaces_do_not_delay_primary)
         struct fixture fx;
 
         for (unsigned all = 0; all < 2; all++) {
-                unsigned seen[N] = { 0 };
+                unsigned seen[N] = { 0 }, n_slow = 0;
 
                 fixture_init(&fx, 30000, 500);
                 fx.primary_iface = iface_counts[_i / 2];
@@ -481,18 +488,19 @@ START_TEST(other_interfaces_do_not_delay_primary)
                 for (unsigned i = all ? 1 : fx.primary_iface; i <= fx.primary_iface; i++)
                         ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, i), 0);
                 set_vips(&fx, 0, N);
-                run(&fx, 8000);
+                run(&fx, 8000 + ANNOUNCE_SLOW_MS);
                 check_rate(&fx, 500);
                 for (size_t i = 0; i < fx.n_frames; i++) {
                         unsigned vip = fx.frames[i].ip.b[3], k = seen[vip];
+                        uint64_t *at_ms;
 
                         if (fx.frames[i].ifindex != fx.primary_iface)
                                 continue;
+                        at_ms = &alone[k < FRAMES - 2 ? vip : n_slow++ / 2][k];
                         if (!all)
-                                alone[vip][k] = fx.frames[i].at_ms;
-                        ck_assert_msg(fx.frames[i].at_ms <= alone[vip][k] + 200,
-                                "address %u, frame %u: %d ms late", vip, k,
-                                (int)(fx.frames[i].at_ms - alone[vip][k]));
+                                *at_ms = fx.frames[i].at_ms;
+                        ck_assert_msg(fx.frames[i].at_ms <= *at_ms + 200, "address %u, frame %u: %d ms late",
+                                vip, k, (int)(fx.frames[i].at_ms - *at_ms));
                         seen[vip]++;
                 }
                 for (unsigned i = 0; i < N; i++)
@@ -660,6 +668,124 @@ START_TEST(survives_vip_and_interface_churn)
 }
 END_TEST
 
+#define SWITCH_LIMIT 15 /* ARP frames per second */
+
+/* Returns how many of the VIPs 1 to @n are heard through a switch that limits ARP. The switch is a token bucket,
+ * or counts the frames in fixed seconds that begin @offset_ms before the first frame. Both start exhausted, as
+ * after the probes for these VIPs. */
+static unsigned heard_through_switch(const struct fixture *fx, unsigned n, bool bucket, unsigned offset_ms)
+{
+        uint64_t origin = fx->frames[0].at_ms - offset_ms, last_ms = fx->frames[0].at_ms, tokens = 0,
+                 heard = 0;
+
+        ck_assert_uint_lt(n, 64);
+        for (const struct sent *f = fx->frames; f < fx->frames + fx->n_frames; f++) {
+                if (bucket)
+                        tokens = MIN(
+                                tokens + (f->at_ms - last_ms) * SWITCH_LIMIT, (uint64_t)SWITCH_LIMIT * 1000);
+                else if ((f->at_ms - origin) / 1000 != (last_ms - origin) / 1000)
+                        tokens = SWITCH_LIMIT * 1000;
+                last_ms = f->at_ms;
+                if (tokens < 1000)
+                        continue;
+                tokens -= 1000;
+                heard |= (uint64_t)1 << f->ip.b[3];
+        }
+        return (unsigned)__builtin_popcountll(heard);
+}
+
+/* The burst is started by the VIPs in even iterations, and by the interface in odd ones. */
+START_TEST(twenty_vips_pass_a_limiting_switch)
+{
+        struct fixture fx;
+
+        fixture_init_with(&fx, 30000, 500, 0, (uint64_t)_i);
+        if (_i % 2)
+                set_vips(&fx, 1, 20);
+        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        set_vips(&fx, 1, 20);
+        run(&fx, 9500);
+        ck_assert_uint_eq(fx.log[19].at_ms, fx.log[0].at_ms); /* The first round is not spread. */
+        ck_assert_uint_eq(heard_through_switch(&fx, 20, true, 0), 20);
+        for (unsigned offset_ms = 0; offset_ms < 1000; offset_ms += 50)
+                ck_assert_uint_eq(heard_through_switch(&fx, 20, false, offset_ms), 20);
+        fixture_fini(&fx);
+}
+END_TEST
+
+START_TEST(repeats_vary_their_order)
+{
+        struct fixture fx;
+
+        fixture_init(&fx, UINT32_MAX, 500);
+        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        set_vips(&fx, 1, 20);
+        run(&fx, 60000);
+        ck_assert_uint_eq(fx.n, 100);
+        for (size_t round = 1; round < ANNOUNCE_ROUNDS; round++) {
+                unsigned same = 0;
+
+                for (size_t i = 20 * round; i < 20 * (round + 1); i++)
+                        same += ip_equal(&fx.log[i].ip, &fx.log[i - 20].ip);
+                ck_assert_uint_lt(same, 15);
+        }
+        fixture_fini(&fx);
+}
+END_TEST
+
+START_TEST(probes_postpone_the_slow_round)
+{
+        const struct ip other = vip(9);
+        struct fixture fx;
+
+        fixture_init(&fx, UINT32_MAX, 500);
+        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        set_vips(&fx, 1, 1);
+        run(&fx, 4300);
+        announce_count_probes(fx.a, &other, 60, fx.now_ms);
+        run(&fx, 60000);
+        ck_assert_uint_eq(fx.log[4].at_ms - fx.log[0].at_ms, 5300);
+        fixture_fini(&fx);
+}
+END_TEST
+
+/* Probes compete with the bursts and refreshes of 40 VIPs on two interfaces. */
+START_TEST(limit_holds_in_every_second)
+{
+        static const uint32_t limits[] = { FRAME_LIMIT_MIN, 15, 100 };
+        const uint32_t limit = limits[_i];
+        const struct ip other = vip(99);
+        struct fixture fx;
+
+        fixture_init_with(&fx, 30000, 500, limit, 42);
+        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0);
+        set_vips(&fx, 1, 40);
+        run(&fx, 100);
+        ck_assert_uint_ge(fx.n, MIN(limit, 40u)); /* The first frames do not wait. */
+        for (unsigned i = 0; i < 500; i++) {
+                bool allowed;
+
+                run(&fx, 2000);
+                allowed = announce_may_probe(fx.a, 1, true, fx.now_ms);
+                ck_assert(allowed || i < 10); /* Only the first round can use the whole limit. */
+                if (!allowed)
+                        continue;
+                announce_count_probes(fx.a, &other, 1, fx.now_ms);
+                fx.frames[fx.n_frames++] = (struct sent){ .at_ms = fx.now_ms };
+        }
+        for (size_t i = limit; i < fx.n_frames; i++)
+                ck_assert_uint_gt(fx.frames[i].at_ms - fx.frames[i - limit].at_ms, 1000);
+        for (unsigned i = 1; i <= 40; i++) {
+                const struct ip ip = vip(i);
+
+                ck_assert_uint_gt(count(&fx, &ip, 3), ANNOUNCE_ROUNDS);
+                ck_assert_uint_gt(count(&fx, &ip, 4), ANNOUNCE_ROUNDS);
+        }
+        fixture_fini(&fx);
+}
+END_TEST
+
 START_TEST(survives_allocation_failure)
 {
         struct fixture fx;
@@ -710,6 +836,10 @@ int main(void)
         tcase_add_test(tc, new_vip_goes_before_repeats);
         tcase_add_test(tc, work_per_call_is_bounded);
         tcase_add_test(tc, survives_vip_and_interface_churn);
+        tcase_add_loop_test(tc, twenty_vips_pass_a_limiting_switch, 0, 20);
+        tcase_add_test(tc, repeats_vary_their_order);
+        tcase_add_test(tc, probes_postpone_the_slow_round);
+        tcase_add_loop_test(tc, limit_holds_in_every_second, 0, 3);
         tcase_add_test(tc, survives_allocation_failure);
         suite_add_tcase(s, tc);
         return unit_main(s);
