@@ -111,6 +111,13 @@ static bool may_write(void *ctx, unsigned for_ms)
         return elector_may_write(c->elector, for_ms);
 }
 
+/* Ends the term but keeps the Lease. on_term_closed() starts the next term, which claims the IPs in the
+ * restored statuses before it assigns any. */
+static void on_restore(void *ctx)
+{
+        term_end(ctx);
+}
+
 static void on_timer(uv_timer_t *t);
 
 static int confstate_begin(struct controller *c)
@@ -150,6 +157,7 @@ static void term_begin(struct controller *c)
                 .lb_class = c->opt.lb_class,
                 .reuse_delay_ms = c->opt.reuse_delay_ms,
                 .may_write = may_write,
+                .on_restore = on_restore,
                 .ctx = c };
         int r;
 

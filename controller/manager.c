@@ -512,6 +512,14 @@ static void on_decode_error(void *ctx, const char *ns, const char *name, const c
                 F_STR("error", message));
 }
 
+static void on_restore(void *ctx)
+{
+        const struct manager *mgr = ((struct watched_resource *)ctx)->mgr;
+
+        if (!mgr->closing && mgr->conf.on_restore)
+                mgr->conf.on_restore(mgr->conf.ctx);
+}
+
 static int resource_open(struct watched_resource *res)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
@@ -526,6 +534,7 @@ static int resource_open(struct watched_resource *res)
                  * its first 403, without waiting for the denial to be confirmed. */
                 .debounce_denials = res->kind != NODES || !mgr->nodes_denial_logged,
                 .on_bad_object = on_decode_error,
+                .on_restore = on_restore,
                 .ctx = res };
         int code;
 

@@ -29,6 +29,9 @@ struct manager_conf {
         uint64_t reuse_delay_ms;
         /* Returns whether writes are allowed for the next @for_ms. If NULL, writes are always allowed. */
         bool (*may_write)(void *ctx, unsigned for_ms);
+        /* Optional. Called when etcd was restored. The allocator then no longer matches the cluster, so the
+         * owner must close this manager and create a new one. */
+        void (*on_restore)(void *ctx);
         void *ctx;
         uint64_t seed;
 };

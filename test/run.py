@@ -48,7 +48,7 @@ LONG: dict[str, Part] = {
     "speaker": e2e("link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
     "failover": e2e("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts"),
-    "faults": e2e("api_faults", "api_access"),
+    "faults": e2e("api_faults", "api_access", "etcd_restore"),
     "coming": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "released": e2e("previous_release"),
     "manual": e2e("lab_sandbox", "demo", "cli", "metrics", "docs", "docs_live"),

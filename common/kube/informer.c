@@ -27,7 +27,12 @@
  * resource version") or is rejected; the unpaginated response is too big for the server's time limit or for a
  * slow link; or a partial response has already delivered objects newer than the requested resourceVersion.
  *
- * A 410 between pages restarts the list without pagination, so that no continue token can expire again. */
+ * A 410 between pages restarts the list without pagination, so that no continue token can expire again.
+ *
+ * An etcd restore does move the cluster back in time. The API server then accepts a watch from a
+ * resourceVersion that it has not reached yet, and sends no events up to that version. Before a watch
+ * resumes, a third phase therefore reads the current resourceVersion with a consistent list of one object.
+ * Relists also reveal a restore, when the list or one of its objects is older than the cache allows. */
 #include "common/kube/informer.h"
 
 #include <errno.h>
@@ -43,6 +48,7 @@
 #include "common/kube/peek.h"
 #include "common/kube/store.h"
 #include "common/kube/stream.h"
+#include "common/runtime/log.h"
 
 #define DEFAULT_PAGE_SIZE 500
 #define PAGES_MAX         20000 /* Stops a list that the server never ends. */
@@ -55,6 +61,7 @@
 /* If the server has not ended a watch this long after timeoutSeconds, the informer ends the watch. */
 #define WATCH_GRACE_S    30
 #define STALL_TIMEOUT_MS 15000
+#define CHECK_TIMEOUT_S  10
 /* API servers that send bookmarks do so once a minute (defaultBookmarkFrequency). */
 #define IDLE_TIMEOUT_MS  90000
 #define HEALTHY_WATCH_MS 1000 /* A watch that lasted this long counts as successful and resets the backoff. */
@@ -62,13 +69,14 @@
 /* Number of reported bad objects that are remembered, to avoid duplicate reports. */
 #define BAD_OBJECTS_MAX 256
 
-enum informer_phase { LISTING, WATCHING };
+enum informer_phase { LISTING, CHECKING, WATCHING };
 
 struct informer_metrics {
         struct series *lists, *watches, *errors, *bad_objects, *objects, *last_contact;
 };
 
 struct informer {
+        LIST_ENTRY(informer) link; /* Entry in all_informers. */
         struct kube *k;
         struct informer_conf conf;
         char *path, *query, *resource; /* Owned copies of the strings that conf points to. */
@@ -95,7 +103,13 @@ struct informer {
         /* resourceVersion of the cache. The watch resumes here, and no list may be older. "" forces a
          * consistent read from etcd. */
         char rv[128];
-        bool listed; /* The list is complete, so the next request is a watch. */
+        /* The last value of @rv as a number, kept when @rv is cleared; 0 if unknown. */
+        uint64_t revision;
+        bool listed; /* The list is complete, so the next request is a watch or its check. */
+        bool needs_check; /* The server's resourceVersion must be checked before the next watch. */
+        /* etcd was restored after the last complete list, so the cached resourceVersions mean nothing. */
+        bool is_restored;
+        bool is_aborted; /* The request in flight was cancelled because etcd was restored. */
         char list_rv[128]; /* resourceVersion of the first page of the current list. */
         char *continue_token; /* Token for the next page; NULL for the first page. */
         unsigned pages;
@@ -126,6 +140,9 @@ struct informer {
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
+
+/* All informers of this thread. A restore that one of them detects affects every informer of its client. */
+static _Thread_local LIST_HEAD(, informer) all_informers;
 
 static void start_request(struct informer *inf);
 static void on_timer(uv_timer_t *t);
@@ -184,6 +201,35 @@ static void report_bad_object(
                 inf->conf.on_bad_object(inf->conf.ctx, ns, name, message);
 }
 
+/* ---- detecting an etcd restore ---- */
+
+uint64_t informer_revision(const char *rv)
+{
+        size_t n = strspn(rv, "0123456789");
+
+        return rv[n] == '\0' && n < 20 ? strtoull(rv, NULL, 10) : 0;
+}
+
+/* Reports a restore and returns true if the server's resourceVersion @rv is lower than @at_least. */
+static bool detect_restore(struct informer *inf, const char *rv, uint64_t at_least)
+{
+        uint64_t revision = informer_revision(rv);
+
+        if (inf->is_restored || revision == 0 || revision >= at_least)
+                return false;
+        informer_report_restore(inf->k, inf->resource, at_least, revision);
+        return true;
+}
+
+/* Returns the lowest revision that a listed object can have without a restore. @known is the cached version
+ * or NULL. An object that is not cached must be newer than the cache, unless it was unreadable before. */
+static uint64_t min_listed_revision(const struct informer *inf, const struct object *known)
+{
+        if (known)
+                return informer_revision(known->resource_version);
+        return inf->revision > 0 && inf->n_reported_bad == 0 ? inf->revision + 1 : 0;
+}
+
 /* ---- applying objects and events ---- */
 
 static int upsert(struct informer *inf, const cJSON *json)
@@ -197,7 +243,9 @@ static int upsert(struct informer *inf, const cJSON *json)
         const struct object *now;
         int r;
 
-        if (known && rv[0] != '\0' && strcmp(known->resource_version, rv) == 0) {
+        if (inf->phase == LISTING && detect_restore(inf, rv, min_listed_revision(inf, known)))
+                return -ECANCELED;
+        if (known && !inf->is_restored && rv[0] != '\0' && strcmp(known->resource_version, rv) == 0) {
                 (void)store_mark_seen(inf->store, ns, name);
                 return 0;
         }
@@ -250,8 +298,10 @@ static int on_list_item(void *ctx, const char *bytes, size_t len, bool truncated
 
 static void save_rv(struct informer *inf, const char *rv)
 {
-        if (rv[0] != '\0' && strlen(rv) < sizeof(inf->rv))
-                (void)snprintf(inf->rv, sizeof(inf->rv), "%s", rv);
+        if (rv[0] == '\0' || strlen(rv) >= sizeof(inf->rv))
+                return;
+        (void)snprintf(inf->rv, sizeof(inf->rv), "%s", rv);
+        inf->revision = informer_revision(rv);
 }
 
 /* Handles a watch event that is too big or is not valid JSON. The first bytes usually still identify the
@@ -329,6 +379,11 @@ static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncate
         return cancel_if_closing(inf, r);
 }
 
+static int skip_item(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUSED, bool truncated UNUSED)
+{
+        return 0;
+}
+
 /* ---- sending requests ---- */
 
 static void release_ref(struct informer *inf)
@@ -340,6 +395,7 @@ static void release_ref(struct informer *inf)
         if (--inf->n_open > 0)
                 return;
         assert(inf->closing && !inf->request);
+        LIST_REMOVE(inf, link);
         (void)store_free(inf->store);
         (void)stream_free(inf->stream);
         free(inf->continue_token);
@@ -363,6 +419,14 @@ static void list_url(const struct informer *inf, struct buf *url)
                 buf_adds(url, "&continue=");
                 buf_add_url(url, inf->continue_token);
         }
+        if (inf->conf.query)
+                buf_addf(url, "&%s", inf->conf.query);
+}
+
+/* Keeps the query, because an RBAC rule with resourceNames allows only lists that select the name. */
+static void check_url(const struct informer *inf, struct buf *url)
+{
+        buf_addf(url, "%s?limit=1&timeoutSeconds=%d", inf->conf.path, CHECK_TIMEOUT_S);
         if (inf->conf.query)
                 buf_addf(url, "&%s", inf->conf.query);
 }
@@ -393,7 +457,8 @@ static void begin_list(struct informer *inf)
 static int send_request(struct informer *inf)
 {
         CLEANUP(buf_fini) struct buf url = BUF_INIT;
-        bool watch = inf->listed;
+        enum informer_phase phase = !inf->listed ? LISTING : inf->needs_check ? CHECKING : WATCHING;
+        bool watch = phase == WATCHING;
         struct kube_call call = { .method = "GET",
                 .stream = true,
                 .on_data = on_data,
@@ -408,13 +473,18 @@ static int send_request(struct informer *inf)
         assert(!watch || (inf->rv[0] != '\0' && !inf->continue_token));
         inf->stream = stream_free(inf->stream);
         r = stream_new(&inf->stream, watch ? STREAM_WATCH : STREAM_LIST, inf->conf.max_object,
-                watch ? on_watch_item : on_list_item, inf);
+                watch                      ? on_watch_item
+                        : phase == LISTING ? on_list_item
+                                           : skip_item,
+                inf);
         if (r < 0)
                 return r;
-        if (!watch && !inf->continue_token)
+        if (phase == LISTING && !inf->continue_token)
                 begin_list(inf);
         if (watch)
                 watch_url(inf, &url);
+        else if (phase == CHECKING)
+                check_url(inf, &url);
         else
                 list_url(inf, &url);
         if (!buf_ok(&url))
@@ -424,8 +494,8 @@ static int send_request(struct informer *inf)
         if (r < 0)
                 return r;
         inf->n_open++;
-        inf->phase = watch ? WATCHING : LISTING;
-        inf->watch_had_changes = inf->is_partial = false;
+        inf->phase = phase;
+        inf->watch_had_changes = inf->is_partial = inf->is_aborted = false;
         inf->watch_error = inf->watchdog_result = 0;
         inf->watch_started_ms = 0;
         return 0;
@@ -439,7 +509,7 @@ static uint64_t watchdog_deadline(const struct informer *inf)
 
         if (inf->is_partial)
                 return last_ms + inf->conf.stall_timeout_ms;
-        if (inf->phase == LISTING || inf->watch_started_ms == 0)
+        if (inf->phase != WATCHING || inf->watch_started_ms == 0)
                 return UINT64_MAX;
         return MIN(inf->watch_deadline_ms, last_ms + inf->idle_timeout_ms + inf->idle_jitter_ms);
 }
@@ -534,9 +604,9 @@ static void list_complete(struct informer *inf)
                 notify_change(inf, deleted, NULL);
         if (inf->closing)
                 return;
-        (void)snprintf(inf->rv, sizeof(inf->rv), "%s", inf->list_rv);
+        save_rv(inf, inf->list_rv);
         free(TAKE(inf->continue_token));
-        inf->unpaged = false;
+        inf->unpaged = inf->needs_check = inf->is_restored = false;
         inf->listed = true;
         inf->last_in_sync_ms = uv_now(kube_loop(inf->k));
         inf->stats.lists++;
@@ -590,6 +660,8 @@ static void list_ended(struct informer *inf, int code, const struct kube_respons
 {
         if (code == 0)
                 code = page_done(inf);
+        if (code >= 0 && detect_restore(inf, inf->list_rv, inf->revision))
+                return;
         if (code == 0)
                 list_complete(inf);
         if (inf->closing)
@@ -616,6 +688,8 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
         uint64_t lasted = inf->watch_started_ms ? uv_now(kube_loop(inf->k)) - inf->watch_started_ms : 0;
         const char *message = res->error;
 
+        /* A 4xx response comes from a running server, so no restore can have happened since the check. */
+        inf->needs_check |= res->status / 100 != 4;
         if (inf->watch_had_changes || lasted >= HEALTHY_WATCH_MS)
                 backoff_reset(&inf->backoff);
         if (inf->watch_error != 0) {
@@ -644,6 +718,23 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
         retry_after_failure(inf, code, message, res->retry_after_s);
 }
 
+/* The check is the first step of a watch, so a failed check counts as a failed watch. */
+static void check_ended(struct informer *inf, int code, const struct kube_response *res)
+{
+        CLEANUP(json_deletep) cJSON *json = NULL;
+        size_t len = 0;
+        const char *bytes = code == 0 ? stream_metadata(inf->stream, &len) : NULL;
+
+        if (code == 0)
+                code = bytes ? json_parse(&json, bytes, len) : ERR_MALFORMED;
+        if (code < 0) {
+                watch_ended(inf, code, res);
+        } else if (!detect_restore(inf, json_str_at(json, "resourceVersion", ""), inf->revision)) {
+                inf->needs_check = false;
+                start_request(inf);
+        }
+}
+
 /* ---- client callbacks ---- */
 
 static int on_data(void *ctx, const char *bytes, size_t len)
@@ -652,7 +743,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
         bool was_partial = inf->is_partial;
         int r;
 
-        if (inf->closing)
+        if (inf->closing || inf->is_aborted)
                 return -ECANCELED;
         inf->stats.last_contact_ms = uv_now(kube_loop(inf->k));
         if (inf->metrics.last_contact)
@@ -668,7 +759,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
                 return cancel_if_closing(inf, 0);
         }
         r = len > 0 ? stream_write(inf->stream, bytes, len) : 0;
-        inf->is_partial = inf->phase == LISTING || stream_end(inf->stream) != 0;
+        inf->is_partial = inf->phase != WATCHING || stream_end(inf->stream) != 0;
         if (r == 0 && inf->is_partial && !was_partial)
                 run_watchdog(inf);
         return r;
@@ -685,9 +776,13 @@ static void on_done(void *ctx, const struct kube_response *res)
                 code = MIN(inf->watchdog_result, 0);
         if (code == 0)
                 code = stream_end(inf->stream);
-        if (!inf->closing && code != -ECANCELED) {
+        if (!inf->closing && inf->is_aborted) {
+                retry_in(inf, 0);
+        } else if (!inf->closing && code != -ECANCELED) {
                 if (inf->phase == LISTING)
                         list_ended(inf, code, res);
+                else if (inf->phase == CHECKING)
+                        check_ended(inf, code, res);
                 else
                         watch_ended(inf, code, res);
         }
@@ -791,6 +886,7 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
         inf->timer.data = inf;
         inf->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = inf };
         inf->n_open++;
+        LIST_INSERT_HEAD(&all_informers, inf, link);
         run_watchdog(inf);
         *ret = TAKE(inf);
         return 0;
@@ -812,6 +908,31 @@ void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx)
         if (inf->request)
                 kube_cancel(inf->request);
         uv_close((uv_handle_t *)&inf->timer, on_timer_closed);
+}
+
+void informer_report_restore(struct kube *k, const char *resource, uint64_t expected, uint64_t found)
+{
+        struct informer *inf;
+
+        log_warn("a resourceVersion went backwards, probably after an etcd restore; relisting all objects",
+                F_STR("event", "etcdRestored"), F_STR("resource", resource), F_UINT("expected", expected),
+                F_UINT("found", found));
+        /* A callback may close informers, but they stay in the list until control returns to the loop. */
+        LIST_FOREACH(inf, &all_informers, link)
+        {
+                if (inf->k != k || inf->closing)
+                        continue;
+                require_relist(inf);
+                inf->rv[0] = '\0';
+                inf->is_restored = true;
+                inf->is_aborted = inf->request != NULL;
+                if (inf->request)
+                        kube_cancel(inf->request);
+                else
+                        retry_in(inf, 0);
+                if (inf->conf.on_restore)
+                        inf->conf.on_restore(inf->conf.ctx);
+        }
 }
 
 bool informer_is_synced(const struct informer *inf)

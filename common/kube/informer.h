@@ -9,6 +9,8 @@
  * Error handling:
  * - A 410, as an HTTP status or an ERROR event, causes a relist. A relist neither misses nor invents
  *   deletions.
+ * - A resourceVersion that goes backwards means that etcd was restored. This is logged, and all informers of
+ *   the client relist.
  * - A 429 is retried as Retry-After specifies.
  * - Other failures keep the cache and are retried with jittered backoff, from 100 ms doubling up to
  *   retry_cap_ms. During an outage, the backoff ends as soon as any request of the same client gets a
@@ -63,6 +65,9 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         /* Optional. Reports an object that is too big or cannot be decoded, once per name and
          * resourceVersion. */
         void (*on_bad_object)(void *ctx, const char *ns, const char *name, const char *message);
+        /* Optional. Called when an etcd restore is detected. The relist that follows may report older
+         * versions of objects, and objects that had been deleted. */
+        void (*on_restore)(void *ctx);
         void *ctx;
 };
 
@@ -71,6 +76,12 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
  * cached objects are freed without calls to on_change(), so the owner must drop all pointers to them,
  * including pointers from a list that never completed. */
 void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx);
+
+/* Returns the etcd revision in the resourceVersion @rv, or 0 if @rv is not a number. */
+uint64_t informer_revision(const char *rv);
+/* Logs an etcd restore and makes all informers of @k relist. The evidence is that @resource had the revision
+ * @found instead of at least @expected. */
+void informer_report_restore(struct kube *k, const char *resource, uint64_t expected, uint64_t found);
 
 bool informer_is_synced(const struct informer *inf);
 /* Returns NULL if the object is not in the cache. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/kube/informer.h"
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
@@ -40,6 +41,7 @@ struct elector {
          * ERR_UNAUTHENTICATED or ERR_REJECTED; otherwise 0. */
         int denied_status;
         struct err denial; /* The API server's message from the most recent denial of the Lease. */
+        uint64_t lease_revision; /* Revision of the Lease in the last response; 0 if unknown. */
         bool closing, timer_closed;
         struct log_limit log_limit;
         char status_text[64 + LEASE_IDENTITY_MAX];
@@ -145,6 +147,17 @@ static enum lease_result classify_response(const struct elector *el, const struc
         return res->status == 403 || res->status == 422 ? LEASE_DENIED : LEASE_FAILED;
 }
 
+/* Reports an etcd restore if the Lease is older than in the previous response. The Lease changes every few
+ * seconds, so it reveals a restore even when the cluster has already passed the informers' revisions. */
+static void detect_restore(struct elector *el, const cJSON *lease)
+{
+        uint64_t previous = el->lease_revision;
+
+        el->lease_revision = informer_revision(json_str_at(lease, "metadata.resourceVersion", ""));
+        if (el->lease_revision > 0 && el->lease_revision < previous)
+                informer_report_restore(el->k, "leases", previous, el->lease_revision);
+}
+
 static void on_done(void *ctx, const struct kube_response *res)
 {
         struct elector *el = ctx;
@@ -167,6 +180,8 @@ static void on_done(void *ctx, const struct kube_response *res)
         if (result == LEASE_DONE)
                 /* On a parse error, object stays NULL and the lock is read again. */
                 (void)!json_parse(&object, res->body, res->len);
+        if (object && el->current_op.target == LEADER_LOCK_ON_LEASE)
+                detect_restore(el, object);
         leader_lock_handle_result(&el->lock, el->current_op, result, object, now(el));
         if (result == LEASE_FAILED || (el->denied_status && !el->lock.uses_annotation && !el->lock.lockless))
                 log_failure(el, res);

@@ -311,6 +311,12 @@ static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struc
                 fake_reply(c, 200, "", "{}");
                 return;
         }
+        /* The check before a resumed watch takes no fault from the script and is not recorded in @targets. */
+        if (strstr(req->target, "limit=1&timeoutSeconds=")) {
+                serve_list(m, c, req->target,
+                        m->random_faults && rng_below(&m->rng, 4) == 0 ? RESET_IN_MIDDLE : NO_FAULT);
+                return;
+        }
         buf_addf(&m->targets, "%s\n", req->target);
         if (m->script_at < m->script_len)
                 fault = m->script[m->script_at++];
