@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the YAML parser: libyaml produces events, and recursive descent builds the tree from them. Three
  * limits protect against hostile input: the nesting depth (including expanded aliases), the size of the tree,
- * and the number of anchors. The size is checked before the tree grows, so ten nested aliases cannot expand
- * to gigabytes. */
+ * and the number of anchors. The size is checked before the tree grows. Aliases also have a budget that
+ * depends on the length of the input, so a small file cannot expand to the size allowed for a large one. */
 #include "common/base/yaml.h"
 
 #include <errno.h>
@@ -26,6 +26,7 @@ struct yaml_reader {
         struct yaml_anchor anchors[ANCHORS_MAX];
         size_t n_anchors;
         size_t cost, cost_max; /* Bytes in the cJSON trees of all documents so far, and their limit. */
+        size_t alias_cost, alias_cost_max; /* The part of @cost that aliases added, and its limit. */
 };
 
 static void event_fini(yaml_event_t *ev)
@@ -292,6 +293,11 @@ static int read_alias(struct yaml_reader *r, const yaml_event_t *ev, unsigned de
                         continue;
                 if (measure_node(r->anchors[i].node, &cost) + depth > JSON_DEPTH_MAX)
                         return nesting_error(r, ev);
+                if (cost > r->alias_cost_max - r->alias_cost)
+                        return err_set(r->e, ERR_TOO_BIG,
+                                "line %zu: more than %zu bytes with all aliases expanded; use fewer aliases",
+                                ev->start_mark.line + 1, r->alias_cost_max);
+                r->alias_cost += cost;
                 err = add_cost(r, cost);
                 if (err < 0)
                         return err;
@@ -495,6 +501,7 @@ int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, str
                 return -ENOMEM;
         r->e = e;
         r->cost_max = max * (YAML_TREE_MAX / YAML_BYTES_MAX);
+        r->alias_cost_max = YAML_ALIAS_MAX + len * (YAML_TREE_MAX / YAML_BYTES_MAX);
         yaml_parser_set_input_string(&r->parser, (const unsigned char *)(len > 0 ? bytes : ""), len);
         err = read_documents(r, docs);
         clear_anchors(r);

@@ -259,6 +259,27 @@ START_TEST(expansion_is_bounded)
 }
 END_TEST
 
+/* The limit on aliases depends on the actual size of the input, not on the size that the caller allows. */
+START_TEST(expansion_of_a_small_file_is_bounded)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        CLEANUP(json_deletep) cJSON *tree = NULL;
+        struct err e = { "" };
+
+        buf_adds(&b, "a0: &a0 lol\n");
+        for (int i = 1; i <= 16; i++) /* Expands to 2^18 nodes, which take about 25 MiB. */
+                buf_addf(&b, "a%d: &a%d [*a%d,*a%d]\n", i, i, i - 1, i - 1);
+        ck_assert_int_eq(yaml_parse_large(&tree, b.p, b.len, 50 << 20, &e), ERR_TOO_BIG);
+        ck_assert_ptr_nonnull(strstr(e.text, "with all aliases expanded"));
+        /* A large file may use many aliases. */
+        buf_reset(&b);
+        buf_adds(&b, "- &x [a, b]");
+        for (int i = 0; i < 50000; i++)
+                buf_adds(&b, "\n- {selector: *x}");
+        ck_assert_int_eq(yaml_parse_large(&tree, b.p, b.len, 50 << 20, &e), 0);
+}
+END_TEST
+
 START_TEST(size_is_bounded)
 {
         size_t len = YAML_BYTES_MAX + 1;
@@ -342,6 +363,7 @@ int main(void)
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, depth_is_bounded);
         tcase_add_test(tc, expansion_is_bounded);
+        tcase_add_test(tc, expansion_of_a_small_file_is_bounded);
         tcase_add_test(tc, size_is_bounded);
         tcase_add_test(tc, anchors_are_bounded);
         tcase_add_test(tc, many_keys_are_fast);
