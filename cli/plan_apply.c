@@ -31,25 +31,159 @@ void plan_apply_add_note(struct plan_apply *apply, const char *fmt, ...)
         apply->next_note = &n->next;
 }
 
-static size_t find_by_name(const struct snapshot_list *l, const char *name)
-{
-        for (size_t i = 0; i < l->n; i++)
-                if (strcmp(l->v[i]->name, name) == 0)
-                        return i;
-        return SIZE_MAX;
-}
-
 static bool is_in_other_namespace(const struct plan_apply *apply, const struct object *o)
 {
         return o->ns[0] != '\0' && strcmp(o->ns, apply->current->ns) != 0;
 }
 
+/* ---- The index of names ---- */
+
+struct plan_apply_name {
+        const char *name;
+        size_t at; /* Position in the proposed list; SIZE_MAX until the object has been applied. */
+        bool in_files; /* The files contain this name for the install namespace. */
+        /* Pools only. Names whose old or new ranges overlap, directly or transitively, form a group. @parent
+         * is the union-find link, and @next_in_group makes each group a circular list. */
+        struct plan_apply_name *parent, *next_in_group;
+};
+
+static int compare_names(const void *a, const void *b)
+{
+        const struct plan_apply_name *x = a, *y = b;
+
+        return strcmp(x->name, y->name);
+}
+
+static struct plan_apply_name *find_name(
+        const struct plan_apply *apply, enum snapshot_kind kind, const char *name)
+{
+        const struct plan_apply_index *index = kind == SNAP_POOL ? &apply->pools : &apply->l2advs;
+        const struct plan_apply_name key = { .name = name };
+
+        return index->n > 0 ? bsearch(&key, index->v, index->n, sizeof(key), compare_names) : NULL;
+}
+
+static int build_index(struct plan_apply *apply, enum snapshot_kind kind)
+{
+        const struct snapshot_list *current = &apply->current->lists[kind],
+                                   *files = &apply->files->lists[kind];
+        struct plan_apply_index *index = kind == SNAP_POOL ? &apply->pools : &apply->l2advs;
+        size_t total = current->n + files->n, n = 0;
+        struct plan_apply_name *v = arena_calloc(apply->arena, total + 1, sizeof(*v));
+
+        if (!v)
+                return -ENOMEM;
+        for (size_t i = 0; i < total; i++)
+                v[i].name = (i < current->n ? current->v[i] : files->v[i - current->n])->name;
+        qsort(v, total, sizeof(*v), compare_names);
+        for (size_t i = 0; i < total; i++) {
+                if (n > 0 && strcmp(v[n - 1].name, v[i].name) == 0)
+                        continue;
+                v[n] = (struct plan_apply_name){ v[i].name, SIZE_MAX, false, &v[n], &v[n] };
+                n++;
+        }
+        *index = (struct plan_apply_index){ v, n };
+        for (size_t i = current->n; i-- > 0;)
+                find_name(apply, kind, current->v[i]->name)->at = i;
+        for (size_t i = 0; i < files->n; i++)
+                find_name(apply, kind, files->v[i]->name)->in_files |=
+                        !is_in_other_namespace(apply, files->v[i]);
+        return 0;
+}
+
 bool plan_apply_files_contain(const struct plan_apply *apply, enum snapshot_kind kind, const char *name)
 {
-        SNAPSHOT_FOREACH(o, apply->files, kind)
-        if (strcmp(o->name, name) == 0 && !is_in_other_namespace(apply, o))
-                return true;
-        return false;
+        const struct plan_apply_name *found = find_name(apply, kind, name);
+
+        return found && found->in_files;
+}
+
+/* ---- Groups of overlapping pools ---- */
+
+struct plan_apply_range {
+        const struct ip_range *range;
+        struct plan_apply_name *pool;
+};
+
+static int compare_ranges(const void *a, const void *b)
+{
+        const struct plan_apply_range *x = a, *y = b;
+
+        return ip_cmp(&x->range->first, &y->range->first);
+}
+
+static struct plan_apply_name *group_root(struct plan_apply_name *x)
+{
+        while (x->parent != x) {
+                x->parent = x->parent->parent;
+                x = x->parent;
+        }
+        return x;
+}
+
+static void merge_groups(struct plan_apply_name *a, struct plan_apply_name *b)
+{
+        struct plan_apply_name *x = group_root(a), *y = group_root(b), *next = x->next_in_group;
+
+        if (x == y)
+                return;
+        y->parent = x;
+        x->next_in_group = y->next_in_group;
+        y->next_in_group = next;
+}
+
+/* Stores the ranges of the pools in @s from v[n] onwards, unless @v is NULL. Returns the new length. */
+static size_t collect_ranges(
+        const struct plan_apply *apply, const struct snapshot *s, struct plan_apply_range *v, size_t n)
+{
+        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
+        {
+                struct plan_apply_name *name = find_name(apply, SNAP_POOL, o->name);
+
+                for (size_t i = 0; v && i < pool_of(o)->n_ranges; i++)
+                        v[n + i] = (struct plan_apply_range){ &pool_of(o)->ranges[i], name };
+                n += pool_of(o)->n_ranges;
+        }
+        return n;
+}
+
+/* Groups the pools, so that each pool is validated against its own group instead of against all pools. */
+static int group_pools(struct plan_apply *apply)
+{
+        size_t n = collect_ranges(apply, apply->files, NULL, collect_ranges(apply, apply->current, NULL, 0));
+        CLEANUP(freep) struct plan_apply_range *v = calloc(n + 1, sizeof(*v));
+        size_t farthest = 0; /* The range that ends last so far. */
+
+        if (!v)
+                return -ENOMEM;
+        (void)collect_ranges(apply, apply->files, v, collect_ranges(apply, apply->current, v, 0));
+        qsort(v, n, sizeof(*v), compare_ranges);
+        for (size_t i = 1; i < n; i++) {
+                if (ip_range_overlaps(v[farthest].range, v[i].range))
+                        merge_groups(v[farthest].pool, v[i].pool);
+                if (ip_cmp(&v[i].range->last, &v[farthest].range->last) > 0)
+                        farthest = i;
+        }
+        return 0;
+}
+
+/* Like overlap_check() for the pools in @l that are in the group of @p. */
+static int check_group(struct overlap *ret, const struct plan_apply *apply, const struct snapshot_list *l,
+        const struct pool *p)
+{
+        const struct plan_apply_name *first = find_name(apply, SNAP_POOL, p->meta.name), *x;
+        CLEANUP(freep) const struct object **v = NULL;
+        size_t size = 1, n = 0;
+
+        for (x = first->next_in_group; x != first; x = x->next_in_group)
+                size++;
+        v = calloc(size, sizeof(const struct object *));
+        if (!v)
+                return -ENOMEM;
+        for (size_t i = 0; i < size; i++, x = x->next_in_group)
+                if (x->at != SIZE_MAX)
+                        v[n++] = l->v[x->at];
+        return overlap_check(ret, v, n, p);
 }
 
 /* ---- Overlap validation, as in the webhook ---- */
@@ -78,7 +212,7 @@ static int validate_overlap(struct plan_apply *apply, const struct snapshot_list
         /* Unchanged ranges cannot create a new overlap. */
         if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
                 return 0;
-        r = overlap_check(&o, l->v, l->n, p);
+        r = check_group(&o, apply, l, p);
         if (r < 0 || !o.error || o.is_tolerable)
                 return r;
         if (o.invalidated_pool)
@@ -138,7 +272,8 @@ static int apply_one(
         const struct snapshot_list *files = &apply->files->lists[kind];
         const struct object *o = files->v[i];
         const char *name = snapshot_types[kind].kind;
-        size_t at = find_by_name(l, o->name);
+        struct plan_apply_name *entry = find_name(apply, kind, o->name);
+        size_t at = entry->at;
         int r = 0;
 
         if (is_in_other_namespace(apply, o) && namespace_is_misplaced(apply->current, kind, o)) {
@@ -157,9 +292,11 @@ static int apply_one(
                 r = validate_overlap(apply, l, pool_of(o), at, e);
         if (r < 0)
                 return r;
-        if (at == SIZE_MAX)
+        if (at == SIZE_MAX) {
                 plan_apply_add_note(apply, "%s %s is new", name, o->name);
-        l->v[at == SIZE_MAX ? l->n++ : at] = o;
+                entry->at = l->n++;
+        }
+        l->v[entry->at] = o;
         return 0;
 }
 
@@ -189,8 +326,18 @@ static int apply_kind(
 {
         const struct snapshot_list *current = &apply->current->lists[kind],
                                    *files = &apply->files->lists[kind];
-        int r = 0;
+        size_t max = kind == SNAP_POOL ? PLAN_APPLY_POOLS_MAX : PLAN_APPLY_L2ADVS_MAX;
+        int r;
 
+        if (files->n > max)
+                return err_set(e, -EINVAL,
+                        "the files contain %zu %s objects, but plan accepts at most %zu: plan fewer files at a time",
+                        files->n, snapshot_types[kind].kind, max);
+        r = build_index(apply, kind);
+        if (r == 0 && kind == SNAP_POOL)
+                r = group_pools(apply);
+        if (r < 0)
+                return r;
         *l = (struct snapshot_list){ .state = SNAP_KNOWN };
         l->v = arena_calloc(apply->arena, current->n + files->n + 1, sizeof(const struct object *));
         if (!l->v)

@@ -8,9 +8,20 @@
 #include "common/diagnose/condition.h"
 #include "common/diagnose/snapshot.h"
 
+/* Limits for the files. Matching L2Advertisements to pools takes time and memory for every pair of them. */
+#define PLAN_APPLY_POOLS_MAX  10000
+#define PLAN_APPLY_L2ADVS_MAX 1000
+
 struct plan_apply_note {
         const char *text;
         const struct plan_apply_note *next;
+};
+
+struct plan_apply_name;
+
+struct plan_apply_index { /* The names of one kind in the current cluster and in the files, sorted. */
+        struct plan_apply_name *v;
+        size_t n;
 };
 
 struct plan_apply {
@@ -21,6 +32,7 @@ struct plan_apply {
         bool prune; /* Objects that are not in the files are deleted at the end. */
         /* Notes for the user, in order, and the tail of that list. */
         const struct plan_apply_note *notes, **next_note;
+        struct plan_apply_index pools, l2advs; /* Set by plan_apply_files(). */
 };
 
 /* Fills the pool and L2Advertisement lists of @proposed. The lists are allocated in apply->arena and borrow

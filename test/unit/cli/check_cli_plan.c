@@ -2,8 +2,10 @@
 /* Tests for `kubectl metallb plan`: what a set of files would change in the fixture cluster, and which files
  * would be rejected. */
 #include <errno.h>
+#include <time.h>
 
 #include "cli/commands.h"
+#include "cli/plan_apply.h"
 #include "common/diagnose/namespace.h"
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
@@ -303,6 +305,44 @@ START_TEST(services_with_impossible_names_are_left_out)
 }
 END_TEST
 
+/* Plans @n new pools. Stores the CPU time in @ret_cpu. */
+static int plan_many_pools(unsigned n, clock_t *ret_cpu, struct err *e)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        struct snapshot s, files = SNAPSHOT_INIT;
+        struct cli_output output = { .buf = &out };
+        int r;
+
+        fixture_build(&s, "");
+        for (unsigned i = 0; i < n; i++) {
+                char yaml[256];
+
+                (void)snprintf(
+                        yaml, sizeof(yaml), POOL("p%u", "addresses: [11.%u.%u.0/24]"), i, i / 256, i % 256);
+                fixture_add_yaml(&files, yaml);
+        }
+        *ret_cpu = clock();
+        r = cli_cmd_plan(&output, &s, &files, true, CLI_FORMAT_JSON, e);
+        *ret_cpu = clock() - *ret_cpu;
+        snapshot_fini(&files);
+        snapshot_fini(&s);
+        return r;
+}
+
+/* Twenty times the pools take about 25 times the CPU time. A quadratic plan would take 400 times as long. */
+START_TEST(plan_is_linear_up_to_its_limit)
+{
+        struct err e = { "" };
+        clock_t few, many;
+
+        ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX / 20, &few, &e), CLI_EXIT_FINDINGS);
+        ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX, &many, &e), CLI_EXIT_FINDINGS);
+        ck_assert_int_lt(many, 120 * few + CLOCKS_PER_SEC / 2);
+        ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX + 1, &many, &e), -EINVAL);
+        ck_assert_msg(strstr(e.text, "at most 10000"), "%s", e.text);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("cli_plan");
@@ -315,6 +355,10 @@ static Suite *suite(void)
         tcase_add_loop_test(tc, plan_notes_unreadable_lists, 0, 2);
         tcase_add_test(tc, json_output_includes_notes);
         tcase_add_loop_test(tc, services_with_impossible_names_are_left_out, 0, 2);
+        suite_add_tcase(s, tc);
+        tc = tcase_create("scale");
+        tcase_set_timeout(tc, 120);
+        tcase_add_test(tc, plan_is_linear_up_to_its_limit);
         suite_add_tcase(s, tc);
         return s;
 }
