@@ -27,7 +27,7 @@ static const struct {
         { "False", false },
 };
 
-static bool parse_bool(bool *ret, const char *text)
+bool flags_parse_bool(bool *ret, const char *text)
 {
         for (size_t i = 0; i < ARRAY_LEN(bools); i++) {
                 if (strcmp(text, bools[i].text) == 0) {
@@ -88,7 +88,7 @@ static int store_value(
         switch (d->type) {
         case FLAG_TYPE_STRING: memcpy(field, &text, sizeof(text)); return 0;
         case FLAG_TYPE_BOOL:
-                if (!parse_bool(&b, text))
+                if (!flags_parse_bool(&b, text))
                         return err_set(e, -EINVAL, "invalid boolean value \"%s\" for %s", text, origin);
                 memcpy(field, &b, sizeof(b));
                 return 0;

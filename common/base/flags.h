@@ -86,6 +86,9 @@ struct flags_result {
 int flags_parse(struct flags_result *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e) MUST_CHECK;
 
+/* Parses the value of a boolean flag. Returns false, and leaves *ret unchanged, if @text is not a boolean. */
+bool flags_parse_bool(bool *ret, const char *text);
+
 /* Appends the usage text: one paragraph per flag, in table order. Ignored flags are listed by name only, at
  * the end. */
 void flags_usage(struct buf *out, const struct flag_set *set, const char *program);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/api/service.h"
+#include "common/base/flags.h"
 
 static const char *label(const struct pod *p, const char *key)
 {
@@ -43,7 +44,8 @@ bool pods_is_controller(const struct pod *p)
         return strcmp(component(p), "controller") == 0 && !is_other_application(p);
 }
 
-const char *pods_flag_value(const struct pod *p, const char *name)
+/* A boolean flag never takes the next argument as its value; see flags.h. */
+static const char *flag_value(const struct pod *p, const char *name, bool is_bool)
 {
         size_t n = strlen(name);
 
@@ -58,9 +60,15 @@ const char *pods_flag_value(const struct pod *p, const char *name)
                 if (arg[n] == '=')
                         return arg + n + 1;
                 if (arg[n] == '\0')
-                        return i + 1 < p->args.n && p->args.v[i + 1][0] != '-' ? p->args.v[i + 1] : "true";
+                        return !is_bool && i + 1 < p->args.n && p->args.v[i + 1][0] != '-' ? p->args.v[i + 1]
+                                                                                           : "true";
         }
         return NULL;
+}
+
+const char *pods_flag_value(const struct pod *p, const char *name)
+{
+        return flag_value(p, name, false);
 }
 
 const char *pods_image_tag(const struct pod *p)
@@ -72,9 +80,10 @@ const char *pods_image_tag(const struct pod *p)
 
 bool pods_ignores_exclude_label(const struct pod *p)
 {
-        const char *flag = pods_flag_value(p, "ignore-exclude-lb");
+        const char *flag = flag_value(p, "ignore-exclude-lb", true);
+        bool value;
 
-        return flag && strcmp(flag, "false") != 0;
+        return flag && flags_parse_bool(&value, flag) && value;
 }
 
 /* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or NULL if there

@@ -72,6 +72,7 @@ void snapshot_fini(struct snapshot *s)
                 list_fini(&s->lists[k]);
         for (size_t i = 0; i < ARRAY_LEN(s->misplaced); i++)
                 list_fini(&s->misplaced[i]);
+        s->n_undecodable = s->n_other_kinds = 0;
 }
 
 static int list_add(struct snapshot_list *l, struct object *o)

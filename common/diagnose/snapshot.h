@@ -78,7 +78,7 @@ struct snapshot {
                 .lb_class = "" \
         }
 
-/* Frees all lists, but keeps the namespace, flags and time. Idempotent. */
+/* Frees all lists and resets the counters, but keeps the namespace, flags and time. Idempotent. */
 void snapshot_fini(struct snapshot *s);
 
 /* Adds @o to the list of @kind. Takes ownership of @o even on failure. Returns 0 or -ENOMEM. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for the output of `kubectl metallb speakers`. */
 #include "cli/commands.h"
+#include "common/diagnose/pods.h"
 #include "test/unit/cli/fixture.h"
 
 #define MEMBERSHIP_REPORT(joined, alive, members) \
@@ -42,12 +43,54 @@ START_TEST(speakers_table_shows_membership)
 }
 END_TEST
 
+#define POD_WITH(args) COMPONENT_POD("s1", "speaker", "n1", "True", args)
+static const struct {
+        const char *pod;
+        bool value;
+} flag_cases[] = {
+        { POD_WITH(""), false },
+        { POD_WITH("--ignore-exclude-lb"), true },
+        { POD_WITH("-ignore-exclude-lb=T"), true },
+        { POD_WITH("--ignore-exclude-lb=0"), false },
+        { POD_WITH("--ignore-exclude-lb=f"), false },
+        { POD_WITH("--ignore-exclude-lb=False"), false },
+        { POD_WITH("--ignore-exclude-lb, --ignore-exclude-lb=false"), false },
+        /* A boolean flag never takes the next argument as its value. */
+        { POD_WITH("--ignore-exclude-lb, 'false'"), true },
+};
+
+START_TEST(boolean_flag_is_read_as_the_speaker_reads_it)
+{
+        struct snapshot s;
+
+        fixture_build(&s, flag_cases[_i].pod);
+        ck_assert_int_eq(pods_ignores_exclude_label(pod_of(s.lists[SNAP_POD].v[0])), flag_cases[_i].value);
+        snapshot_fini(&s);
+}
+END_TEST
+
+/* With --watch, the same snapshot is filled again for each refresh. */
+START_TEST(refresh_does_not_count_skipped_objects_again)
+{
+        struct snapshot s = SNAPSHOT_INIT;
+
+        for (int i = 0; i < 2; i++) {
+                fixture_add_yaml(&s, "{apiVersion: v1, kind: Service}\n---\n{apiVersion: v1, kind: Secret}");
+                ck_assert_uint_eq(s.n_undecodable, 1);
+                ck_assert_uint_eq(s.n_other_kinds, 1);
+                snapshot_fini(&s);
+        }
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("cli_speakers");
         TCase *tc = tcase_create("cli_speakers");
 
         tcase_add_loop_test(tc, speakers_table_shows_membership, 0, (int)ARRAY_LEN(cases));
+        tcase_add_loop_test(tc, boolean_flag_is_read_as_the_speaker_reads_it, 0, (int)ARRAY_LEN(flag_cases));
+        tcase_add_test(tc, refresh_does_not_count_skipped_objects_again);
         suite_add_tcase(s, tc);
         return s;
 }
