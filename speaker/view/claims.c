@@ -25,12 +25,10 @@ static void update_endpoint_state(struct view *v, struct view_service *s, uint64
         }
         if (s->had_endpoint && s->grace_until_ms == 0 && s->o && !s->o->local_policy && v->grace_ms > 0) {
                 s->grace_until_ms = now_ms + v->grace_ms;
-                if (!s->in_grace) {
-                        s->in_grace = true;
-                        s->next_in_grace = NULL;
-                        *v->grace_tail = s;
-                        v->grace_tail = &s->next_in_grace;
-                }
+                if (s->in_grace)
+                        TAILQ_REMOVE(&v->grace_queue, s, grace_link);
+                s->in_grace = true;
+                TAILQ_INSERT_TAIL(&v->grace_queue, s, grace_link);
         }
         s->any_endpoint = s->grace_until_ms > now_ms && s->o && !s->o->local_policy;
         if (!s->any_endpoint) {

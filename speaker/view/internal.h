@@ -15,6 +15,8 @@
  *   view.c        updates, queries, and the loop that runs the three steps
  *
  * link_health.c has its own header and calls none of these files. */
+#include <sys/queue.h>
+
 #include "common/base/table.h"
 #include "common/election/claim.h"
 #include "speaker/failover/ifset.h"
@@ -51,7 +53,8 @@ struct view_service {
         struct view_claim *claims;
         /* Claims on addresses that the Service has lost, until the loss is reported. */
         struct view_claim *dropped;
-        struct view_service *next_dirty, *next_report, *next_in_grace;
+        struct view_service *next_dirty, *next_report;
+        TAILQ_ENTRY(view_service) grace_link;
         /* The Service is on the list for step 1, for step 3, or of running grace periods, respectively. */
         bool dirty, needs_report, in_grace;
         bool any_endpoint; /* Election input: the Service has a usable endpoint, or is in its grace period. */
@@ -121,9 +124,8 @@ struct view {
         struct ifset_table interfaces, owner_names;
         struct view_service *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
         /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
-         * length. A Service whose grace period restarts keeps its position, which delays the Services behind
-         * it by less than one grace period. */
-        struct view_service *grace_head, **grace_tail;
+         * length. A Service whose grace period restarts moves to the end. */
+        TAILQ_HEAD(, view_service) grace_queue;
         struct view_vip *dirty_vips; /* Stack of the VIPs that await step 2. */
         /* IP addresses of the VIPs that changed since the last view_next_desired(). */
         struct view_scratch changed;

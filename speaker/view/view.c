@@ -27,7 +27,7 @@ int view_new(struct view **ret, const struct view_conf *conf)
 
         if (!v)
                 return -ENOMEM;
-        v->grace_tail = &v->grace_head;
+        TAILQ_INIT(&v->grace_queue);
         v->grace_ms = conf->grace_ms;
         v->use_candidate_lists = conf->use_candidate_lists;
         v->reachability = conf->reachability;
@@ -273,11 +273,9 @@ static void expire_grace_periods(struct view *v, uint64_t now_ms)
 {
         struct view_service *s;
 
-        while ((s = v->grace_head) != NULL && s->grace_until_ms <= now_ms) {
+        while ((s = TAILQ_FIRST(&v->grace_queue)) != NULL && s->grace_until_ms <= now_ms) {
                 assert(s->in_grace);
-                v->grace_head = s->next_in_grace;
-                if (!v->grace_head)
-                        v->grace_tail = &v->grace_head;
+                TAILQ_REMOVE(&v->grace_queue, s, grace_link);
                 s->in_grace = false;
                 view_mark_service(v, s);
         }
@@ -419,7 +417,7 @@ uint64_t view_deadline(const struct view *v)
 {
         uint64_t due = MIN(cluster_deadline(v->cluster), link_health_deadline(&v->link_health));
 
-        return v->grace_head ? MIN(due, v->grace_head->grace_until_ms) : due;
+        return TAILQ_EMPTY(&v->grace_queue) ? due : MIN(due, TAILQ_FIRST(&v->grace_queue)->grace_until_ms);
 }
 
 /* ---- queries ---- */

@@ -575,6 +575,37 @@ START_TEST(deadline_tracks_grace_periods)
 }
 END_TEST
 
+START_TEST(renewed_grace_period_does_not_delay_others)
+{
+        static const char *const lines[] = { "slice u dns", "slice s web", "slice t db",
+                "slice s web n2=ready", "slice s web" };
+        static struct view_script w;
+
+        w = (struct view_script){ .now_ms = 5000 };
+        w.view = new_view(&w, 1000);
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w, "svc web 192.168.1.200", "");
+        view_script_exec(&w, "svc db 192.168.1.201", "");
+        view_script_exec(&w, "slice s web n2=ready", "");
+        view_script_exec(&w, "slice t db n2=ready", "");
+        view_script_exec(&w, "svc dns 192.168.1.202", "");
+        view_script_exec(&w, "slice u dns n2=ready", "");
+        view_script_run(&w);
+        /* The grace period of web is renewed while it is queued between those of dns and db. */
+        for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+                w.now_ms += 100;
+                view_script_exec(&w, lines[i], "");
+                view_script_run(&w);
+        }
+        for (uint64_t due_ms = 6100; due_ms <= 6500; due_ms += 200) { /* dns, db, web */
+                ck_assert_uint_eq(view_deadline(w.view), due_ms);
+                w.now_ms = due_ms;
+                view_script_run(&w);
+        }
+        view_script_fini(&w);
+}
+END_TEST
+
 START_TEST(counts_by_reason)
 {
         static struct view_script w;
@@ -910,6 +941,7 @@ int main(void)
         tcase_add_test(tc, candidate_list_without_this_node_is_no_change);
         tcase_add_test(tc, status_updates_trigger_no_election);
         tcase_add_test(tc, deadline_tracks_grace_periods);
+        tcase_add_test(tc, renewed_grace_period_does_not_delay_others);
         tcase_add_test(tc, counts_by_reason);
         tcase_add_test(tc, lists_inactive_vips);
         tcase_add_loop_test(tc, history_does_not_matter, 0, 4);
