@@ -88,6 +88,7 @@ def test_gitops_examples() -> None:
     release = found["HelmRelease"]
     assert (ROOT / release["chart"]["spec"]["chart"] / "Chart.yaml").exists()
     assert chart_has_values(release["values"])
+    assert release["chart"]["spec"].get("reconcileStrategy") == "Revision", "the chart's version does not change with every commit"
     assert release["chart"]["spec"]["sourceRef"]["name"] in [o["metadata"]["name"] for o in objects if o["kind"] == "GitRepository"]
 
 
