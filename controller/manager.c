@@ -629,6 +629,11 @@ static struct patch_announced desired_announced_condition(
         return announced_status_desired(mgr->announced_status, ns, name, s);
 }
 
+static struct patch_announced initial_announced_condition(void *ctx, const struct service *s)
+{
+        return announced_status_initial(((struct manager *)ctx)->announced_status, s);
+}
+
 static bool may_send(void *ctx, unsigned for_ms)
 {
         const struct manager *mgr = ctx;
@@ -771,6 +776,7 @@ static int create_components(struct manager *mgr)
                 .before_batch = before_batch,
                 .after_batch = after_batch,
                 .announced_condition = desired_announced_condition,
+                .initial_announced_condition = initial_announced_condition,
                 .ctx = mgr,
                 .seed = mgr->conf.seed + 1 };
         struct pool_status_conf pools_conf = { .kube = mgr->conf.kube,

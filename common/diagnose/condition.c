@@ -174,6 +174,47 @@ bool announced_check_partial(
         return false;
 }
 
+/* Returns the pool of @address if no L2Advertisement may cover that pool, otherwise NULL. An invalid
+ * L2Advertisement may cover any pool, because running speakers keep its last valid version. */
+static const struct object *find_uncovered_pool(const char *address, const struct announced_lists *l)
+{
+        const struct object *found = NULL;
+        struct ip ip;
+
+        if (ip_parse(&ip, address) < 0)
+                return NULL;
+        for (size_t i = 0; i < l->pools.n; i++) {
+                if (!pool_has(pool_of(l->pools.v[i]), &ip))
+                        continue;
+                if (found || pool_of(l->pools.v[i])->error)
+                        return NULL; /* Overlapping and invalid pools need the full diagnosis. */
+                found = l->pools.v[i];
+        }
+        for (size_t i = 0; found && i < l->l2advs.n; i++)
+                if (l2adv_config_error(l2adv_of(l->l2advs.v[i])) ||
+                        l2adv_selects_pool(l2adv_of(l->l2advs.v[i]), found))
+                        return NULL;
+        return found;
+}
+
+bool announced_check_uncovered(
+        struct announced_result *ret, const struct service *s, const struct announced_lists *l)
+{
+        const struct object *pool = NULL;
+
+        if (s->n_ingress == 0 || !l->pools.known || !l->l2advs.known)
+                return false;
+        for (size_t i = s->n_ingress; i-- > 0;) { /* Ends with the first IP, which the message names. */
+                pool = find_uncovered_pool(s->ingress[i].ip, l);
+                if (!pool)
+                        return false;
+        }
+        *ret = (struct announced_result){ .reason = "NoAdvertisement" };
+        append_message(ret, "%s is not announced: no L2Advertisement covers pool \"%s\"", s->ingress[0].ip,
+                pool->name);
+        return true;
+}
+
 int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret)
 {
         struct model_service *o = model_find_service(&a->model, s->meta.ns, s->meta.name);

@@ -59,6 +59,12 @@ void announced_format_nodes(struct announced_result *ret, const char *const *nod
 bool announced_check_partial(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l);
 
+/* Returns true, and sets @ret, if no L2Advertisement covers the pool of any of the Service's IPs. Nothing
+ * else is needed to know that no node announces the Service. Reads only the pools and L2Advertisements in
+ * @l. */
+bool announced_check_uncovered(
+        struct announced_result *ret, const struct service *s, const struct announced_lists *l);
+
 /* A failed self-test: a speaker found that the announcing node does not reply for an IP, or that another host
  * replies for it. */
 struct announced_selftest_failure {

@@ -101,8 +101,8 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
         return 0;
 }
 
-/* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while the address is about to
- * change, and always for a Service of another loadBalancerClass. */
+/* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while an existing address is about
+ * to change, and always for a Service of another loadBalancerClass. */
 static struct patch_announced desired_announced_condition(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
@@ -114,6 +114,14 @@ static struct patch_announced desired_announced_condition(
         if (s->conf.announced_condition && (has_no_managed_ip || !p->ingress_differs))
                 announced = s->conf.announced_condition(
                         s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
+        if (s->conf.initial_announced_condition && !has_no_managed_ip && service->n_ingress == 0) {
+                struct service planned = *service;
+
+                /* The copy is only read, so casting away const is safe. */
+                planned.ingress = (struct service_ingress *)(uintptr_t)p->ingress;
+                planned.n_ingress = p->n_ingress;
+                announced = s->conf.initial_announced_condition(s->conf.ctx, &planned);
+        }
         if (service && service->is_load_balancer && p->state == PLAN_UNMANAGED)
                 announced.action = PATCH_KEEP;
         return announced;

@@ -451,6 +451,18 @@ static int collect_unannounced(
         return 0;
 }
 
+/* True if no L2Advertisement covers the Service's pools; sets @ret in that case. */
+static bool is_uncovered(
+        const struct announced_status *a, const struct service *s, struct announced_result *ret)
+{
+        CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
+        struct announced_lists l;
+
+        return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
+                speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
+                announced_check_uncovered(ret, s, &l);
+}
+
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
  * true. */
 static bool diagnose_entry(
@@ -472,6 +484,10 @@ static bool diagnose_entry(
         if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
                 announced_diagnose(model, service_of(o), &diagnosis) < 0)
                 return false;
+        /* A missing L2Advertisement takes precedence over missing endpoints, so that the condition from
+         * announced_status_initial() needs no second write. */
+        if (strcmp(diagnosis.reason, "NoEndpoints") == 0)
+                (void)is_uncovered(a, service_of(o), &diagnosis);
         entry->is_transient = diagnosis.is_transient;
         if (now(a) < grace_deadline(a, entry))
                 return false;
@@ -910,6 +926,15 @@ struct patch_announced announced_status_desired(
                         entry->diagnosis->message };
         arm_timer(a);
         return desired;
+}
+
+struct patch_announced announced_status_initial(struct announced_status *a, const struct service *s)
+{
+        /* Without a list of ServiceL2Status objects, Services get no condition at all. */
+        if (!a->synced || !is_uncovered(a, s, &a->last_condition))
+                return (struct patch_announced){ .action = PATCH_KEEP };
+        return (struct patch_announced){ PATCH_SET, false, a->last_condition.reason,
+                a->last_condition.message };
 }
 
 const struct announced_speakers *announced_status_speakers(struct announced_status *a)

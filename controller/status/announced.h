@@ -48,6 +48,9 @@ void announced_status_close(struct announced_status *a, void (*closed)(void *ctx
  * the caller returns to the event loop, whichever comes first. */
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s);
+/* Returns the condition to write together with the first IPs of a Service, or PATCH_KEEP if it is not known
+ * yet. @s has the planned IPs. The strings are valid as for announced_status_desired(). */
+struct patch_announced announced_status_initial(struct announced_status *a, const struct service *s);
 /* Returns the speaker summary: which speakers are alive, their nodes' interfaces and their self-test
  * failures. It is built from those Nodes, speaker Pods and node reports that RBAC allows reading. Returns
  * NULL if no summary is available. */

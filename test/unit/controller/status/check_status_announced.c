@@ -118,6 +118,28 @@ START_TEST(condition_follows_l2statuses)
 }
 END_TEST
 
+/* A second write would make a client's read-modify-write of its new Service fail with a conflict. In case 1
+ * the Service has no endpoints either. */
+START_TEST(missing_advertisement_is_written_with_the_ip)
+{
+        struct controller_fixture s;
+
+        setup(&s);
+        fake_cluster_delete(s.api, "services", "d", "s0");
+        if (_i == 1)
+                fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        fake_run_for(&s.loop, 500);
+        controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
+        wait_for(&s, NO_L2ADV);
+        fake_run_for(&s.loop, 20000);
+        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 1);
+        controller_fixture_fini(&s);
+}
+END_TEST
+
 /* The informer frees a deleted ServiceL2Status, so no reference to it may remain, whichever allocation fails
  * while the deletion is processed. */
 START_TEST(deleted_l2status_is_dropped_if_out_of_memory)
@@ -404,6 +426,8 @@ START_TEST(no_condition_while_speakers_start)
         struct controller_fixture s;
 
         setup(&s);
+        fake_cluster_put(s.api, "l2advertisements",
+                "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{}}");
         fake_cluster_delete(s.api, "configurationstates", "lb", "speaker-n1");
         fake_cluster_put(s.api, "pods",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\",\"labels\":{\"component\":\"speaker\"}}}");
@@ -744,6 +768,7 @@ static Suite *suite(void)
         tcase_add_test(tc, l2status_of_dead_node_is_ignored);
         tcase_add_test(tc, speakers_count_as_alive_without_node_watch);
         tcase_add_test(tc, selftest_failure_sets_condition_false);
+        tcase_add_loop_test(tc, missing_advertisement_is_written_with_the_ip, 0, 2);
         tcase_add_test(tc, split_brain_is_reported);
         tcase_add_test(tc, crash_looping_speaker_is_reported);
         tcase_add_test(tc, reason_is_set_within_two_seconds);
