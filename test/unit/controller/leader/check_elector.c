@@ -8,7 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/api/misc.h"
 #include "common/base/json.h"
+#include "common/kube/informer.h"
 #include "common/runtime/log.h"
 #include "controller/leader/elector.h"
 #include "controller/leader/lock.h"
@@ -142,6 +144,39 @@ static void on_released(void *ctx)
         ck_assert(!s->released);
         s->released = true;
 }
+
+static void count_call(void *ctx)
+{
+        ++*(unsigned *)ctx;
+}
+
+START_TEST(older_lease_makes_informers_relist)
+{
+        unsigned n_restores = 0, n_closed = 0;
+        const struct informer_conf conf = { .path = "/api/v1/namespaces",
+                .resource = "namespaces",
+                .decode = metadata_decode,
+                .on_restore = count_call,
+                .ctx = &n_restores };
+        struct informer *inf;
+        struct fixture s;
+        cJSON *metadata;
+
+        fixture_init(&s);
+        ck_assert_int_eq(informer_new(&inf, s.k, &conf), 0);
+        s.a = start_elector(&s, "pod-a", on_a);
+        fake_run_for(&s.loop, 20000);
+        ck_assert_uint_eq(n_restores, 0);
+        metadata = cJSON_GetObjectItem(
+                fake_cluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME), "metadata");
+        ck_assert(cJSON_ReplaceItemInObject(metadata, "resourceVersion", cJSON_CreateString("1")));
+        fake_run_for(&s.loop, 20000);
+        ck_assert_uint_eq(n_restores, 1);
+        ck_assert(s.a_leads);
+        informer_close(inf, count_call, &n_closed);
+        fixture_fini(&s);
+}
+END_TEST
 
 START_TEST(leads_then_hands_over)
 {
@@ -666,6 +701,7 @@ static Suite *suite(void)
 
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, leads_then_hands_over);
+        tcase_add_test(tc, older_lease_makes_informers_relist);
         tcase_add_test(tc, standby_release_does_not_write_lease);
         tcase_add_test(tc, same_identity_leads_at_once);
         tcase_add_loop_test(tc, leads_without_lease_permission, 0, (int)ARRAY_LEN(roles));
