@@ -216,6 +216,7 @@ START_TEST(user_message_is_delivered_and_counted)
 {
         struct loopback_members r;
 
+        n_user_messages = 0;
         loopback_members_init(&r);
         if (transport_configs[_i].key)
                 r.keys = one_key(transport_configs[_i].key);
