@@ -736,7 +736,7 @@ START_TEST(probes_are_rare_without_carrier)
         failover_fixture_run(&w, 10000);
         ck_assert_uint_lt(w.n_probes, 100);
         failover_fixture_set_link(&w, 1, true);
-        failover_fixture_run(&w, 600);
+        failover_fixture_run(&w, FAILOVER_TIME_MS + 100);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
 }
