@@ -314,7 +314,7 @@ static unsigned max_moves(const struct schedule *r)
                 if ((d->management || f->duration_ms < T(r) + margin_ms) &&
                         d->failback_ms < 2 * (f->repeats + 1) * f->duration_ms)
                         return both * (f->repeats + 1);
-                /* fall through */
+                __attribute__((fallthrough));
         case CARRIER_LOSS: return d->failback_ms > 2 * f->duration_ms ? both : both * (f->repeats + 1);
         case LOSS: /* Gossip is then the only sign of a running speaker, and T is all the time it gets. */
                 return d->proxy && d->drops_messages && d->restart_grace_ms == 0 ? 2 * d->n : 0;
