@@ -8,7 +8,7 @@
  * - A fast ping target that is considered dead and comes back is a member again within a bound.
  * - A partitioned cluster merges soon after the network heals, however long the partition lasted.
  * - A member that leaves is seen as left, not as dead.
- * - At the end, all members have the same, correct view. */
+ * - At the end, all members have the same, correct view, and their pings have been acknowledged. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -576,6 +576,25 @@ static bool views_are_fresh(const struct sim *s, const bool *participating)
         return true;
 }
 
+/* The TCP fallback keeps members alive without any ack over UDP, so the views alone would not show that. */
+static void check_acks(struct schedule *r, const bool *participating)
+{
+        unsigned n = 0;
+        uint64_t acks = 0;
+
+        for (unsigned x = 0; x < r->s->conf.n; x++) {
+                struct swim_stats c;
+
+                if (!participating[x])
+                        continue;
+                swim_get_stats(r->s->nodes[x].swim, &c);
+                acks += c.acks;
+                n++;
+        }
+        if (n > 1 && acks == 0)
+                report_failure(r, "in the end no member has received an ack");
+}
+
 static void check_end(struct schedule *r)
 {
         struct sim *s = r->s;
@@ -584,6 +603,7 @@ static void check_end(struct schedule *r)
 
         for (unsigned x = 0; x < n; x++)
                 participating[x] = is_participating(s, x);
+        check_acks(r, participating);
         for (unsigned y = 0; y < n && !r->failed; y++)
                 if (participating[y])
                         check_view(r, y, participating, seen);
