@@ -93,8 +93,9 @@ static struct failover_peer *accept_message(struct failover *d, const struct fai
                 p->decoy = false;
                 if (m->flags & OWNERSHIP_REQUEST)
                         p->sent_ms = now_ms; /* This exchange serves as the heartbeat of both nodes. */
-                else
-                        p->rtt_ms = (uint32_t)(now_ms - MIN(now_ms, sent_at(d, m->echo)));
+                /* The age of the echo in a request is only an upper bound for the round-trip time. */
+                p->rtt_ms = (uint32_t)MIN(now_ms - MIN(now_ms, sent_at(d, m->echo)),
+                        m->flags & OWNERSHIP_REQUEST ? p->rtt_ms : UINT32_MAX);
                 failover_on_witness(d, now_ms);
                 failover_peer_update_contact(d, p, now_ms);
         }
