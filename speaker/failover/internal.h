@@ -26,7 +26,9 @@
 #define T_MS(d)         ((uint64_t)(d)->conf.failover_ms)
 #define HEARTBEAT_MS(d) (T_MS(d) / 7) /* Interval between the first standby's requests to the owner. */
 #define ROUND_MS(d)     (T_MS(d) / 16) /* Interval between attempts to reach a silent owner. */
-#define STAGGER_MS(d)   (T_MS(d) / 4) /* Head start of each better candidate in a takeover. */
+/* Head start of each better candidate in a takeover. Such a candidate may notice the owner's silence two
+ * heartbeats later. */
+#define STAGGER_MS(d)   (T_MS(d) / 3)
 
 #define SKEW_MS  2000 /* Time within which all speakers normally learn of a change in the API. */
 #define BLIND_MS 3000 /* Additional wait before a takeover if this node has no gateway and no witness. */

@@ -226,7 +226,7 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
         case MANAGEMENT_DOWN: return 2 * HEARTBEAT(r) + T(r) + SIM_API_CHECK_MS + T(r) / 2;
         case EXCLUSION:
                 return SIM_API_SKEW_MS + (f->late_nodes ? 2 * SKEW_MS + SIM_API_CHECK_MS + f->late_ms : 0);
-        case DELETION: return first_use_ms(r) + (f->late_nodes ? CLAIM_MS + r->d.n * T(r) / 4 : 0);
+        case DELETION: return first_use_ms(r) + (f->late_nodes ? CLAIM_MS + r->d.n * T(r) / 3 : 0);
         case ISOLATED_PORTS:
         case GOSSIP_CUT:
         case LATENCY:
@@ -242,7 +242,7 @@ static uint64_t single_outage_ms(const struct schedule *r, const struct fault *f
 /* With overlapping faults a node may have to sit out each wait in turn. */
 static uint64_t overlap_ms(const struct schedule *r)
 {
-        return 2 * T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * T(r) / 4 + BLIND_MS + CLAIM_MS +
+        return 2 * T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * T(r) / 3 + BLIND_MS + CLAIM_MS +
                 FORWARDING_MS(r) + VERIFYING_MS;
 }
 
