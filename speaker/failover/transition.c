@@ -144,5 +144,6 @@ enum failover_move failover_handover_move(const struct failover *d, const struct
 
         if (f > v->fitness)
                 return moves[f];
-        return s && s < v->slots + v->n_listed ? FAILOVER_MOVE_PREFERRED : FAILOVER_MOVE_INELIGIBLE;
+        return s && (s->known || s < v->slots + v->n_listed) ? FAILOVER_MOVE_PREFERRED
+                                                             : FAILOVER_MOVE_INELIGIBLE;
 }
