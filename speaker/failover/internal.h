@@ -28,7 +28,7 @@
 #define ROUND_MS(d)     (T_MS(d) / 16) /* Interval between attempts to reach a silent owner. */
 /* Head start of each better candidate in a takeover. Such a candidate may notice the owner's silence two
  * heartbeats later. */
-#define STAGGER_MS(d)   (T_MS(d) / 3)
+#define STAGGER_MS(d) (T_MS(d) / 3)
 
 #define SKEW_MS  2000 /* Time within which all speakers normally learn of a change in the API. */
 #define BLIND_MS 3000 /* Additional wait before a takeover if this node has no gateway and no witness. */

@@ -155,6 +155,9 @@ static void check_owner(struct failover *d, struct failover_vip *v, const struct
                 v->next_ms = 0;
         else if (v->next_ms == 0)
                 v->next_ms = now_ms;
+        /* The standbys disagree on when the grace began. There is no hurry while the first one is proxying. */
+        if (rank > 0 && !failed && d->conf.restart_grace_ms > 0)
+                stagger_ms += MAX(T_MS(d), SKEW_MS);
         if (v->next_ms && failover_is_due(d, v, v->next_ms + stagger_ms, now_ms)) {
                 take_over(d, v, owner,
                         failed                                   ? FAILOVER_MOVE_NOT_FORWARDING
