@@ -47,11 +47,10 @@ static struct ip ip_of(unsigned i)
 }
 
 /* The peers' addresses, those of two foreign hosts, and the zero address. */
+static const uint8_t macs[7][6] = { { 0 }, { 2, 1 }, { 2, 2 }, { 2, 3 }, { 2, 4 }, { 2, 5 }, { 4, 6 } };
+
 static const uint8_t *mac_of(unsigned i)
 {
-        static const uint8_t macs[7][6] = { { 0 }, { 2, 1 }, { 2, 2 }, { 2, 3 }, { 2, 4 }, { 2, 5 },
-                { 4, 6 } };
-
         return macs[i % ARRAY_LEN(macs)];
 }
 
@@ -312,9 +311,7 @@ static void step(void)
                 else
                         failover_on_stall(f.d, f.now_ms);
                 break;
-        case 11:
-                failover_add_peer_macs(f.d, names[arg % NODES], (const uint8_t(*)[6])mac_of(next()), 1);
-                break;
+        case 11: failover_add_peer_macs(f.d, names[arg % NODES], &macs[next() % ARRAY_LEN(macs)], 1); break;
         default: receive_message();
         }
 }
