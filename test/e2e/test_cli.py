@@ -115,6 +115,7 @@ def test_why_reports_a_link_that_is_down(web: Lab) -> None:
 
 def test_why_shows_the_last_moves(web: Lab) -> None:
     """The two moves are in the reports of different nodes, and `why` lists the newer one first."""
+    web.wait_for("the best node announces", lambda: "announces; first in line" in plugin_output(web, "why", "web"), 40, 0.3)
     old = announcer(web)
     new = next(n.name for n in web.nodes if n.name != old)
 
