@@ -16,7 +16,8 @@ from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
-FOREIGN_FLAGS = {"force-conflicts", "help", "reuse-values", "set", "tail", "take-ownership"}  # flags of helm and kubectl
+FOREIGN_FLAGS = {"bump-revision", "force-conflicts", "help", "mark-compacted", "reuse-values", "set", "tail",
+                 "take-ownership"}  # flags of etcdutl, helm and kubectl
 HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF\n(.*?)^EOF$", re.M | re.S)
 
 
