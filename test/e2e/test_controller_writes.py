@@ -206,7 +206,7 @@ def test_foreign_conditions_and_annotations_cause_no_write(lab: Lab) -> None:
     assert not writes(lab, since)
     assert lab.addresses("x") == [ip]
     types = {c["type"] for c in lab.api.get(f"{SERVICES_PATH}/x")["status"]["conditions"]}
-    assert types == {"other.example/Ready", "metallb.io/IPAllocated"}
+    assert types == {"other.example/Ready", "metallb.io/IPAllocated", "metallb.io/Announced"}  # The pool has no L2Advertisement.
 
 
 @pytest.mark.parametrize("down_s", [5, 15])
