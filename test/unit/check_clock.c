@@ -41,7 +41,8 @@ START_TEST(long_timer_fires_without_real_delay)
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         ck_assert_int_eq(uv_timer_init(&loop, &timer), 0);
-        ck_assert_int_eq(uv_timer_start(&timer, on_timer, LONG_MS, 0), 0);
+        /* libuv truncates its time to milliseconds, so a timer can fire up to 1 ms early on the wall clock. */
+        ck_assert_int_eq(uv_timer_start(&timer, on_timer, LONG_MS + 1, 0), 0);
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         ck_assert(fired);
         uv_close((uv_handle_t *)&timer, NULL);
