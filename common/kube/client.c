@@ -657,8 +657,13 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
 
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx)
 {
+        struct kube_request *r;
+
         if (k->closing)
                 return;
+        /* The loop may poll before it runs the dispatch timer, so a transfer can still receive data or end. */
+        TAILQ_FOREACH(r, &k->running, link)
+        r->cancelled = true;
         k->closing = true;
         k->closed = closed;
         k->closed_ctx = ctx;
