@@ -10,6 +10,8 @@
 #include "common/base/json.h"
 #include "common/kube/internal.h"
 
+#define RETRY_AFTER_MAX_S (6 * 3600) /* Newer versions of libcurl apply this limit themselves. */
+
 struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call)
 {
         const char *type = call->content_type ? call->content_type : "application/json";
@@ -296,7 +298,7 @@ void kube_request_finish(struct kube_request *r, CURLcode code)
         r->status = kube_http_status(r->easy);
         r->code = error_from_curl(code, r->easy);
         if (curl_easy_getinfo(r->easy, CURLINFO_RETRY_AFTER, &after) == CURLE_OK && after > 0)
-                r->retry_after_s = (unsigned)MIN(after, (curl_off_t)UINT16_MAX);
+                r->retry_after_s = (unsigned)MIN(after, (curl_off_t)RETRY_AFTER_MAX_S);
         if (r->abort_code != 0)
                 kube_request_fail(r, r->abort_code, err_name(r->abort_code));
         else if (r->too_big)

@@ -33,7 +33,7 @@ static const struct {
         { 403, "", "not JSON", ERR_DENIED, 0, "HTTP status 403" },
         { 401, "", "{\"message\":5}", ERR_UNAUTHENTICATED, 0, "HTTP status 401" },
         { 429, "Retry-After: 7\r\n", "{\"message\":\"slow\"}", ERR_BUSY, 7, "slow" },
-        { 503, "Retry-After: 99999999\r\n", "", ERR_BUSY, UINT16_MAX, "HTTP status 503" },
+        { 503, "Retry-After: 99999999\r\n", "", ERR_BUSY, 6 * 3600, "HTTP status 503" },
         { 500, "", "<html>", ERR_BUSY, 0, "HTTP status 500" },
         { 422, "", "", ERR_REJECTED, 0, "HTTP status 422" },
         { 400, "", "", ERR_REJECTED, 0, "HTTP status 400" },
