@@ -250,6 +250,7 @@ static void open_other_watch(struct model *m, bool *answered)
         ck_assert_int_eq(kube_send(m->k, NULL, &call), 0);
         fake_run_for(&m->loop, 100);
         m->watch_fault = NO_FAULT;
+        buf_reset(&m->targets); /* Otherwise is_watching() takes this watch for the informer's. */
 }
 
 static const struct {
@@ -339,6 +340,7 @@ START_TEST(revoked_permission_is_reported)
         open_other_watch(&m, &answered);
         start(&m);
         wait_for(&m, is_watching);
+        fake_run_for(&m.loop, 100); /* The informer reads the response headers. */
         m.script[m.script_len++] = STATUS_500;
         m.watch_fault = STATUS_403;
         end_watches(&m, true);
