@@ -2,6 +2,7 @@
 /* Tests the YAML parser. The expected values of plain scalars were compared with sigs.k8s.io/yaml, which
  * kubectl and MetalLB use. */
 #include <errno.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -157,7 +158,6 @@ static const struct {
         { "10:30", NULL },
         { "2026-11-22", NULL },
         { "2026-11-22T01:02:03Z", NULL },
-        { "-0.0", "-0" },
         { "192.0.2.0/24", NULL },
         { "fc00::1", NULL },
         { "0x1.8p1", NULL }, /* A hex float, which C's strtod() would accept. */
@@ -179,6 +179,18 @@ START_TEST(resolves_plain_scalars)
         text = cJSON_PrintUnformatted(tree);
         ck_assert_str_eq(text, want);
         free(text);
+}
+END_TEST
+
+/* Not a row of the table above, because only some versions of cJSON print the sign of a zero. */
+START_TEST(resolves_negative_zero)
+{
+        CLEANUP(json_deletep) cJSON *tree = NULL;
+        const cJSON *p;
+
+        ck_assert_int_eq(yaml_parse(&tree, "p: -0.0", 7, NULL), 0);
+        p = cJSON_GetObjectItem(tree, "p");
+        ck_assert(cJSON_IsNumber(p) && fpclassify(p->valuedouble) == FP_ZERO && signbit(p->valuedouble));
 }
 END_TEST
 
@@ -356,6 +368,7 @@ int main(void)
 
         tcase_add_loop_test(tc, parses_or_rejects_document, 0, (int)ARRAY_LEN(documents));
         tcase_add_loop_test(tc, resolves_plain_scalars, 0, (int)ARRAY_LEN(scalars));
+        tcase_add_test(tc, resolves_negative_zero);
         tcase_add_test(tc, parses_multiple_documents);
         tcase_add_test(tc, survives_failing_allocations);
         suite_add_tcase(s, tc);
