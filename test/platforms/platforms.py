@@ -40,6 +40,7 @@ def foreign() -> list[Platform]:
 
 # Tests that cannot run under QEMU user mode, as "file" or "file:test", with the reason.
 NO_PACKET_SOCKETS = "libpcap asks SIOCETHTOOL before it opens a packet socket, which qemu answers with ENOSYS"
+NO_NEIGHBOR_TABLE = "qemu knows no RTM_GETNEIGH and answers EOPNOTSUPP"
 NOT_UNDER_QEMU: dict[str, str] = {
     "check_relist": NO_PACKET_SOCKETS,
     "check_dataplane": NO_PACKET_SOCKETS,
@@ -49,7 +50,13 @@ NOT_UNDER_QEMU: dict[str, str] = {
     "check_dataplane_macvlan": NO_PACKET_SOCKETS,
     "check_dataplane_rate": NO_PACKET_SOCKETS,
     "check_dataplane_ndp": NO_PACKET_SOCKETS,
-    "check_neigh": "qemu knows no RTM_GETNEIGH and answers EOPNOTSUPP",
+    "check_packet_socket": NO_PACKET_SOCKETS,
+    "check_neigh": NO_NEIGHBOR_TABLE,
+    **{f"check_reach:{test}": NO_NEIGHBOR_TABLE for test in (
+        "gateway_is_a_witness", "live_neighbor_is_found_among_dead_ones", "gateway_that_answers_pings_gets_one_query",
+        "queries_for_dead_hosts_are_paced", "neighbor_that_ignores_pings_is_found_behind_a_dead_gateway", "gateway_mac_is_resolved",
+        "hosts_are_read_for_one_interface")},
+    "check_reach:syn_is_answered_and_reset": "the test finds a socket's network namespace with SIOCGSKNS, which qemu does not know",
     "check_execcred:unrunnable_plugin_is_reported": "qemu's vfork copies memory: posix_spawn() does not learn that exec failed",
 }
 
