@@ -61,6 +61,8 @@ endif
 CCALL   := -std=gnu17 -D_GNU_SOURCE $(TIME64) -I. $(PKGCF) $(OPT_$(VARIANT)) $(WARN) -fPIE -DVERSION='"$(VERSION)"' \
            '-ffile-prefix-map=$(CURDIR)=.' $(CFLAGS)
 LDALL   := $(OPT_$(VARIANT)) $(if $(STATIC),-static$(if $(ARM32),,-pie),-pie) -Wl,-z,relro,-z,now $(LDFLAGS)
+# The gate links some 200 test programs with sanitizers. gold does that three times as fast as the default linker.
+FASTLD  := $(if $(filter asan tsan,$(VARIANT)),$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
 SRC     := $(wildcard common/*.c common/*/*.c $(APPS:%=%/*.c) $(APPS:%=%/*/*.c))
 LIBOBJ  := $(patsubst %.c,$(O)/%.o,$(filter-out $(APPS:%=%/main.c),$(SRC)))
@@ -75,7 +77,10 @@ SIMWRAP := swim_self_alive_msg swim_handle_ack swim_queue_retransmit_limit swim_
 LABTOOLS := $(patsubst test/lab/%.c,$(BIN)/lab/%,$(wildcard test/lab/*.c))
 CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/*.c))
 INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/*.c))
-HELP    := $(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c test/lib/*/*.c))
+# Every unit test links these objects, which replace library functions. The fixtures are in an archive, because linking all of them
+# would pull the whole project into each test.
+HOOKS   := $(patsubst %,$(O)/test/lib/%.o,alloc_fault clock keys)
+FIXTURES := $(filter-out $(HOOKS),$(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c test/lib/*/*.c)))
 WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen
 
 # The Python interpreter for the tests, created by test/deps.
@@ -188,10 +193,10 @@ check-deps:
 		'make images and make deploy need none of these, because they compile in a container.' >&2; exit 1; }
 
 define archive
-$(O)/$(1).a: $(filter $(O)/$(1)/%,$(LIBOBJ))
+$(O)/$(1).a: $(filter $(O)/$(1)/%,$(LIBOBJ) $(FIXTURES))
 	$(Q)mkdir -p $$(@D); rm -f $$@; $(AR) rcsD $$@ $$^
 endef
-$(foreach a,common $(APPS),$(eval $(call archive,$(a))))
+$(foreach a,common $(APPS) test,$(eval $(call archive,$(a))))
 
 LINK = @mkdir -p $(@D); $(if $(V),,echo '  LD    $@')
 $(PROGS:%=$(BIN)/%): $(BIN)/%: $(O)/%/main.o $(O)/%.a
@@ -205,14 +210,14 @@ $(BINS): $(O)/common.a $(O)/lean
 # On ARMv7 libc's clock_gettime is pulled in with other symbols; -z muldefs lets the one in test/lib/clock.c win.
 .SECONDEXPANSION:
 unit_object = $(patsubst %.c,$(O)/%.o,$(filter %/$(1).c,$(UNITSRC)))
-$(UNITS): $(BIN)/unit/%: $$(call unit_object,$$*) $(HELP) $(APPS:%=$(O)/%.a) $(O)/common.a
+$(UNITS): $(BIN)/unit/%: $$(call unit_object,$$*) $(HOOKS) $(O)/test.a $(APPS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
 	$(Q)$(if $(STATIC),$(CC) -r $(WRAP) -o $@.o $^ && $(CC) $(LDALL) $(if $(ARM32),-z muldefs) -o $@ $@.o $(TLIBS) $(LEANLIBS) && rm $@.o, \
-		$(CC) $(LDALL) $(WRAP) -o $@ $^ $(TLIBS) $(LIBS))
+		$(CC) $(LDALL) $(FASTLD) $(WRAP) -o $@ $^ $(TLIBS) $(LIBS))
 $(FUZZERS): $(BIN)/fuzz/%: $(O)/test/fuzz/%.o $(if $(filter fuzz,$(VARIANT)),,$(O)/test/fuzz/replay.o) \
 		$(APPS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
-	$(Q)$(CC) $(LDALL) $(if $(filter fuzz,$(VARIANT)),-fsanitize=fuzzer) -o $@ $^ $(LIBS)
+	$(Q)$(CC) $(LDALL) $(FASTLD) $(if $(filter fuzz,$(VARIANT)),-fsanitize=fuzzer) -o $@ $^ $(LIBS)
 $(SIM): $(SIMOBJ) $(O)/speaker.a $(O)/common.a
 	$(LINK)
 	$(Q)$(CC) $(LDALL) $(SIMWRAP:%=-Wl$(comma)--wrap=%) -o $@ $^ $(LIBS)
