@@ -48,6 +48,7 @@
 #include "common/kube/peek.h"
 #include "common/kube/store.h"
 #include "common/kube/stream.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 #define DEFAULT_PAGE_SIZE 500
@@ -135,10 +136,7 @@ struct informer {
         /* Severity of the last failure passed to on_state(): 2 for ERR_DENIED or ERR_MISSING, 1 for -EAGAIN,
          * otherwise 0. */
         int notified_severity;
-        bool closing;
-        unsigned n_open; /* References held by the timer and the request in flight. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 /* All informers of this thread. A restore that one of them detects affects every informer of its client. */
@@ -275,7 +273,7 @@ static void remove_object(struct informer *inf, const char *ns, const char *name
 /* Returns the result for on_data: @r, or -ECANCELED if the owner closed the informer from a callback. */
 static int cancel_if_closing(const struct informer *inf, int r)
 {
-        return inf->closing ? -ECANCELED : r;
+        return inf->closer.closing ? -ECANCELED : r;
 }
 
 static int on_list_item(void *ctx, const char *bytes, size_t len, bool truncated)
@@ -374,7 +372,7 @@ static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncate
                 return cancel_if_closing(inf, 0);
         }
         r = on_event(inf, json);
-        if (r == 0 && inf->conf.on_raw_event && !inf->closing)
+        if (r == 0 && inf->conf.on_raw_event && !inf->closer.closing)
                 inf->conf.on_raw_event(inf->conf.ctx, inf->rv, bytes, len);
         return cancel_if_closing(inf, r);
 }
@@ -385,26 +383,6 @@ static int skip_item(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUS
 }
 
 /* ---- sending requests ---- */
-
-static void release_ref(struct informer *inf)
-{
-        void (*closed)(void *) = inf->closed;
-        void *ctx = inf->closed_ctx;
-
-        assert(inf->n_open > 0);
-        if (--inf->n_open > 0)
-                return;
-        assert(inf->closing && !inf->request);
-        LIST_REMOVE(inf, link);
-        (void)store_free(inf->store);
-        (void)stream_free(inf->stream);
-        free(inf->continue_token);
-        free(inf->path);
-        free(inf->query);
-        free(inf->resource);
-        free(inf);
-        closed(ctx);
-}
 
 static void list_url(const struct informer *inf, struct buf *url)
 {
@@ -468,7 +446,7 @@ static int send_request(struct informer *inf)
                 .resource = inf->conf.resource };
         int r;
 
-        assert(!inf->request && !inf->closing);
+        assert(!inf->request && !inf->closer.closing);
         /* A watch without the list's resourceVersion would miss deletions. */
         assert(!watch || (inf->rv[0] != '\0' && !inf->continue_token));
         inf->stream = stream_free(inf->stream);
@@ -493,7 +471,7 @@ static int send_request(struct informer *inf)
         r = kube_send(inf->k, &inf->request, &call);
         if (r < 0)
                 return r;
-        inf->n_open++;
+        closer_ref(&inf->closer);
         inf->phase = phase;
         inf->watch_had_changes = inf->is_partial = inf->is_aborted = false;
         inf->watch_error = inf->watchdog_result = 0;
@@ -536,7 +514,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct informer *inf = t->data;
 
-        if (inf->closing)
+        if (inf->closer.closing)
                 return;
         if (!inf->request)
                 start_request(inf);
@@ -578,7 +556,7 @@ static void on_reachable(void *ctx)
         struct informer *inf = ctx;
 
         backoff_reset(&inf->backoff);
-        if (!inf->request && !inf->closing)
+        if (!inf->request && !inf->closer.closing)
                 retry_in(inf, 0);
 }
 
@@ -600,9 +578,9 @@ static void list_complete(struct informer *inf)
 {
         struct object *deleted;
 
-        while (!inf->has_unnamed_object && !inf->closing && (deleted = store_sweep(inf->store)))
+        while (!inf->has_unnamed_object && !inf->closer.closing && (deleted = store_sweep(inf->store)))
                 notify_change(inf, deleted, NULL);
-        if (inf->closing)
+        if (inf->closer.closing)
                 return;
         save_rv(inf, inf->list_rv);
         free(TAKE(inf->continue_token));
@@ -617,7 +595,7 @@ static void list_complete(struct informer *inf)
                 if (inf->conf.on_synced)
                         inf->conf.on_synced(inf->conf.ctx);
         }
-        if (!inf->closing && !inf->is_polling)
+        if (!inf->closer.closing && !inf->is_polling)
                 notify_state(inf, true, 0, "");
 }
 
@@ -664,7 +642,7 @@ static void list_ended(struct informer *inf, int code, const struct kube_respons
                 return;
         if (code == 0)
                 list_complete(inf);
-        if (inf->closing)
+        if (inf->closer.closing)
                 return;
         if (code >= 0) {
                 start_request(inf); /* Request the next page, or start the watch. */
@@ -743,7 +721,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
         bool was_partial = inf->is_partial;
         int r;
 
-        if (inf->closing || inf->is_aborted)
+        if (inf->closer.closing || inf->is_aborted)
                 return -ECANCELED;
         inf->stats.last_contact_ms = uv_now(kube_loop(inf->k));
         if (inf->metrics.last_contact)
@@ -776,9 +754,9 @@ static void on_done(void *ctx, const struct kube_response *res)
                 code = MIN(inf->watchdog_result, 0);
         if (code == 0)
                 code = stream_end(inf->stream);
-        if (!inf->closing && inf->is_aborted) {
+        if (!inf->closer.closing && inf->is_aborted) {
                 retry_in(inf, 0);
-        } else if (!inf->closing && code != -ECANCELED) {
+        } else if (!inf->closer.closing && code != -ECANCELED) {
                 if (inf->phase == LISTING)
                         list_ended(inf, code, res);
                 else if (inf->phase == CHECKING)
@@ -786,7 +764,7 @@ static void on_done(void *ctx, const struct kube_response *res)
                 else
                         watch_ended(inf, code, res);
         }
-        release_ref(inf);
+        closer_unref(&inf->closer);
 }
 
 /* ---- public functions ---- */
@@ -847,13 +825,13 @@ static int conf_copy(struct informer *inf, const struct informer_conf *conf)
         return 0;
 }
 
-/* Only valid before the timer has been added to the loop. */
 static struct informer *informer_free(struct informer *inf)
 {
         if (!inf)
                 return NULL;
         (void)store_free(inf->store);
         (void)stream_free(inf->stream);
+        free(inf->continue_token);
         free(inf->path);
         free(inf->query);
         free(inf->resource);
@@ -861,6 +839,15 @@ static struct informer *informer_free(struct informer *inf)
         return NULL;
 }
 DEFINE_CLEANUP(struct informer, informer_free);
+
+static void destroy(void *object)
+{
+        struct informer *inf = object;
+
+        assert(!inf->request);
+        LIST_REMOVE(inf, link);
+        (void)informer_free(inf);
+}
 
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf)
 {
@@ -870,6 +857,7 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
         if (!inf)
                 return -ENOMEM;
         inf->k = k;
+        closer_init(&inf->closer, destroy, inf);
         inf->backoff = (struct backoff){ .base_ms = BACKOFF_BASE_MS,
                 .cap_ms = conf->retry_cap_ms > 0 ? conf->retry_cap_ms : BACKOFF_CAP_MS };
         r = conf_copy(inf, conf);
@@ -886,29 +874,20 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
         (void)uv_timer_init(kube_loop(k), &inf->timer); /* Cannot fail. */
         inf->timer.data = inf;
         inf->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = inf };
-        inf->n_open++;
         LIST_INSERT_HEAD(&all_informers, inf, link);
         run_watchdog(inf);
         *ret = TAKE(inf);
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(h->data);
-}
-
 void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx)
 {
-        if (inf->closing)
+        if (!closer_begin(&inf->closer, closed, ctx))
                 return;
-        inf->closing = true;
-        inf->closed = closed;
-        inf->closed_ctx = ctx;
         kube_cancel_wait(inf->k, &inf->waiter);
         if (inf->request)
                 kube_cancel(inf->request);
-        uv_close((uv_handle_t *)&inf->timer, on_timer_closed);
+        closer_close_last(&inf->closer, &inf->timer);
 }
 
 void informer_report_restore(struct kube *k, const char *resource, uint64_t expected, uint64_t found)
@@ -921,7 +900,7 @@ void informer_report_restore(struct kube *k, const char *resource, uint64_t expe
         /* A callback may close informers, but they stay in the list until control returns to the loop. */
         LIST_FOREACH(inf, &all_informers, link)
         {
-                if (inf->k != k || inf->closing)
+                if (inf->k != k || inf->closer.closing)
                         continue;
                 require_relist(inf);
                 inf->rv[0] = '\0';
