@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 
 struct list_once_collection {
@@ -22,10 +23,8 @@ struct list_once {
         uv_timer_t timer;
         void (*done)(void *ctx, bool ok);
         void *ctx;
-        bool notified, closing;
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool notified;
+        struct closer closer;
 };
 
 static void on_timer(uv_timer_t *t)
@@ -35,7 +34,7 @@ static void on_timer(uv_timer_t *t)
 
         for (size_t i = 0; i < l->n; i++)
                 ok &= l->collections[i].listed;
-        if (l->closing || l->notified)
+        if (l->closer.closing || l->notified)
                 return;
         l->notified = true;
         l->done(l->ctx, ok);
@@ -50,7 +49,7 @@ static void notify_if_finished(struct list_once *l)
 
         for (size_t i = 0; i < l->n; i++)
                 all &= l->collections[i].listed || l->collections[i].unavailable;
-        if (all && !l->closing && !l->notified)
+        if (all && !l->closer.closing && !l->notified)
                 timer_soon(&l->timer, on_timer);
 }
 
@@ -72,36 +71,14 @@ static void on_state(void *ctx, bool ok, int code, const char *message UNUSED)
         }
 }
 
-static void on_child_closed(void *ctx)
-{
-        struct list_once *l = ctx;
-        void (*closed)(void *ctx) = l->closed;
-        void *closed_ctx = l->closed_ctx;
-
-        assert(l->n_open > 0);
-        if (--l->n_open > 0)
-                return;
-        free(l);
-        if (closed)
-                closed(closed_ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        on_child_closed(container_of(h, struct list_once, timer));
-}
-
 void list_once_close(struct list_once *l, void (*closed)(void *ctx), void *ctx)
 {
-        if (l->closing)
+        if (!closer_begin(&l->closer, closed, ctx))
                 return;
-        l->closing = true;
-        l->closed = closed;
-        l->closed_ctx = ctx;
         for (size_t i = 0; i < l->n; i++)
                 if (l->collections[i].inf)
-                        informer_close(TAKE(l->collections[i].inf), on_child_closed, l);
-        uv_close((uv_handle_t *)&l->timer, on_timer_closed);
+                        informer_close(TAKE(l->collections[i].inf), closer_unref, closer_ref(&l->closer));
+        closer_close_last(&l->closer, &l->timer);
 }
 
 static int start_informer(struct list_once_collection *coll, const struct list_once_spec *spec)
@@ -113,15 +90,12 @@ static int start_informer(struct list_once_collection *coll, const struct list_o
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .ctx = coll };
-        int r;
 
         kube_path(&path, spec->group, spec->version, spec->ns, spec->resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        r = informer_new(&coll->inf, coll->l->k, &conf);
-        coll->l->n_open += r == 0;
-        return r;
+        return informer_new(&coll->inf, coll->l->k, &conf);
 }
 
 int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n,
@@ -139,7 +113,7 @@ int list_once_new(struct list_once **ret, struct kube *k, const struct list_once
                 free(l);
                 return r;
         }
-        l->n_open = 1;
+        closer_init(&l->closer, free, l);
         for (; l->n < n && r == 0; l->n++) {
                 l->collections[l->n].l = l;
                 r = start_informer(&l->collections[l->n], &specs[l->n]);
