@@ -11,6 +11,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/denied.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 struct ownpod {
@@ -25,10 +26,7 @@ struct ownpod {
         struct permission_state permission;
         bool logged;
         bool failure_notified; /* on_uid has already been called with NULL. */
-        bool closing;
-        unsigned n_open; /* References held by the timer and the request in flight. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void send_get(struct ownpod *p);
@@ -44,24 +42,11 @@ static struct ownpod *ownpod_free(struct ownpod *p)
 }
 DEFINE_CLEANUP(struct ownpod, ownpod_free);
 
-static void release_ref(struct ownpod *p)
-{
-        void (*closed)(void *ctx) = p->closed;
-        void *ctx = p->closed_ctx;
-
-        assert(p->n_open > 0);
-        if (--p->n_open > 0 || !p->closing)
-                return;
-        ownpod_free(p);
-        if (closed)
-                closed(ctx);
-}
-
 static void on_timer(uv_timer_t *t)
 {
         struct ownpod *p = container_of(t, struct ownpod, timer);
 
-        if (!p->closing)
+        if (!p->closer.closing)
                 send_get(p);
 }
 
@@ -96,11 +81,11 @@ static void on_done(void *ctx, const struct kube_response *res)
         p->request = NULL;
         if (code == 0 && json_parse(&tree, res->body, res->len) == 0)
                 uid = json_str_at(tree, "metadata.uid", "");
-        if (!p->closing && uid[0] != '\0')
+        if (!p->closer.closing && uid[0] != '\0')
                 p->on_uid(p->ctx, uid);
-        else if (!p->closing)
+        else if (!p->closer.closing)
                 on_lookup_failed(p, code < 0 ? code : ERR_MALFORMED, res);
-        release_ref(p);
+        closer_unref(&p->closer);
 }
 
 static void send_get(struct ownpod *p)
@@ -116,7 +101,12 @@ static void send_get(struct ownpod *p)
         if (kube_send(p->kube, &p->request, &call) < 0)
                 (void)uv_timer_start(&p->timer, on_timer, backoff_next(&p->backoff, &p->rng), 0);
         else
-                p->n_open++;
+                closer_ref(&p->closer);
+}
+
+static void destroy(void *object)
+{
+        (void)ownpod_free(object);
 }
 
 int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
@@ -137,26 +127,18 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
         if (!p->path || !p->pod)
                 return -ENOMEM;
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Cannot fail. */
-        p->n_open = 1;
+        closer_init(&p->closer, destroy, p);
         send_get(p);
 
         *ret = TAKE(p);
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of((uv_timer_t *)h, struct ownpod, timer));
-}
-
 void ownpod_close(struct ownpod *p, void (*closed)(void *ctx), void *ctx)
 {
-        if (p->closing)
+        if (!closer_begin(&p->closer, closed, ctx))
                 return;
-        p->closing = true;
-        p->closed = closed;
-        p->closed_ctx = ctx;
         if (p->request)
                 kube_cancel(p->request);
-        uv_close((uv_handle_t *)&p->timer, on_timer_closed);
+        closer_close_last(&p->closer, &p->timer);
 }
