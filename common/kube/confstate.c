@@ -26,6 +26,7 @@
 #include "common/base/buf.h"
 #include "common/kube/denied.h"
 #include "common/kube/informer.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 #define GROUP        "metallb.io"
@@ -68,10 +69,7 @@ struct confstate {
         struct rng rng;
         struct permission_state permissions[ACTION_PATCH_STATUS + 1]; /* Indexed by enum confstate_action. */
         bool failure_logged; /* A failure has been logged; cleared when a write or the watch succeeds. */
-        bool closing;
-        unsigned n_open; /* References held by the informer, the timer and the request in flight. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 struct confstate_cached { /* A decoded ConfigurationState, as cached by the informer. */
@@ -262,31 +260,11 @@ static void add_status(struct buf *b, const struct confstate *c, const struct co
 
 static void reconcile(struct confstate *c);
 
-static void release_ref(struct confstate *c)
-{
-        void (*closed)(void *ctx) = c->closed;
-        void *ctx = c->closed_ctx;
-
-        assert(c->n_open > 0);
-        if (--c->n_open > 0 || !c->closing)
-                return;
-        free(c->ns);
-        free(c->name);
-        free(c->node);
-        free(c->pod);
-        free(c->uid);
-        free(c->annotation);
-        free(c->message);
-        free(c);
-        if (closed)
-                closed(ctx);
-}
-
 static void on_timer(uv_timer_t *t)
 {
         struct confstate *c = container_of(t, struct confstate, timer);
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         c->phase = PHASE_IDLE;
         reconcile(c);
@@ -332,20 +310,20 @@ static void on_done(void *ctx, const struct kube_response *res)
 
         assert(c->phase == PHASE_WRITING);
         c->request = NULL;
-        if (!c->closing && code == 0) {
+        if (!c->closer.closing && code == 0) {
                 c->failure_logged = false;
                 save_written_rv(c, res);
                 wait_in_phase(c, PHASE_AWAITING_WATCH,
                         is_written_version(c, informer_get(c->informer, c->ns, c->name))
                                 ? 0
                                 : OBSERVE_WRITE_TIMEOUT_MS);
-        } else if (!c->closing) {
+        } else if (!c->closer.closing) {
                 log_failure_once(c, code, res->error);
                 c->last_action = ACTION_NONE;
                 wait_in_phase(c, PHASE_BACKOFF_FAILED,
                         backoff_next_after(&c->backoff, &c->rng, res->retry_after_s));
         }
-        release_ref(c);
+        closer_unref(&c->closer);
 }
 
 static void send_write(
@@ -372,7 +350,7 @@ static void send_write(
                 wait_in_phase(c, PHASE_BACKOFF_FAILED, backoff_next(&c->backoff, &c->rng));
                 return;
         }
-        c->n_open++;
+        closer_ref(&c->closer);
         c->phase = PHASE_WRITING;
 }
 
@@ -391,7 +369,7 @@ static void reconcile(struct confstate *c)
         const struct confstate_cached *cached;
         enum confstate_action action;
 
-        if (c->closing || c->phase != PHASE_IDLE || !informer_is_synced(c->informer))
+        if (c->closer.closing || c->phase != PHASE_IDLE || !informer_is_synced(c->informer))
                 return;
         cached = (const struct confstate_cached *)informer_get(c->informer, c->ns, c->name);
         action = next_action(c, cached);
@@ -425,7 +403,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         struct confstate *c = ctx;
 
         (void)old;
-        if (c->closing || (c->phase != PHASE_IDLE && c->phase != PHASE_AWAITING_WATCH))
+        if (c->closer.closing || (c->phase != PHASE_IDLE && c->phase != PHASE_AWAITING_WATCH))
                 return;
         /* Reconcile from the timer instead of directly, because the informer is still in the middle of its
          * update. */
@@ -444,23 +422,12 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 
         if (ok)
                 c->failure_logged = false;
-        else if (!c->closing)
+        else if (!c->closer.closing)
                 log_failure_once(c, code, message);
 }
 
 /* ---- lifecycle and setters ---- */
 
-static void on_informer_closed(void *ctx)
-{
-        release_ref(ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of((uv_timer_t *)h, struct confstate, timer));
-}
-
-/* Only valid before any libuv handle has been opened. */
 static struct confstate *confstate_free(struct confstate *c)
 {
         if (!c)
@@ -468,6 +435,9 @@ static struct confstate *confstate_free(struct confstate *c)
         free(c->ns);
         free(c->name);
         free(c->node);
+        free(c->pod);
+        free(c->uid);
+        free(c->annotation);
         free(c->message);
         free(c);
         return NULL;
@@ -485,6 +455,11 @@ static int init_names(struct confstate *c, const struct confstate_conf *conf)
         c->message = strdup("");
         c->node = conf->node ? strdup(conf->node) : NULL;
         return c->name && c->ns && c->message && (c->node || !conf->node) ? 0 : -ENOMEM;
+}
+
+static void destroy(void *object)
+{
+        (void)confstate_free(object);
 }
 
 int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstate_conf *conf)
@@ -520,7 +495,7 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
         if (r < 0)
                 return r;
         (void)uv_timer_init(loop, &c->timer); /* Cannot fail. */
-        c->n_open = 2;
+        closer_init(&c->closer, destroy, c);
 
         *ret = TAKE(c);
         return 0;
@@ -528,15 +503,12 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
 
 void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx)
 {
-        if (c->closing)
+        if (!closer_begin(&c->closer, closed, ctx))
                 return;
-        c->closing = true;
-        c->closed = closed;
-        c->closed_ctx = ctx;
         if (c->request)
                 kube_cancel(c->request);
-        informer_close(c->informer, on_informer_closed, c);
-        uv_close((uv_handle_t *)&c->timer, on_timer_closed);
+        informer_close(c->informer, closer_unref, closer_ref(&c->closer));
+        closer_close_last(&c->closer, &c->timer);
 }
 
 /* Reconciles after the desired state has changed. Ends the backoff for a reverted write, because that backoff
