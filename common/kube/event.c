@@ -12,6 +12,7 @@
 
 #include "common/kube/denied.h"
 #include "common/kube/event_correlator.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
@@ -50,10 +51,7 @@ struct events {
         /* Time of the first events_defer() call since writes were last allowed for more than one second. */
         uint64_t defer_start_ms;
         struct kube_waiter waiter;
-        bool closing;
-        unsigned n_open; /* References held by the timer and by each write in flight. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void send_due_events(struct events *ev);
@@ -70,18 +68,6 @@ static struct events *events_free(struct events *ev) /* Only valid when no timer
 }
 DEFINE_CLEANUP(struct events, events_free);
 
-static void release_ref(struct events *ev)
-{
-        void (*closed)(void *) = ev->closed;
-        void *ctx = ev->closed_ctx;
-
-        assert(ev->n_open > 0);
-        if (--ev->n_open > 0)
-                return;
-        (void)events_free(ev);
-        closed(ctx);
-}
-
 static uint64_t now_ms(const struct events *ev)
 {
         return uv_now(kube_loop(ev->k));
@@ -91,7 +77,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct events *ev = t->data;
 
-        if (!ev->closing)
+        if (!ev->closer.closing)
                 send_due_events(ev);
 }
 
@@ -124,7 +110,7 @@ static enum event_outcome outcome_of(const struct events *ev, const struct event
         case ERR_DENIED:
         case ERR_REJECTED:
         case ERR_TOO_BIG: return EVENT_REJECTED;
-        case -ECANCELED: return ev->closing ? EVENT_REJECTED : EVENT_RETRY;
+        case -ECANCELED: return ev->closer.closing ? EVENT_REJECTED : EVENT_RETRY;
         default: return EVENT_RETRY;
         }
 }
@@ -135,7 +121,7 @@ static void report_lost(struct events *ev, struct series *counter, const char *r
         uint64_t more = 0;
 
         series_add(counter, 1);
-        if (!ev->closing && log_limit_ok(&ev->log_limit, now_ms(ev), LOG_INTERVAL_MS, &more))
+        if (!ev->closer.closing && log_limit_ok(&ev->log_limit, now_ms(ev), LOG_INTERVAL_MS, &more))
                 log_warn("cannot record an event", F_STR("reason", reason), F_UINT("more", more));
 }
 
@@ -144,7 +130,7 @@ static void on_reachable(void *ctx)
         struct events *ev = ctx;
 
         ev->paused_until_ms = 0;
-        if (!ev->closing)
+        if (!ev->closer.closing)
                 arm_timer(ev);
 }
 
@@ -157,7 +143,7 @@ static void finish_write(struct events *ev, struct event_entry *e, int code, uns
         if (code < 0 && outcome == EVENT_RETRY && !kube_reachable(ev->k)) {
                 /* events_close() cancels every write, so none is retried while closing. Registering
                  * ev->waiter then would leave the API client with a pointer to freed memory. */
-                assert(!ev->closing);
+                assert(!ev->closer.closing);
                 ev->paused_until_ms = now_ms(ev) + OUTAGE_RETRY_MS;
                 kube_wait_reachable(ev->k, &ev->waiter);
         }
@@ -173,9 +159,9 @@ static void on_written(void *ctx, const struct kube_response *res)
         w->request = NULL;
         finish_write(
                 ev, TAKE(w->entry), denied_classify_write(ev->k, &ev->permission, res), res->retry_after_s);
-        if (!ev->closing)
+        if (!ev->closer.closing)
                 arm_timer(ev);
-        release_ref(ev);
+        closer_unref(&ev->closer);
 }
 
 static int send_write(struct events *ev, struct events_write *w)
@@ -218,7 +204,7 @@ static void send_due_events(struct events *ev)
                         break;
                 r = send_write(ev, w);
                 if (r == 0)
-                        ev->n_open++;
+                        closer_ref(&ev->closer);
                 else
                         finish_write(ev, TAKE(w->entry), r, 0);
         }
@@ -243,6 +229,11 @@ static int init_metrics(struct events *ev, struct metrics *reg)
         return ev->counters.written && ev->counters.dropped && ev->counters.failed ? 0 : -ENOMEM;
 }
 
+static void destroy(void *object)
+{
+        (void)events_free(object);
+}
+
 int events_new(
         struct events **ret, struct kube *k, const char *component, const char *host, struct metrics *reg)
 {
@@ -264,14 +255,9 @@ int events_new(
         (void)uv_timer_init(kube_loop(k), &ev->timer); /* Cannot fail. */
         ev->timer.data = ev;
         ev->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = ev };
-        ev->n_open = 1;
+        closer_init(&ev->closer, destroy, ev);
         *ret = TAKE(ev);
         return 0;
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(h->data);
 }
 
 static size_t count_in_flight(const struct events *ev)
@@ -296,7 +282,7 @@ static void report_pending_as_lost(struct events *ev)
 
 void events_flush(struct events *ev)
 {
-        if (ev->closing)
+        if (ev->closer.closing)
                 return;
         event_correlator_flush(ev->correlator, now_ms(ev));
         ev->paused_until_ms = 0;
@@ -310,24 +296,22 @@ bool events_is_idle(const struct events *ev)
 
 void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx)
 {
-        if (ev->closing)
+        if (!ev->closer.closing)
+                report_pending_as_lost(ev); /* Comes first, because a closing recorder logs nothing. */
+        if (!closer_begin(&ev->closer, closed, ctx))
                 return;
-        report_pending_as_lost(ev);
-        ev->closing = true;
-        ev->closed = closed;
-        ev->closed_ctx = ctx;
         kube_cancel_wait(ev->k, &ev->waiter);
         for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
                 if (ev->writes[i].entry)
                         kube_cancel(ev->writes[i].request);
-        uv_close((uv_handle_t *)&ev->timer, on_timer_closed);
+        closer_close_last(&ev->closer, &ev->timer);
 }
 
 void events_defer(struct events *ev, unsigned ms)
 {
         uint64_t now;
 
-        if (ev->closing)
+        if (ev->closer.closing)
                 return; /* The API client (ev->k) may have been freed already. */
         now = now_ms(ev);
         if (now > ev->paused_until_ms + 1000)
@@ -348,7 +332,7 @@ void events_record(struct events *ev, const struct event_object *object, enum ev
         va_list ap;
         int r;
 
-        if (ev->closing)
+        if (ev->closer.closing)
                 return;
         va_start(ap, fmt);
         /* Truncation is acceptable, because the message is only read by people. */
