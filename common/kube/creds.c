@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/kube/file.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 
 /* Minimum time between non-urgent checks of the files for changes. No checks run while the client sends no
@@ -33,12 +34,11 @@ struct creds {
         uv_loop_t *loop;
         struct creds_source parts[CREDS_PARTS];
         struct creds_check check;
-        bool checking, check_again, closing, has_files;
+        bool checking, check_again, has_files;
         uint64_t next_check_ms;
         void (*on_checked)(void *ctx, bool changed);
         void *ctx;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
         /* Defers callbacks to the event loop; in particular, `closed` must not run inside creds_close(). */
         uv_timer_t defer;
 };
@@ -81,6 +81,11 @@ static int part_init(struct creds_source *p, const char *path, const char *text,
         return 0;
 }
 
+static void destroy(void *object)
+{
+        (void)creds_free(object);
+}
+
 int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
         void (*on_checked)(void *ctx, bool changed), void *ctx, struct err *e)
 {
@@ -89,6 +94,7 @@ int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
 
         if (!c)
                 return -ENOMEM;
+        closer_init(&c->closer, destroy, c);
         c->loop = loop;
         c->on_checked = on_checked;
         c->ctx = ctx;
@@ -126,16 +132,6 @@ bool creds_has_files(const struct creds *c)
         return c->has_files;
 }
 
-static void on_defer_closed(uv_handle_t *h)
-{
-        struct creds *c = h->data;
-        void (*closed)(void *) = c->closed;
-        void *ctx = c->closed_ctx;
-
-        (void)creds_free(c);
-        closed(ctx);
-}
-
 /* Runs on the worker thread. Reads every file whose stamp (the metadata in struct file_stamp) has changed. */
 static void check_files(uv_work_t *work)
 {
@@ -159,8 +155,8 @@ static void on_check_done(uv_work_t *work, int status UNUSED)
         bool changed = false;
 
         c->checking = false;
-        if (c->closing) {
-                uv_close((uv_handle_t *)&c->defer, on_defer_closed);
+        if (c->closer.closing) {
+                closer_close_last(&c->closer, &c->defer);
                 return;
         }
         for (int i = 0; i < CREDS_PARTS; i++) {
@@ -186,7 +182,7 @@ static void check_start(struct creds *c)
 {
         struct creds_check *check = &c->check;
 
-        assert(!c->checking && !c->closing);
+        assert(!c->checking && !c->closer.closing);
         for (int i = 0; i < CREDS_PARTS; i++) {
                 check->path[i] = c->parts[i].path;
                 check->stamp[i] = c->parts[i].stamp;
@@ -199,13 +195,13 @@ static void on_defer(uv_timer_t *t)
 {
         struct creds *c = t->data;
 
-        if (!c->closing && !c->checking)
+        if (!c->closer.closing && !c->checking)
                 c->on_checked(c->ctx, false);
 }
 
 void creds_refresh(struct creds *c, uint64_t now_ms, bool urgent)
 {
-        if (c->closing || (!urgent && (!c->has_files || now_ms < c->next_check_ms)))
+        if (c->closer.closing || (!urgent && (!c->has_files || now_ms < c->next_check_ms)))
                 return;
         c->next_check_ms = now_ms + CHECK_INTERVAL_MS;
         if (c->checking) {
@@ -220,11 +216,8 @@ void creds_refresh(struct creds *c, uint64_t now_ms, bool urgent)
 
 void creds_close(struct creds *c, void (*closed)(void *ctx), void *ctx)
 {
-        if (c->closing)
+        if (!closer_begin(&c->closer, closed, ctx))
                 return;
-        c->closing = true;
-        c->closed = closed;
-        c->closed_ctx = ctx;
         if (!c->checking)
-                uv_close((uv_handle_t *)&c->defer, on_defer_closed);
+                closer_close_last(&c->closer, &c->defer);
 }
