@@ -23,6 +23,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 
 /* TCP keepalive detects a vanished peer on an idle connection in about 14 s: one probe after 5 s of silence,
@@ -53,27 +54,12 @@ struct curl_uv {
         uint32_t batch_ms; /* Current delay between reads. */
         uint64_t last_read_ms; /* Time at which any socket was last read. */
         struct curl_uv_socket *socks; /* List of the sockets being polled, normally very short. */
-        unsigned n_open; /* Number of libuv handles that have not finished closing. */
-        bool closing, destroying, broken;
+        bool destroying, broken;
         uint64_t n_connections;
         void (*on_done)(void *ctx, CURL *easy, CURLcode code);
         void *ctx;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
-
-static void release_ref(struct curl_uv *cu)
-{
-        void (*closed)(void *) = cu->closed;
-        void *ctx = cu->closed_ctx;
-
-        assert(cu->n_open > 0);
-        if (--cu->n_open > 0)
-                return;
-        assert(cu->closing && !cu->socks);
-        free(cu);
-        closed(ctx);
-}
 
 static void on_poll_closed(uv_handle_t *h)
 {
@@ -81,12 +67,7 @@ static void on_poll_closed(uv_handle_t *h)
         struct curl_uv *cu = s->cu;
 
         free(s);
-        release_ref(cu);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(h->data);
+        closer_unref(&cu->closer);
 }
 
 static void sock_close(struct curl_uv_socket *s)
@@ -120,7 +101,7 @@ static void run_socket_action(struct curl_uv *cu, curl_socket_t fd, int events)
 {
         int running;
 
-        if (cu->closing || !cu->multi)
+        if (cu->closer.closing || !cu->multi)
                 return;
         if (curl_multi_socket_action(cu->multi, fd, events, &running) != CURLM_OK)
                 cu->broken = true;
@@ -160,7 +141,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
         struct curl_uv_socket *s = poll->data;
         int flags = 0;
 
-        if (s->cu->closing || (status == 0 && events == UV_READABLE && defer_read(s)))
+        if (s->cu->closer.closing || (status == 0 && events == UV_READABLE && defer_read(s)))
                 return;
         if (status < 0)
                 flags = CURL_CSELECT_ERR;
@@ -190,7 +171,7 @@ static int on_curl_timer(CURLM *multi UNUSED, long timeout_ms, void *ctx)
 {
         struct curl_uv *cu = ctx;
 
-        if (timeout_ms < 0 || cu->closing)
+        if (timeout_ms < 0 || cu->closer.closing)
                 (void)uv_timer_stop(&cu->timer); /* Cannot fail. */
         else if (uv_timer_start(&cu->timer, on_timer, (uint64_t)timeout_ms, 0) < 0)
                 cu->broken = true;
@@ -212,7 +193,7 @@ static struct curl_uv_socket *sock_open(struct curl_uv *cu, curl_socket_t fd)
         s->fd = fd;
         s->next = cu->socks;
         cu->socks = s;
-        cu->n_open++;
+        closer_ref(&cu->closer);
         return s;
 }
 
@@ -314,19 +295,27 @@ int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx
         return 0;
 }
 
+static void destroy(void *object)
+{
+        struct curl_uv *cu = object;
+
+        assert(!cu->socks);
+        free(cu);
+}
+
 void curl_uv_start(struct curl_uv *cu)
 {
         (void)uv_timer_init(cu->loop, &cu->timer); /* Cannot fail. */
         (void)uv_timer_init(cu->loop, &cu->batch_timer);
         cu->timer.data = cu->batch_timer.data = cu;
-        cu->n_open = 2;
+        closer_init(&cu->closer, destroy, cu);
 }
 
 struct curl_uv *curl_uv_free(struct curl_uv *cu)
 {
         if (!cu)
                 return NULL;
-        assert(cu->n_open == 0); /* After curl_uv_start(), only curl_uv_close() may release @cu. */
+        assert(!cu->timer.loop); /* After curl_uv_start(), only curl_uv_close() may release @cu. */
         if (cu->multi)
                 (void)curl_multi_cleanup(cu->multi); /* Fails only for an invalid handle. */
         free(cu);
@@ -347,14 +336,11 @@ static void multi_destroy(struct curl_uv *cu)
 
 void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx)
 {
-        if (cu->closing)
+        if (!closer_begin(&cu->closer, closed, ctx))
                 return;
-        cu->closing = true;
-        cu->closed = closed;
-        cu->closed_ctx = ctx;
         multi_destroy(cu);
-        uv_close((uv_handle_t *)&cu->timer, on_timer_closed);
-        uv_close((uv_handle_t *)&cu->batch_timer, on_timer_closed);
+        closer_close_handle(&cu->closer, &cu->timer);
+        closer_close_last(&cu->closer, &cu->batch_timer);
 }
 
 void curl_uv_set_read_batching(struct curl_uv *cu, uint32_t ms)
@@ -372,7 +358,7 @@ bool curl_uv_prepare(struct curl_uv *cu, CURL *easy)
 
 int curl_uv_add(struct curl_uv *cu, CURL *easy)
 {
-        assert(!cu->closing); /* A new multi handle would never be destroyed. */
+        assert(!cu->closer.closing); /* A new multi handle would never be destroyed. */
         if (!cu->multi)
                 cu->multi = multi_new(cu);
         if (!cu->multi || curl_multi_add_handle(cu->multi, easy) != CURLM_OK)
