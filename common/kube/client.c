@@ -21,6 +21,7 @@
 
 #include "common/kube/curl_uv.h"
 #include "common/kube/internal.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
@@ -73,13 +74,9 @@ struct kube {
         uint16_t fallback_port;
         bool fallback_logged;
 
-        bool closing; /* kube_close() was called. */
         /* All requests have completed, and the timers, curl_uv and creds are closing. */
         bool handles_closing;
-        /* Number of timers and child modules (curl_uv, creds) that have not finished closing. */
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void on_dispatch(uv_timer_t *t);
@@ -112,7 +109,7 @@ static void notify_waiters(struct kube *k)
 {
         struct kube_waiter *w;
 
-        while (k->reachable && !k->closing && (w = TAILQ_FIRST(&k->waiters))) {
+        while (k->reachable && !k->closer.closing && (w = TAILQ_FIRST(&k->waiters))) {
                 kube_cancel_wait(k, w);
                 /* The callback cannot make this loop endless: kube_wait_reachable() has no effect while the
                  * server is reachable. */
@@ -425,7 +422,7 @@ static void on_timeout_timer(uv_timer_t *t)
         uint64_t now = uv_now(k->loop);
         struct kube_request *r, *next;
 
-        if (k->closing)
+        if (k->closer.closing)
                 return;
         if (curl_uv_is_broken(k->cu))
                 drop_connections(k, -ENOMEM, err_name(-ENOMEM));
@@ -477,8 +474,8 @@ static void on_creds_checked(void *ctx, bool changed)
                 kube_transport_invalidate_handles(&k->transport);
         while ((r = TAILQ_FIRST(&k->awaiting_token)))
                 set_state(r,
-                        r->token_gen != k->token_gen && !k->closing ? KUBE_REQUEST_WAITING
-                                                                    : KUBE_REQUEST_ENDED);
+                        r->token_gen != k->token_gen && !k->closer.closing ? KUBE_REQUEST_WAITING
+                                                                           : KUBE_REQUEST_ENDED);
 }
 
 static void complete_request(struct kube_request *r)
@@ -502,24 +499,13 @@ static void cancel_all(struct kube_request_list *list)
                 fail_request(r, -ECANCELED, "cancelled");
 }
 
-static void on_child_closed(void *ctx)
+static void destroy(void *object)
 {
-        struct kube *k = ctx;
-        void (*closed)(void *) = k->closed;
-        void *closed_ctx = k->closed_ctx;
+        struct kube *k = object;
 
-        assert(k->n_open > 0);
-        if (--k->n_open > 0)
-                return;
         kube_transport_fini(&k->transport);
         kube_conf_fini(&k->conf);
         free(k);
-        closed(closed_ctx);
-}
-
-static void on_handle_closed(uv_handle_t *h)
-{
-        on_child_closed(h->data);
 }
 
 static void close_children(struct kube *k)
@@ -527,20 +513,19 @@ static void close_children(struct kube *k)
         /* Every request has completed. */
         assert(TAILQ_EMPTY(&k->running) && k->n_waiting == 0 && k->n_in_flight == 0 && !k->probe);
         k->handles_closing = true;
-        k->n_open = 4;
-        uv_close((uv_handle_t *)&k->dispatch_timer, on_handle_closed);
-        uv_close((uv_handle_t *)&k->timeout_timer, on_handle_closed);
-        curl_uv_close(k->cu, on_child_closed, k);
-        creds_close(k->creds, on_child_closed, k);
+        closer_close_handle(&k->closer, &k->dispatch_timer);
+        closer_close_last(&k->closer, &k->timeout_timer);
+        curl_uv_close(k->cu, closer_unref, closer_ref(&k->closer));
+        creds_close(k->creds, closer_unref, closer_ref(&k->closer));
 }
 
 static void on_dispatch(uv_timer_t *t)
 {
         struct kube *k = t->data;
         struct kube_request *r, *next;
-        /* Use a copy of k->closing for this whole dispatch. An on_done callback below may close the client;
+        /* Use a copy of k->closer.closing for this whole dispatch. An on_done callback below may close the client;
          * in that case the next dispatch cancels the remaining requests. */
-        bool closing = k->closing;
+        bool closing = k->closer.closing;
 
         if (closing) {
                 cancel_all(&k->waiting);
@@ -563,7 +548,7 @@ static void on_dispatch(uv_timer_t *t)
                 close_children(k);
                 return;
         }
-        if (!k->closing) {
+        if (!k->closer.closing) {
                 notify_waiters(k);
                 creds_refresh(k->creds, uv_now(k->loop), false);
                 start_waiting(k);
@@ -626,6 +611,7 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         TAILQ_INIT(&k->awaiting_token);
         TAILQ_INIT(&k->ended);
         TAILQ_INIT(&k->waiters);
+        closer_init(&k->closer, destroy, k);
         k->loop = loop;
         k->reg = reg;
         if (limits)
@@ -659,14 +645,11 @@ void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx)
 {
         struct kube_request *r;
 
-        if (k->closing)
+        if (!closer_begin(&k->closer, closed, ctx))
                 return;
         /* The loop may poll before it runs the dispatch timer, so a transfer can still receive data or end. */
         TAILQ_FOREACH(r, &k->running, link)
         r->cancelled = true;
-        k->closing = true;
-        k->closed = closed;
-        k->closed_ctx = ctx;
         schedule_dispatch(k);
 }
 
@@ -707,7 +690,7 @@ bool kube_has_authorized_stream(const struct kube *k)
 
 void kube_wait_reachable(struct kube *k, struct kube_waiter *w)
 {
-        if (k->reachable || w->is_waiting || k->closing)
+        if (k->reachable || w->is_waiting || k->closer.closing)
                 return;
         w->is_waiting = true;
         TAILQ_INSERT_TAIL(&k->waiters, w, link);
@@ -735,7 +718,7 @@ int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call 
         struct kube_request *r;
 
         assert(!call->stream || call->on_data);
-        if (k->closing)
+        if (k->closer.closing)
                 return -ECANCELED;
         if (!call->stream && k->n_waiting >= k->limits.max_queued)
                 return -ENOBUFS;
