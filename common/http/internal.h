@@ -7,7 +7,6 @@
  *     telemetry.c                       health and metrics endpoints
  *     server.c, authz.c                 listener, limits and timer; bearer token checks
  *     server_conn.c, server_cert.c      one connection; the certificate in use
- *     server_ref.c                      reference count and destruction of a server
  *     parser.c, tlsctx.c, tlsopt.c      HTTP syntax, OpenSSL contexts and TLS flags */
 #include <openssl/ssl.h>
 #include <sys/queue.h>
@@ -15,6 +14,7 @@
 #include "common/http/parser.h"
 #include "common/http/server.h"
 #include "common/http/tlsctx.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 enum http_server_drop_reason {
@@ -81,9 +81,6 @@ struct http_server {
         uv_timer_t tick;
         int fd;
         uint16_t port;
-        /* Number of libuv handles, connections and worker jobs whose final callback is still outstanding. */
-        unsigned n_open;
-        bool closing;
         bool paused; /* File descriptors ran out; accepting resumes at the next tick. */
         unsigned max_connections, request_timeout_ms;
         /* total_body is the current size of all buffered request bodies, in bytes. */
@@ -91,8 +88,7 @@ struct http_server {
         void (*on_request)(void *ctx, struct http_server_request *r);
         void (*on_abort)(void *ctx, struct http_server_request *r);
         void *ctx;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
         struct http_server_conn_list conns; /* The connection that has been idle longest comes first. */
         unsigned n_conns;
         struct tlsctx_config *tls_config; /* NULL for plain HTTP. */
@@ -108,14 +104,6 @@ struct http_server {
         struct metrics_family *m_responses;
         struct series *m_drops[HTTP_N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
 };
-
-/* ---- server_ref.c ---- */
-
-/* Frees @s at once, so @s must have no libuv handles. Accepts NULL. Always returns NULL. */
-struct http_server *http_server_free(struct http_server *s);
-DEFINE_CLEANUP(struct http_server, http_server_free);
-/* Decrements n_open. At zero, frees @s and calls the callback that was given to http_server_close(). */
-void http_server_release_ref(struct http_server *s);
 
 /* ---- server_cert.c ---- */
 

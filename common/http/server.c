@@ -97,7 +97,7 @@ static void arm_timer(struct http_server *s)
                 due = now + TICK_MS;
         if (s->tls_config && tlsctx_config_has_files(s->tls_config) && !s->checking)
                 due = MIN(due, MAX(s->next_check_ms, now));
-        if (s->closing || due == UINT64_MAX) {
+        if (s->closer.closing || due == UINT64_MAX) {
                 (void)uv_timer_stop(&s->tick);
                 return;
         }
@@ -146,7 +146,7 @@ static void on_connection(uv_poll_t *h, int status, int events UNUSED)
 {
         struct http_server *s = h->data;
 
-        for (int i = 0; i < ACCEPT_BATCH && status == 0 && !s->closing; i++) {
+        for (int i = 0; i < ACCEPT_BATCH && status == 0 && !s->closer.closing; i++) {
                 int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
                 if (fd >= 0) {
@@ -173,18 +173,18 @@ static void on_tick(uv_timer_t *t)
         struct http_server_request *c, *next;
         uint64_t now = uv_now(s->loop);
 
-        if (s->closing)
+        if (s->closer.closing)
                 return;
         if (s->paused)
                 s->paused = uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0;
-        for (c = TAILQ_FIRST(&s->conns); c && !s->closing; c = next) {
+        for (c = TAILQ_FIRST(&s->conns); c && !s->closer.closing; c = next) {
                 /* Saving the next pointer is safe. http_server_conn_expire() unlinks only @c, unless a
                  * callback closes the whole server, which ends this loop. */
                 next = TAILQ_NEXT(c, link);
                 if (c->deadline_ms <= now)
                         http_server_conn_expire(c);
         }
-        if (!s->closing && s->tls_config && tlsctx_config_has_files(s->tls_config) && !s->checking &&
+        if (!s->closer.closing && s->tls_config && tlsctx_config_has_files(s->tls_config) && !s->checking &&
                 s->next_check_ms <= now)
                 start_cert_check(s);
         arm_timer(s);
@@ -212,7 +212,7 @@ static void on_cert_checked(uv_work_t *w, int status)
 
         assert(s->checking);
         s->checking = false;
-        if (status == 0 && check->changed && !s->closing && check->config == s->tls_config) {
+        if (status == 0 && check->changed && !s->closer.closing && check->config == s->tls_config) {
                 if (check->r == 0) {
                         http_server_install_tls(s, TAKE(check->tls), &check->stamp);
                         log_info("certificate loaded", F_STR("listener", s->name ? s->name : ""));
@@ -230,21 +230,21 @@ static void on_cert_checked(uv_work_t *w, int status)
         } else if (status == 0 && !check->changed && check->config == s->tls_config) {
                 s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
         }
-        if (!s->closing && check->config == s->tls_config)
+        if (!s->closer.closing && check->config == s->tls_config)
                 http_server_report_cert_state(s);
-        if (!s->closing)
+        if (!s->closer.closing)
                 arm_timer(s);
         SSL_CTX_free(check->tls);
         tlsctx_config_unref(check->config);
         free(check);
-        http_server_release_ref(s);
+        closer_unref(&s->closer);
 }
 
 static void start_cert_check(struct http_server *s)
 {
         struct http_server_cert_check *check = calloc(1, sizeof(*check));
 
-        assert(!s->checking && !s->closing);
+        assert(!s->checking && !s->closer.closing);
         s->next_check_ms = uv_now(s->loop) + CERT_CHECK_INTERVAL_MS;
         if (!check)
                 return; /* The next check retries. */
@@ -257,7 +257,7 @@ static void start_cert_check(struct http_server *s)
                 return;
         }
         s->checking = true;
-        s->n_open++;
+        closer_ref(&s->closer);
 }
 
 int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
@@ -287,22 +287,33 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
 
 /* ---- Creation and shutdown ---- */
 
-static void on_handle_closed(uv_handle_t *h)
+static struct http_server *http_server_free(struct http_server *s)
 {
-        http_server_release_ref(h->data);
+        if (!s)
+                return NULL;
+        assert(!s->checking && s->n_conns == 0 && s->total_body == 0);
+        if (s->fd >= 0)
+                (void)close(s->fd);
+        SSL_CTX_free(s->tls);
+        tlsctx_config_unref(s->tls_config);
+        free(s);
+        return NULL;
+}
+DEFINE_CLEANUP(struct http_server, http_server_free);
+
+static void destroy(void *object)
+{
+        (void)http_server_free(object);
 }
 
 void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closing)
+        if (!closer_begin(&s->closer, closed, ctx))
                 return;
-        s->closing = true;
-        s->closed = closed;
-        s->closed_ctx = ctx;
         while (!TAILQ_EMPTY(&s->conns))
                 http_server_conn_close(TAILQ_FIRST(&s->conns), -1);
-        uv_close((uv_handle_t *)&s->listener, on_handle_closed);
-        uv_close((uv_handle_t *)&s->tick, on_handle_closed);
+        closer_close_handle(&s->closer, &s->listener);
+        closer_close_last(&s->closer, &s->tick);
 }
 
 static void register_metrics(struct http_server *s, struct metrics *reg, bool with_tls)
@@ -383,7 +394,7 @@ int http_server_new(
                 return err_set(e, r, "listen: %s", uv_strerror(r));
         (void)uv_timer_init(loop, &s->tick); /* Cannot fail. */
         s->listener.data = s->tick.data = s;
-        s->n_open = 2;
+        closer_init(&s->closer, destroy, s);
         s->next_check_ms = uv_now(loop) + CERT_CHECK_INTERVAL_MS;
         /* If polling cannot start, the next tick retries. */
         s->paused = uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0;

@@ -109,7 +109,7 @@ static void on_conn_closed(uv_handle_t *h)
         buf_fini(&c->out);
         buf_fini(&c->out_body);
         free(c);
-        http_server_release_ref(s);
+        closer_unref(&s->closer);
 }
 
 void http_server_conn_close(struct http_server_request *c, int drop)
@@ -158,7 +158,7 @@ int http_server_conn_new(struct http_server *s, int fd)
         struct http_server_request *c = calloc(1, sizeof(*c));
         int r = -ENOMEM, on = 1;
 
-        assert(!s->closing && s->n_conns < s->max_connections);
+        assert(!s->closer.closing && s->n_conns < s->max_connections);
         if (c) {
                 c->s = s;
                 c->fd = fd;
@@ -180,7 +180,7 @@ int http_server_conn_new(struct http_server *s, int fd)
         c->deadline_ms = uv_now(s->loop) + s->request_timeout_ms;
         TAILQ_INSERT_TAIL(&s->conns, c, link);
         s->n_conns++;
-        s->n_open++;
+        closer_ref(&s->closer);
         conn_poll(c);
         return 0;
 }
