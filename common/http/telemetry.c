@@ -10,6 +10,7 @@
 #include "common/http/authz.h"
 #include "common/http/server.h"
 #include "common/http/tlsctx.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/procstat.h"
 
 /* A request for /metrics either gets an immediate reply or waits for authorization, with the pending token
@@ -37,10 +38,7 @@ struct telemetry {
         /* Never started. Closing this handle provides the asynchronous close callback even if there are no
          * servers. */
         uv_check_t anchor;
-        unsigned n_open; /* Number of servers not yet closed, plus one for the anchor. */
-        bool closing;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void reply_text(struct http_server_request *r, int status, const char *text)
@@ -229,37 +227,20 @@ static struct telemetry *telemetry_free(struct telemetry *t)
         return NULL;
 }
 
-static void on_child_closed(void *ctx)
+static void destroy(void *object)
 {
-        struct telemetry *t = ctx;
-        void (*closed)(void *ctx) = t->closed;
-        void *closed_ctx = t->closed_ctx;
-
-        assert(t->closing && t->n_open > 0);
-        if (--t->n_open > 0)
-                return;
-        telemetry_free(t);
-        if (closed)
-                closed(closed_ctx);
-}
-
-static void on_anchor_closed(uv_handle_t *h)
-{
-        on_child_closed(h->data);
+        (void)telemetry_free(object);
 }
 
 void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx)
 {
-        if (t->closing)
+        if (!closer_begin(&t->closer, closed, ctx))
                 return;
-        t->closing = true;
-        t->closed = closed;
-        t->closed_ctx = ctx;
         if (t->health)
-                http_server_close(t->health, on_child_closed, t);
+                http_server_close(t->health, closer_unref, closer_ref(&t->closer));
         if (t->metrics)
-                http_server_close(t->metrics, on_child_closed, t);
-        uv_close((uv_handle_t *)&t->anchor, on_anchor_closed);
+                http_server_close(t->metrics, closer_unref, closer_ref(&t->closer));
+        closer_close_last(&t->closer, &t->anchor);
 }
 
 static int start_health(struct telemetry *t, const struct telemetry_conf *conf, struct err *e)
@@ -272,7 +253,6 @@ static int start_health(struct telemetry *t, const struct telemetry_conf *conf, 
                 .reg = conf->reg };
         int r = http_server_new(&t->health, t->loop, &sc, e);
 
-        t->n_open += r == 0;
         return r < 0 ? err_wrap(e, r, "health probes") : 0;
 }
 
@@ -289,7 +269,6 @@ static int start_metrics_server(struct telemetry *t, const struct telemetry_conf
                 .reg = conf->reg };
         int r = http_server_new(&t->metrics, t->loop, &sc, e);
 
-        t->n_open += r == 0;
         return r < 0 ? err_wrap(e, r, "metrics") : 0;
 }
 
@@ -357,10 +336,9 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
                 .ctx = conf->ctx,
                 .send = conf->send,
                 .send_ctx = conf->send_ctx,
-                .reg = conf->reg,
-                .n_open = 1 };
+                .reg = conf->reg };
         (void)uv_check_init(loop, &t->anchor); /* Cannot fail. */
-        t->anchor.data = t;
+        closer_init(&t->closer, destroy, t);
         procstat_init(&t->proc, conf->reg);
         if (conf->health_port != 0)
                 r = start_health(t, conf, e);
