@@ -13,6 +13,7 @@
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/permission.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/leader/lock.h"
@@ -42,14 +43,12 @@ struct elector {
         int denied_status;
         struct err denial; /* The API server's message from the most recent denial of the Lease. */
         uint64_t lease_revision; /* Revision of the Lease in the last response; 0 if unknown. */
-        bool closing, timer_closed;
         struct log_limit log_limit;
         char status_text[64 + LEASE_IDENTITY_MAX];
         struct series *gauge, *changes;
         void (*on_released)(void *ctx);
         void *released_ctx;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void step(struct elector *el);
@@ -59,25 +58,11 @@ static uint64_t now(const struct elector *el)
         return uv_now(kube_loop(el->k));
 }
 
-static void free_if_closed(struct elector *el)
-{
-        void (*closed)(void *ctx) = el->closed;
-        void *ctx = el->closed_ctx;
-
-        if (!el->timer_closed || el->request)
-                return;
-        assert(el->closing);
-        free(el->ns);
-        free(el->identity);
-        free(el);
-        closed(ctx);
-}
-
 static void on_timer(uv_timer_t *t)
 {
         struct elector *el = container_of(t, struct elector, timer);
 
-        if (!el->closing)
+        if (!el->closer.closing)
                 step(el);
 }
 
@@ -167,10 +152,8 @@ static void on_done(void *ctx, const struct kube_response *res)
         int code = kube_response_code(res);
 
         el->request = NULL;
-        if (el->closing) {
-                free_if_closed(el);
+        if (!closer_finish_job(&el->closer))
                 return;
-        }
         el->healthy = res->status > 0 && code != ERR_BUSY;
         if (el->current_op.target == LEADER_LOCK_ON_LEASE)
                 el->denied_status = code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED
@@ -217,7 +200,7 @@ static int send_op(struct elector *el, struct leader_lock_op op)
         struct kube_call call = { .on_done = on_done, .ctx = el, .resource = resources[op.target] };
         uv_timeval64_t wall = { 0 };
 
-        assert(!el->request && !el->closing);
+        assert(!el->request && !el->closer.closing);
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         build_path(el, op, &path);
         if (op.action == LEASE_READ) {
@@ -256,12 +239,14 @@ static void step(struct elector *el)
         uint64_t at_ms, now_ms = now(el);
 
         notify_if_changed(el); /* The on_change callback may close the elector. */
-        if (el->closing || el->request)
+        if (el->closer.closing || el->request)
                 return;
         op = leader_lock_next(&el->lock, now_ms, &at_ms);
         if (op.action != LEASE_WAIT) {
-                if (send_op(el, op) == 0)
+                if (send_op(el, op) == 0) {
+                        closer_ref(&el->closer);
                         return;
+                }
                 leader_lock_handle_result(&el->lock, op, LEASE_FAILED, NULL, now_ms);
                 at_ms = now_ms + RETRY_MS;
         }
@@ -269,6 +254,15 @@ static void step(struct elector *el)
                 finish_release(el);
         else if (at_ms != UINT64_MAX)
                 timer_at(&el->timer, on_timer, at_ms);
+}
+
+static void destroy(void *object)
+{
+        struct elector *el = object;
+
+        free(el->ns);
+        free(el->identity);
+        free(el);
 }
 
 int elector_new(struct elector **ret, const struct elector_conf *conf)
@@ -288,11 +282,10 @@ int elector_new(struct elector **ret, const struct elector_conf *conf)
         if (r == 0)
                 r = uv_timer_init(kube_loop(el->k), &el->timer);
         if (r < 0) {
-                free(el->ns);
-                free(el->identity);
-                free(el);
+                destroy(el);
                 return r;
         }
+        closer_init(&el->closer, destroy, el);
         if (m) {
                 el->gauge = metrics_series(
                         metrics_family(m, METRIC_GAUGE, "metallb_controller_leader",
@@ -371,22 +364,11 @@ void elector_release(struct elector *el, void (*done)(void *ctx), void *ctx)
         timer_soon(&el->timer, on_timer);
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct elector *el = container_of(h, struct elector, timer);
-
-        el->timer_closed = true;
-        free_if_closed(el);
-}
-
 void elector_close(struct elector *el, void (*closed)(void *ctx), void *ctx)
 {
-        if (el->closing)
+        if (!closer_begin(&el->closer, closed, ctx))
                 return;
-        el->closing = true;
-        el->closed = closed;
-        el->closed_ctx = ctx;
         if (el->request)
                 kube_cancel(el->request);
-        uv_close((uv_handle_t *)&el->timer, on_timer_closed);
+        closer_close_last(&el->closer, &el->timer);
 }
