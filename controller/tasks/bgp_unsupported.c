@@ -8,6 +8,7 @@
 
 #include "common/api/misc.h"
 #include "common/kube/list_once.h"
+#include "common/runtime/closer.h"
 
 #define INTERVAL_MS     600000
 #define LIST_TIMEOUT_MS 30000
@@ -28,9 +29,7 @@ struct bgp_unsupported {
         struct bgp_uid_set
                 /* For each kind, the objects that already got the NotSupported event. */
                 reported[LIST_ONCE_MAX];
-        bool closing;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const struct {
@@ -111,7 +110,7 @@ static void on_timer(uv_timer_t *t)
         struct bgp_unsupported *task = container_of(t, struct bgp_unsupported, timer);
         struct list_once_spec targets[LIST_ONCE_MAX];
 
-        if (task->closing)
+        if (task->closer.closing)
                 return;
         assert(!task->list); /* The timer does not run during a list. */
         for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
@@ -124,46 +123,35 @@ static void on_timer(uv_timer_t *t)
                 uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 
+static void destroy(void *object)
+{
+        struct bgp_unsupported *task = object;
+
+        for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
+                free(task->reported[kind].v);
+        free(task);
+}
+
 int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns,
         unsigned initial_delay_ms)
 {
         struct bgp_unsupported *task = calloc(1, sizeof(*task));
-        int r;
 
         if (!task)
                 return -ENOMEM;
         *task = (struct bgp_unsupported){ .k = k, .events = ev, .ns = ns };
-        r = uv_timer_init(kube_loop(k), &task->timer);
-        if (r < 0) {
-                free(task);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(k), &task->timer); /* Cannot fail. */
+        closer_init(&task->closer, destroy, task);
         uv_timer_start(&task->timer, on_timer, initial_delay_ms, 0);
         *ret = task;
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct bgp_unsupported *task = container_of(h, struct bgp_unsupported, timer);
-        void (*closed)(void *ctx) = task->closed;
-        void *ctx = task->closed_ctx;
-
-        for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
-                free(task->reported[kind].v);
-        free(task);
-        if (closed)
-                closed(ctx);
-}
-
 void bgp_unsupported_close(struct bgp_unsupported *task, void (*closed)(void *ctx), void *ctx)
 {
-        if (task->closing)
+        if (!closer_begin(&task->closer, closed, ctx))
                 return;
-        task->closing = true;
-        task->closed = closed;
-        task->closed_ctx = ctx;
         if (task->list)
                 list_once_close(TAKE(task->list), NULL, NULL);
-        uv_close((uv_handle_t *)&task->timer, on_timer_closed);
+        closer_close_last(&task->closer, &task->timer);
 }
