@@ -9,6 +9,7 @@
 #include "common/api/misc.h"
 #include "common/kube/list_once.h"
 #include "common/kube/permission.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 #define INTERVAL_MS 120000
@@ -41,9 +42,7 @@ struct other_controllers {
         struct permission_state permission; /* Permission to list Pods. */
         uv_timer_t timer;
         struct list_once *list;
-        bool closing;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static bool is_own_pod(const struct other_controllers *task, const struct object *o)
@@ -188,7 +187,7 @@ static void on_timer(uv_timer_t *t)
                 [CONFIG_MAPS] = { "", "v1", task->conf.ns, "configmaps", config_map_decode, NULL },
         };
 
-        if (task->closing)
+        if (task->closer.closing)
                 return;
         assert(!task->list); /* The timer does not run during a list. */
         if (list_once_new(&task->list, task->conf.kube, targets, N_LISTS, LIST_TIMEOUT_MS, on_listed, task) <
@@ -196,19 +195,24 @@ static void on_timer(uv_timer_t *t)
                 uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 
+static void destroy(void *object)
+{
+        struct other_controllers *task = object;
+
+        series_set(task->controllers_gauge, 0);
+        free(task->logged_pod);
+        free(task);
+}
+
 int other_controllers_new(struct other_controllers **ret, const struct other_controllers_conf *conf)
 {
         struct other_controllers *task = calloc(1, sizeof(*task));
-        int r;
 
         if (!task)
                 return -ENOMEM;
         task->conf = *conf;
-        r = uv_timer_init(kube_loop(conf->kube), &task->timer);
-        if (r < 0) {
-                free(task);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &task->timer); /* Cannot fail. */
+        closer_init(&task->closer, destroy, task);
         if (conf->reg)
                 task->controllers_gauge = metrics_series(
                         metrics_family(conf->reg, METRIC_GAUGE, "metallb_controller_rivals",
@@ -220,27 +224,11 @@ int other_controllers_new(struct other_controllers **ret, const struct other_con
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct other_controllers *task = container_of(h, struct other_controllers, timer);
-        void (*closed)(void *ctx) = task->closed;
-        void *ctx = task->closed_ctx;
-
-        series_set(task->controllers_gauge, 0);
-        free(task->logged_pod);
-        free(task);
-        if (closed)
-                closed(ctx);
-}
-
 void other_controllers_close(struct other_controllers *task, void (*closed)(void *ctx), void *ctx)
 {
-        if (task->closing)
+        if (!closer_begin(&task->closer, closed, ctx))
                 return;
-        task->closing = true;
-        task->closed = closed;
-        task->closed_ctx = ctx;
         if (task->list)
                 list_once_close(TAKE(task->list), NULL, NULL);
-        uv_close((uv_handle_t *)&task->timer, on_timer_closed);
+        closer_close_last(&task->closer, &task->timer);
 }
