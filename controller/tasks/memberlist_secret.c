@@ -14,6 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/permission.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
@@ -32,33 +33,17 @@ struct memberlist_secret {
         struct backoff backoff;
         struct rng rng;
         struct log_limit log_limit;
-        bool exists, closing, timer_closed;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool exists;
+        struct closer closer;
 };
 
 static void list_secret(struct memberlist_secret *s);
-
-static void finish_close_if_idle(struct memberlist_secret *s)
-{
-        void (*closed)(void *ctx) = s->closed;
-        void *ctx = s->closed_ctx;
-
-        if (!s->timer_closed || s->request)
-                return;
-        free(s->ns);
-        free(s->name);
-        free(s->deployment);
-        free(s->owner_uid);
-        free(s);
-        closed(ctx);
-}
 
 static void on_timer(uv_timer_t *t)
 {
         struct memberlist_secret *s = container_of(t, struct memberlist_secret, timer);
 
-        if (!s->closing && !s->request)
+        if (!s->closer.closing && !s->request)
                 list_secret(s);
 }
 
@@ -90,20 +75,22 @@ static bool end_request(struct memberlist_secret *s)
 {
         assert(s->request);
         s->request = NULL;
-        if (!s->closing)
-                return true;
-        finish_close_if_idle(s);
-        return false;
+        return closer_finish_job(&s->closer);
 }
 
 static int send_call(struct memberlist_secret *s, struct buf *path, struct kube_call *call)
 {
+        int r;
+
         assert(!s->request);
         if (!buf_ok(path))
                 return -ENOMEM;
         call->path = buf_str(path);
         call->ctx = s;
-        return kube_send(s->k, &s->request, call);
+        r = kube_send(s->k, &s->request, call);
+        if (r == 0)
+                closer_ref(&s->closer);
+        return r;
 }
 
 static void on_created(void *ctx, const struct kube_response *res)
@@ -266,6 +253,17 @@ static void list_secret(struct memberlist_secret *s)
                 retry_later(s, "list", r, err_name(r));
 }
 
+static void destroy(void *object)
+{
+        struct memberlist_secret *s = object;
+
+        free(s->ns);
+        free(s->name);
+        free(s->deployment);
+        free(s->owner_uid);
+        free(s);
+}
+
 int memberlist_secret_new(struct memberlist_secret **ret, const struct memberlist_secret_conf *conf)
 {
         struct memberlist_secret *s = calloc(1, sizeof(*s));
@@ -282,35 +280,22 @@ int memberlist_secret_new(struct memberlist_secret **ret, const struct memberlis
         if (s->ns && s->name && s->deployment)
                 r = uv_timer_init(kube_loop(s->k), &s->timer);
         if (r < 0) {
-                free(s->ns);
-                free(s->name);
-                free(s->deployment);
-                free(s);
+                destroy(s);
                 return r;
         }
+        closer_init(&s->closer, destroy, s);
         timer_soon(&s->timer, on_timer);
         *ret = s;
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct memberlist_secret *s = container_of(h, struct memberlist_secret, timer);
-
-        s->timer_closed = true;
-        finish_close_if_idle(s);
-}
-
 void memberlist_secret_close(struct memberlist_secret *s, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closing)
+        if (!closer_begin(&s->closer, closed, ctx))
                 return;
-        s->closing = true;
-        s->closed = closed;
-        s->closed_ctx = ctx;
         if (s->request)
                 kube_cancel(s->request);
-        uv_close((uv_handle_t *)&s->timer, on_timer_closed);
+        closer_close_last(&s->closer, &s->timer);
 }
 
 bool memberlist_secret_exists(const struct memberlist_secret *s)
