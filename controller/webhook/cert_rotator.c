@@ -15,6 +15,7 @@
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/permission.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/webhook/cert_objects.h"
@@ -77,12 +78,8 @@ struct cert_rotator {
          * them, have contained since published_ms. */
         char *published_ca;
         uint64_t published_ms;
-        bool closing;
-        /* References that keep this struct alive: the timer, the informers, @request and @job. */
-        unsigned n_open;
         struct series *renewals, *errors, *expiry;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const struct {
@@ -96,7 +93,6 @@ static const struct {
 };
 
 static void reconcile(struct cert_rotator *rotator);
-static void release_ref(void *ctx);
 
 static uint64_t now(const struct cert_rotator *rotator)
 {
@@ -121,14 +117,14 @@ static void on_timer(uv_timer_t *t)
 {
         struct cert_rotator *rotator = container_of(t, struct cert_rotator, timer);
 
-        if (!rotator->closing)
+        if (!rotator->closer.closing)
                 reconcile(rotator);
 }
 
 /* Makes the timer fire within @in_ms. An earlier deadline is kept. */
 static void arm_timer(struct cert_rotator *rotator, uint64_t in_ms)
 {
-        if (!rotator->closing &&
+        if (!rotator->closer.closing &&
                 (!uv_is_active((uv_handle_t *)&rotator->timer) ||
                         uv_timer_get_due_in(&rotator->timer) > in_ms))
                 uv_timer_start(&rotator->timer, on_timer, in_ms, 0);
@@ -176,12 +172,8 @@ static void on_written(void *ctx, const struct kube_response *res)
         int code = kube_response_code(res);
 
         rotator->request = NULL;
-        if (rotator->closing) {
-                release_ref(rotator);
+        if (!closer_finish_job(&rotator->closer))
                 return;
-        }
-        assert(rotator->n_open > 1); /* The timer holds a reference too. */
-        rotator->n_open--;
         if (code >= 0) {
                 backoff_reset(&rotator->backoff);
                 permission_note_granted(&resource->write_permission);
@@ -226,7 +218,8 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
         call.path = buf_str(&path);
         rotator->writing = target;
         r = kube_send(rotator->conf.kube, &rotator->request, &call);
-        rotator->n_open += r == 0;
+        if (r == 0)
+                closer_ref(&rotator->closer);
         return r;
 }
 
@@ -295,13 +288,10 @@ static void on_generated(uv_work_t *w, int status)
 
         assert(rotator->job == j);
         rotator->job = NULL;
-        if (rotator->closing) {
+        if (!closer_finish_job(&rotator->closer)) {
                 job_free(j);
-                release_ref(rotator);
                 return;
         }
-        assert(rotator->n_open > 1); /* The timer holds a reference too. */
-        rotator->n_open--;
         if (status < 0 || j->r < 0)
                 retry_after_failure(rotator, "make", err_name(status < 0 ? status : j->r));
         /* Discard the generated certificates: another replica changed the Secret first, or a write is in
@@ -336,7 +326,7 @@ static int start_job(struct cert_rotator *rotator, const struct cert_set *set, e
                 return r;
         }
         rotator->job = j;
-        rotator->n_open++;
+        closer_ref(&rotator->closer);
         return 0;
 }
 
@@ -475,7 +465,7 @@ static void on_change(void *ctx, const struct object *old UNUSED, const struct o
 
         /* Reconcile from the event loop, not from inside the informer. This also merges several changes into
          * one reconcile. */
-        if (resource->known && !resource->rotator->closing)
+        if (resource->known && !resource->rotator->closer.closing)
                 timer_soon(&resource->rotator->timer, on_timer);
 }
 
@@ -491,7 +481,7 @@ static void on_synced(void *ctx)
                         "there is no ValidatingWebhookConfiguration, so objects are not validated when applied; "
                         "apply the chart or manifests again, or set --webhook-mode=disabled",
                         F_STR("name", CERT_ROTATOR_WEBHOOK_CONFIG));
-        if (!rotator->closing)
+        if (!rotator->closer.closing)
                 timer_soon(&rotator->timer, on_timer);
 }
 
@@ -505,7 +495,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         struct cert_rotator *rotator = resource->rotator;
 
         /* An informer that has synced before is expected to recover. */
-        if (rotator->closing || ok || informer_is_synced(resource->inf))
+        if (rotator->closer.closing || ok || informer_is_synced(resource->inf))
                 return;
         if (!is_missing && code != -EAGAIN)
                 return;
@@ -543,7 +533,6 @@ static int open_informer(struct cert_resource *resource)
                 .on_state = on_state,
                 .debounce_denials = true,
                 .ctx = resource };
-        int r;
 
         kube_path(&path, targets[resource->target].group, targets[resource->target].version,
                 resource->target == SECRET ? rotator->ns : NULL, targets[resource->target].resource, NULL,
@@ -554,17 +543,14 @@ static int open_informer(struct cert_resource *resource)
                 return -ENOMEM;
         conf.path = buf_str(&path);
         conf.query = buf_str(&query);
-        r = informer_new(&resource->inf, rotator->conf.kube, &conf);
-        rotator->n_open += r == 0;
-        return r;
+        return informer_new(&resource->inf, rotator->conf.kube, &conf);
 }
 
 /* ---- lifecycle ---- */
 
-static void destroy(struct cert_rotator *rotator)
+static void destroy(void *object)
 {
-        void (*closed)(void *ctx) = rotator->closed;
-        void *ctx = rotator->closed_ctx;
+        struct cert_rotator *rotator = object;
 
         assert(!rotator->request && !rotator->job);
         free(rotator->ns);
@@ -573,37 +559,19 @@ static void destroy(struct cert_rotator *rotator)
         free(rotator->served);
         free(rotator->published_ca);
         free(rotator);
-        if (closed)
-                closed(ctx);
-}
-
-static void release_ref(void *ctx)
-{
-        struct cert_rotator *rotator = ctx;
-
-        assert(rotator->closing && rotator->n_open > 0);
-        if (--rotator->n_open == 0)
-                destroy(rotator);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of(h, struct cert_rotator, timer));
 }
 
 void cert_rotator_close(struct cert_rotator *rotator, void (*closed)(void *ctx), void *ctx)
 {
-        if (rotator->closing)
+        if (!closer_begin(&rotator->closer, closed, ctx))
                 return;
-        rotator->closing = true;
-        rotator->closed = closed;
-        rotator->closed_ctx = ctx;
         if (rotator->request)
                 kube_cancel(rotator->request);
         for (size_t i = 0; i < N_TARGETS; i++)
                 if (rotator->resources[i].inf)
-                        informer_close(TAKE(rotator->resources[i].inf), release_ref, rotator);
-        uv_close((uv_handle_t *)&rotator->timer, on_timer_closed);
+                        informer_close(
+                                TAKE(rotator->resources[i].inf), closer_unref, closer_ref(&rotator->closer));
+        closer_close_last(&rotator->closer, &rotator->timer);
 }
 
 static void register_metrics(struct cert_rotator *rotator, struct metrics *reg)
@@ -644,7 +612,7 @@ int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *
                 destroy(rotator);
                 return r;
         }
-        rotator->n_open = 1;
+        closer_init(&rotator->closer, destroy, rotator);
         register_metrics(rotator, kube_metrics(conf->kube));
         for (size_t i = 0; i < N_TARGETS; i++)
                 rotator->resources[i] =
