@@ -19,6 +19,7 @@
 #include "common/api/service.h"
 #include "common/http/server.h"
 #include "common/kube/list_once.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "controller/webhook/cert_rotator.h"
 #include "controller/webhook/convert.h"
@@ -73,11 +74,7 @@ struct webhook_server {
         size_t n_expectations;
         struct log_limit log_limit;
         struct metrics_family *m_requests, *m_latency;
-        bool closing;
-        /* References that keep this struct alive: the timer, the informers, @http and @rotator. */
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const struct {
@@ -100,7 +97,7 @@ static void arm_timer(struct webhook_server *w, uint64_t at_ms)
 {
         uint64_t now = uv_now(w->loop), in_ms = at_ms > now ? at_ms - now : 0;
 
-        if (w->closing || at_ms == UINT64_MAX)
+        if (w->closer.closing || at_ms == UINT64_MAX)
                 return;
         if (!uv_is_active((uv_handle_t *)&w->timer) || uv_timer_get_due_in(&w->timer) > in_ms)
                 uv_timer_start(&w->timer, on_timer, in_ms, 0);
@@ -117,7 +114,8 @@ static const struct informer *synced_informer(const struct webhook_server *w, en
 
         if (own)
                 return informer_is_synced(own) ? own : NULL;
-        return w->conf.shared_informer && !w->closing ? w->conf.shared_informer(w->conf.ctx, kind) : NULL;
+        return w->conf.shared_informer && !w->closer.closing ? w->conf.shared_informer(w->conf.ctx, kind)
+                                                             : NULL;
 }
 
 struct webhook_object_array {
@@ -311,7 +309,7 @@ static void resume_waiting(struct webhook_server *w)
         struct webhook_request *req;
 
         drop_expired_expectations(w);
-        while (w->n_expectations == 0 && (req = TAILQ_FIRST(&w->waiting_for_cache)) && !w->closing) {
+        while (w->n_expectations == 0 && (req = TAILQ_FIRST(&w->waiting_for_cache)) && !w->closer.closing) {
                 /* on_request_aborted() tells the two waiting lists apart by req->list. */
                 assert(!req->list && w->n_waiting > 0);
                 TAILQ_REMOVE(&w->waiting_for_cache, req, next);
@@ -446,12 +444,11 @@ static void start_listening(struct webhook_server *w)
         int r;
 
         w->listen_ms = UINT64_MAX;
-        if (w->http || w->closing || (!w->use_files && !w->crt))
+        if (w->http || w->closer.closing || (!w->use_files && !w->crt))
                 return;
         fill_tls(w, &tls);
         r = http_server_new(&w->http, w->loop, &conf, &e);
         if (r == 0) {
-                w->n_open++;
                 log_info("serving webhooks", F_UINT("port", http_server_port(w->http)));
                 return;
         }
@@ -512,7 +509,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct webhook_server *w = container_of(t, struct webhook_server, timer);
 
-        if (w->closing)
+        if (w->closer.closing)
                 return;
         if (w->listen_ms <= uv_now(w->loop))
                 start_listening(w);
@@ -549,61 +546,43 @@ static int open_informer(struct webhook_server *w, struct informer **ret, enum w
                 .on_change = kind == WEBHOOK_POOLS ? on_pool_change : NULL,
                 .retry_cap_ms = kind == WEBHOOK_CONFSTATES ? OPTIONAL_RETRY_MS : 0,
                 .ctx = w };
-        int r;
 
         kube_path(
                 &path, kinds[kind].group, kinds[kind].version, w->conf.ns, kinds[kind].resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        r = informer_new(ret, w->conf.kube, &conf);
-        w->n_open += r == 0;
-        return r;
+        return informer_new(ret, w->conf.kube, &conf);
 }
 
 /* ---- lifecycle ---- */
 
-static void release_ref(void *ctx)
+static void destroy(void *object)
 {
-        struct webhook_server *w = ctx;
-        void (*closed)(void *ctx) = w->closed;
-        void *closed_ctx = w->closed_ctx;
+        struct webhook_server *w = object;
 
-        assert(w->closing && w->n_open > 0);
-        if (--w->n_open > 0)
-                return;
         assert(w->n_waiting == 0);
         wipe(&w->crt);
         wipe(&w->key);
         free(w);
-        if (closed)
-                closed(closed_ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of(h, struct webhook_server, timer));
 }
 
 void webhook_server_close(struct webhook_server *w, void (*closed)(void *ctx), void *ctx)
 {
-        if (w->closing)
+        if (!closer_begin(&w->closer, closed, ctx))
                 return;
-        w->closing = true;
-        w->closed = closed;
-        w->closed_ctx = ctx;
         if (w->rotator)
-                cert_rotator_close(TAKE(w->rotator), release_ref, w);
+                cert_rotator_close(TAKE(w->rotator), closer_unref, closer_ref(&w->closer));
         if (w->http)
                 /* on_request_aborted() frees the waiting requests later, as their connections close. */
-                http_server_close(TAKE(w->http), release_ref, w);
+                http_server_close(TAKE(w->http), closer_unref, closer_ref(&w->closer));
         if (w->pools)
-                informer_close(TAKE(w->pools), release_ref, w);
+                informer_close(TAKE(w->pools), closer_unref, closer_ref(&w->closer));
         if (w->l2advs)
-                informer_close(TAKE(w->l2advs), release_ref, w);
+                informer_close(TAKE(w->l2advs), closer_unref, closer_ref(&w->closer));
         if (w->confstates)
-                informer_close(TAKE(w->confstates), release_ref, w);
-        uv_close((uv_handle_t *)&w->timer, on_timer_closed);
+                informer_close(TAKE(w->confstates), closer_unref, closer_ref(&w->closer));
+        closer_close_last(&w->closer, &w->timer);
 }
 
 static int start_rotator(struct webhook_server *w)
@@ -616,10 +595,8 @@ static int start_rotator(struct webhook_server *w)
                 .on_cert = on_cert,
                 .on_denied = on_denied,
                 .ctx = w };
-        int r = cert_rotator_new(&w->rotator, &conf);
 
-        w->n_open += r == 0;
-        return r;
+        return cert_rotator_new(&w->rotator, &conf);
 }
 
 static void register_metrics(struct webhook_server *w, struct metrics *reg)
@@ -653,12 +630,8 @@ int webhook_server_new(struct webhook_server **ret, const struct webhook_server_
         TAILQ_INIT(&w->waiting_for_list);
         (void)snprintf(w->crt_file, sizeof(w->crt_file), "%s/tls.crt", conf->cert_dir);
         (void)snprintf(w->key_file, sizeof(w->key_file), "%s/tls.key", conf->cert_dir);
-        r = uv_timer_init(w->loop, &w->timer);
-        if (r < 0) {
-                free(w);
-                return r;
-        }
-        w->n_open = 1;
+        (void)uv_timer_init(w->loop, &w->timer); /* Cannot fail. */
+        closer_init(&w->closer, destroy, w);
         register_metrics(w, kube_metrics(conf->kube));
         r = open_informer(w, &w->pools, WEBHOOK_POOLS);
         if (r == 0)
