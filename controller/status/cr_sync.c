@@ -12,6 +12,7 @@
 #include "common/base/tree.h"
 #include "common/kube/event.h"
 #include "common/kube/permission.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/status/patch.h"
@@ -61,9 +62,8 @@ struct cr_sync {
          * leader's lock renewals show that the API server authorizes this client's other requests. */
         struct permission_state permission;
         bool logged_basic, logged_denied;
-        bool stopped, closing;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool stopped;
+        struct closer closer;
 };
 
 static struct cr_sync_item *item_of(struct tree_node *n)
@@ -387,7 +387,7 @@ static struct cr_sync_item *item_get_or_create(struct cr_sync *sync, const char 
 
 void cr_sync_enqueue(struct cr_sync *sync, const char *name, bool desired_changed)
 {
-        struct cr_sync_item *item = sync->closing ? NULL : item_get_or_create(sync, name);
+        struct cr_sync_item *item = sync->closer.closing ? NULL : item_get_or_create(sync, name);
         const struct object *o = item ? sync->conf.find(sync->conf.ctx, name) : NULL;
 
         if (!item)
@@ -407,35 +407,28 @@ void cr_sync_enqueue(struct cr_sync *sync, const char *name, bool desired_change
                 arm_timer_at(sync, item->due_ms);
 }
 
-int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
+static void destroy(void *object)
 {
-        struct cr_sync *sync = calloc(1, sizeof(*sync));
-        int r;
-
-        if (!sync)
-                return -ENOMEM;
-        r = uv_timer_init(kube_loop(conf->kube), &sync->timer);
-        if (r < 0) {
-                free(sync);
-                return r;
-        }
-        sync->conf = *conf;
-        sync->conf.retry_ms = conf->retry_ms ? conf->retry_ms : RETRY_MS;
-        *ret = sync;
-        return 0;
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct cr_sync *sync = container_of(h, struct cr_sync, timer);
-        void (*closed)(void *ctx) = sync->closed;
-        void *ctx = sync->closed_ctx;
+        struct cr_sync *sync = object;
         struct tree_node *n;
 
         while ((n = tree_pop_any(&sync->items)))
                 item_free(item_of(n));
         free(sync);
-        closed(ctx);
+}
+
+int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
+{
+        struct cr_sync *sync = calloc(1, sizeof(*sync));
+
+        if (!sync)
+                return -ENOMEM;
+        (void)uv_timer_init(kube_loop(conf->kube), &sync->timer); /* Cannot fail. */
+        closer_init(&sync->closer, destroy, sync);
+        sync->conf = *conf;
+        sync->conf.retry_ms = conf->retry_ms ? conf->retry_ms : RETRY_MS;
+        *ret = sync;
+        return 0;
 }
 
 void cr_sync_stop(struct cr_sync *sync)
@@ -445,10 +438,8 @@ void cr_sync_stop(struct cr_sync *sync)
 
 void cr_sync_close(struct cr_sync *sync, void (*closed)(void *ctx), void *ctx)
 {
-        if (sync->closing)
+        if (!closer_begin(&sync->closer, closed, ctx))
                 return;
-        sync->stopped = sync->closing = true;
-        sync->closed = closed;
-        sync->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&sync->timer, on_timer_closed);
+        sync->stopped = true;
+        closer_close_last(&sync->closer, &sync->timer);
 }
