@@ -11,6 +11,7 @@
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
@@ -31,8 +32,7 @@ struct l2adv_status {
         bool speakers_pending; /* In the current batch, the nodes' interfaces are not known yet. */
         /* Result of l2adv_status_enqueue_with_ifaces(): at least one L2Advertisement names interfaces. */
         bool any_names_ifaces;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 /* ---- cache snapshot ---- */
@@ -327,6 +327,17 @@ void l2adv_status_enqueue_all(struct l2adv_status *s)
                 (void)informer_each(l2advs, enqueue_one, s); /* The callback never fails. */
 }
 
+static void destroy(void *object)
+{
+        struct l2adv_status *s = object;
+        struct tree_node *n;
+
+        assert(!s->snapshot.pools); /* A snapshot never outlives its batch. */
+        while ((n = tree_pop_any(&s->problems)))
+                free(container_of(n, struct logged_problem, node));
+        free(s);
+}
+
 int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf)
 {
         struct l2adv_status *s = calloc(1, sizeof(*s));
@@ -347,22 +358,9 @@ int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *
                 return r;
         }
         s->conf = *conf;
+        closer_init(&s->closer, destroy, s);
         *ret = s;
         return 0;
-}
-
-static void on_sync_closed(void *ctx)
-{
-        struct l2adv_status *s = ctx;
-        void (*closed)(void *ctx) = s->closed;
-        void *closed_ctx = s->closed_ctx;
-        struct tree_node *n;
-
-        assert(!s->snapshot.pools); /* A snapshot never outlives its batch. */
-        while ((n = tree_pop_any(&s->problems)))
-                free(container_of(n, struct logged_problem, node));
-        free(s);
-        closed(closed_ctx);
 }
 
 void l2adv_status_stop(struct l2adv_status *s)
@@ -372,9 +370,6 @@ void l2adv_status_stop(struct l2adv_status *s)
 
 void l2adv_status_close(struct l2adv_status *s, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closed)
-                return;
-        s->closed = closed;
-        s->closed_ctx = ctx;
-        cr_sync_close(s->sync, on_sync_closed, s);
+        if (closer_begin(&s->closer, closed, ctx)) /* The child drops the owner's reference. */
+                cr_sync_close(s->sync, closer_unref, &s->closer);
 }
