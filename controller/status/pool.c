@@ -9,6 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/tree.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
@@ -36,8 +37,7 @@ struct pool_status {
         /* on_errors_changed() has been called. The first update always calls it, even if there are no
          * pools. */
         bool notified_once;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const struct {
@@ -319,6 +319,17 @@ size_t pool_status_format_errors(const struct pool_status *p, struct buf *out)
         return n_invalid;
 }
 
+static void destroy(void *object)
+{
+        struct pool_status *p = object;
+        struct tree_node *n;
+
+        while ((n = tree_pop_any(&p->entries)))
+                entry_free(entry_of(n));
+        series_set(p->stale, 0); /* The next leader reports this metric from now on. */
+        free(p);
+}
+
 int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf)
 {
         struct pool_status *p = calloc(1, sizeof(*p));
@@ -340,6 +351,7 @@ int pool_status_new(struct pool_status **ret, const struct pool_status_conf *con
                 return r;
         }
         p->conf = *conf;
+        closer_init(&p->closer, destroy, p);
         for (size_t i = 0; m && i < N_GAUGES; i++)
                 p->families[i] = metrics_family(
                         m, METRIC_GAUGE, gauge_defs[i].name, gauge_defs[i].help, pool_label, NULL, 0);
@@ -352,20 +364,6 @@ int pool_status_new(struct pool_status **ret, const struct pool_status_conf *con
         return 0;
 }
 
-static void on_sync_closed(void *ctx)
-{
-        struct pool_status *p = ctx;
-        void (*closed)(void *ctx) = p->closed;
-        void *closed_ctx = p->closed_ctx;
-        struct tree_node *n;
-
-        while ((n = tree_pop_any(&p->entries)))
-                entry_free(entry_of(n));
-        series_set(p->stale, 0); /* The next leader reports this metric from now on. */
-        free(p);
-        closed(closed_ctx);
-}
-
 void pool_status_stop(struct pool_status *p)
 {
         cr_sync_stop(p->sync);
@@ -373,9 +371,6 @@ void pool_status_stop(struct pool_status *p)
 
 void pool_status_close(struct pool_status *p, void (*closed)(void *ctx), void *ctx)
 {
-        if (p->closed)
-                return;
-        p->closed = closed;
-        p->closed_ctx = ctx;
-        cr_sync_close(p->sync, on_sync_closed, p);
+        if (closer_begin(&p->closer, closed, ctx)) /* The child drops the owner's reference. */
+                cr_sync_close(p->sync, closer_unref, &p->closer);
 }
