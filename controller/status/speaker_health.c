@@ -9,6 +9,7 @@
 
 #include "common/api/misc.h"
 #include "common/base/buf.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 #define DEBOUNCE_MS 500
@@ -30,11 +31,7 @@ struct speaker_health {
         struct announced_speakers summary;
         bool has_summary; /* @summary has been computed at least once. */
         uv_timer_t timer;
-        bool closing;
-        /* References that keep this struct alive: the timer and the informers. */
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const struct informer *usable_informer(const struct speaker_health_resource *resource)
@@ -77,7 +74,7 @@ static void on_timer(uv_timer_t *t);
 
 static void schedule_update(struct speaker_health *s, unsigned ms)
 {
-        if (!s->closing && !uv_is_active((uv_handle_t *)&s->timer))
+        if (!s->closer.closing && !uv_is_active((uv_handle_t *)&s->timer))
                 (void)uv_timer_start(&s->timer, on_timer, ms, 0); /* Fails only for a closing handle. */
 }
 
@@ -105,7 +102,7 @@ static void on_timer(uv_timer_t *t)
  * list, the speakers missing from it would be wrongly reported as down. */
 static void schedule_if_synced(struct speaker_health *s, unsigned ms)
 {
-        for (size_t i = 0; i < N_KINDS && !s->closing; i++)
+        for (size_t i = 0; i < N_KINDS && !s->closer.closing; i++)
                 if (!informer_is_synced(s->resources[i].inf) && !s->resources[i].is_unavailable)
                         return;
         schedule_update(s, ms);
@@ -143,7 +140,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         bool was_unavailable = resource->is_unavailable;
 
         resource->is_unavailable = !ok && (code == ERR_DENIED || code == ERR_MISSING);
-        if (resource->is_unavailable == was_unavailable || resource->s->closing)
+        if (resource->is_unavailable == was_unavailable || resource->s->closer.closing)
                 return;
         if (resource->is_unavailable)
                 log_warn("cannot list a resource, so the Announced condition may miss a speaker that is down",
@@ -176,7 +173,6 @@ static int open_informer(struct speaker_health *s, enum speaker_health_kind kind
                 .on_state = on_state,
                 .debounce_denials = true,
                 .ctx = resource };
-        int r;
 
         *resource = (struct speaker_health_resource){ .s = s, .kind = kind };
         kube_path(&path, kind == PODS ? "" : "metallb.io", kind == PODS ? "v1" : "v1beta1", s->conf.ns,
@@ -184,9 +180,15 @@ static int open_informer(struct speaker_health *s, enum speaker_health_kind kind
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        r = informer_new(&resource->inf, s->conf.kube, &conf);
-        s->n_open += r == 0;
-        return r;
+        return informer_new(&resource->inf, s->conf.kube, &conf);
+}
+
+static void destroy(void *object)
+{
+        struct speaker_health *s = object;
+
+        announced_speakers_fini(&s->summary);
+        free(s);
 }
 
 int speaker_health_new(struct speaker_health **ret, const struct speaker_health_conf *conf)
@@ -202,7 +204,7 @@ int speaker_health_new(struct speaker_health **ret, const struct speaker_health_
                 free(s);
                 return r;
         }
-        s->n_open = 1;
+        closer_init(&s->closer, destroy, s);
         for (int k = 0; k < N_KINDS && r == 0; k++)
                 r = open_informer(s, (enum speaker_health_kind)k);
         if (r < 0) {
@@ -213,35 +215,12 @@ int speaker_health_new(struct speaker_health **ret, const struct speaker_health_
         return 0;
 }
 
-static void on_child_closed(void *ctx)
-{
-        struct speaker_health *s = ctx;
-        void (*closed)(void *ctx) = s->closed;
-        void *closed_ctx = s->closed_ctx;
-
-        assert(s->closing && s->n_open > 0);
-        if (--s->n_open > 0)
-                return;
-        announced_speakers_fini(&s->summary);
-        free(s);
-        if (closed)
-                closed(closed_ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        on_child_closed(container_of(h, struct speaker_health, timer));
-}
-
 void speaker_health_close(struct speaker_health *s, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closing)
+        if (!closer_begin(&s->closer, closed, ctx))
                 return;
-        s->closing = true;
-        s->closed = closed;
-        s->closed_ctx = ctx;
         for (size_t i = 0; i < N_KINDS; i++)
                 if (s->resources[i].inf)
-                        informer_close(TAKE(s->resources[i].inf), on_child_closed, s);
-        uv_close((uv_handle_t *)&s->timer, on_timer_closed);
+                        informer_close(TAKE(s->resources[i].inf), closer_unref, closer_ref(&s->closer));
+        closer_close_last(&s->closer, &s->timer);
 }
