@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/runtime/closer.h"
+
 /* An overloaded API server does not queue requests for /livez. Excluding etcd keeps a slow etcd from delaying
  * the response. */
 #define CHECK_PATH "/livez?exclude=etcd"
@@ -19,31 +21,16 @@ struct api_check {
         void *ctx;
         struct kube_request *request; /* NULL if no check is running. */
         uv_timer_t timer;
-        bool closing, timer_closed;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
-
-static void free_if_closed(struct api_check *a)
-{
-        void (*closed)(void *ctx) = a->closed;
-        void *ctx = a->closed_ctx;
-
-        if (a->request || !a->timer_closed)
-                return;
-        free(a);
-        closed(ctx);
-}
 
 static void on_done(void *ctx, const struct kube_response *res)
 {
         struct api_check *a = ctx;
 
         a->request = NULL;
-        if (a->closing) {
-                free_if_closed(a);
+        if (!closer_finish_job(&a->closer))
                 return;
-        }
         (void)uv_timer_stop(&a->timer);
         /* A lack of memory says nothing about the server, so the result of earlier requests applies. */
         a->on_result(a->ctx, res->code == -ENOMEM ? kube_reachable(a->kube) : res->code == 0);
@@ -68,12 +55,14 @@ void api_check_start(struct api_check *a)
                 .verb = "get",
                 .resource = "livez" };
 
-        if (a->request || a->closing)
+        if (a->request || a->closer.closing)
                 return;
-        if (kube_send(a->kube, &a->request, &call) < 0)
+        if (kube_send(a->kube, &a->request, &call) < 0) {
                 a->on_result(a->ctx, kube_reachable(a->kube));
-        else
-                (void)uv_timer_start(&a->timer, on_last_read, API_CHECK_TIMEOUT_MS - LAST_READ_MS, 0);
+                return;
+        }
+        closer_ref(&a->closer);
+        (void)uv_timer_start(&a->timer, on_last_read, API_CHECK_TIMEOUT_MS - LAST_READ_MS, 0);
 }
 
 int api_check_new(
@@ -85,25 +74,16 @@ int api_check_new(
                 return -ENOMEM;
         *a = (struct api_check){ .kube = kube, .on_result = on_result, .ctx = ctx };
         (void)uv_timer_init(kube_loop(kube), &a->timer); /* Never fails. */
-        a->timer.data = a;
+        closer_init(&a->closer, free, a);
         *ret = a;
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct api_check *a = h->data;
-
-        a->timer_closed = true;
-        free_if_closed(a);
-}
-
 void api_check_close(struct api_check *a, void (*closed)(void *ctx), void *ctx)
 {
-        a->closing = true;
-        a->closed = closed;
-        a->closed_ctx = ctx;
+        if (!closer_begin(&a->closer, closed, ctx))
+                return;
         if (a->request)
                 kube_cancel(a->request);
-        uv_close((uv_handle_t *)&a->timer, on_timer_closed);
+        closer_close_last(&a->closer, &a->timer);
 }
