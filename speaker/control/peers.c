@@ -8,6 +8,7 @@
 
 #include "common/api/misc.h"
 #include "common/kube/informer.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
 #define DEBOUNCE_MS 20 /* Changes within this time are reported in one callback. */
@@ -18,10 +19,7 @@ struct peers {
         struct peers_conf conf;
         struct informer *informer;
         uv_timer_t timer;
-        bool closing;
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const struct ip *address_of(const struct peers *p, const struct object *o)
@@ -59,7 +57,7 @@ static void on_timer(uv_timer_t *t)
         struct peers *p = container_of(t, struct peers, timer);
         struct peer_ip_list l = { .p = p };
 
-        if (p->closing || !informer_is_synced(p->informer))
+        if (p->closer.closing || !informer_is_synced(p->informer))
                 return;
         l.ips = calloc(informer_count(p->informer) + 1, sizeof(*l.ips));
         if (!l.ips) {
@@ -73,7 +71,7 @@ static void on_timer(uv_timer_t *t)
 
 static void schedule_notify(struct peers *p, uint64_t ms)
 {
-        if (!p->closing && !uv_is_active((uv_handle_t *)&p->timer))
+        if (!p->closer.closing && !uv_is_active((uv_handle_t *)&p->timer))
                 (void)uv_timer_start(&p->timer, on_timer, ms, 0);
 }
 
@@ -95,7 +93,7 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UN
 {
         const struct peers *p = ctx;
 
-        if (code != ERR_DENIED || p->closing)
+        if (code != ERR_DENIED || p->closer.closing)
                 return;
         if (informer_is_synced(p->informer))
                 log_warn(
@@ -107,39 +105,13 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UN
                         F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
-static void release_ref(struct peers *p)
-{
-        void (*closed)(void *ctx) = p->closed;
-        void *ctx = p->closed_ctx;
-
-        assert(p->closing && p->n_open > 0);
-        if (--p->n_open > 0)
-                return;
-        free(p);
-        if (closed)
-                closed(ctx);
-}
-
-static void on_informer_closed(void *ctx)
-{
-        release_ref(ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(h->data);
-}
-
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)
 {
-        if (p->closing)
+        if (!closer_begin(&p->closer, closed, ctx))
                 return;
-        p->closing = true;
-        p->closed = closed;
-        p->closed_ctx = ctx;
         if (p->informer)
-                informer_close(p->informer, on_informer_closed, p);
-        uv_close((uv_handle_t *)&p->timer, on_timer_closed);
+                informer_close(p->informer, closer_unref, closer_ref(&p->closer));
+        closer_close_last(&p->closer, &p->timer);
 }
 
 int peers_new(struct peers **ret, const struct peers_conf *conf)
@@ -165,11 +137,9 @@ int peers_new(struct peers **ret, const struct peers_conf *conf)
         informer.path = buf_str(&path);
         informer.query = buf_str(&query);
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Never fails. */
-        p->timer.data = p;
-        p->n_open = 1;
+        closer_init(&p->closer, free, p);
         *ret = p;
         if (!buf_ok(&path) || !buf_ok(&query) || informer_new(&p->informer, conf->kube, &informer) < 0)
                 return -ENOMEM;
-        p->n_open++;
         return 0;
 }
