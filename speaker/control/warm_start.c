@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/mac.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
@@ -50,11 +51,7 @@ struct warm_start {
         bool busy; /* A write is in progress. */
         bool changed; /* The file is out of date. */
         bool failed; /* The last write failed. */
-        bool closing;
-        /* Number of things that must end before closing completes: the timer, and any write in progress. */
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 /* ---- announcing the saved VIPs ---- */
@@ -162,7 +159,7 @@ void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *l
 {
         uint64_t now = uv_now(ws->conf.loop);
 
-        if (!ws->saved || ws->closing || link_health_set(&ws->link_health, links, n, now) < 0)
+        if (!ws->saved || ws->closer.closing || link_health_set(&ws->link_health, links, n, now) < 0)
                 return;
         /* Count an interface failure at once, without waiting LINK_HEALTH_DEBOUNCE_MS. A brief flap may
          * therefore show in the metric metallb_speaker_announced. */
@@ -174,7 +171,7 @@ void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *l
 
 void warm_start_on_probe_results(struct warm_start *ws, const struct dataplane_probe_result *v, size_t n)
 {
-        if (ws->phase != ACTIVE || ws->closing)
+        if (ws->phase != ACTIVE || ws->closer.closing)
                 return;
         for (size_t i = 0; i < n; i++) {
                 const struct state_file_vip *vip =
@@ -268,7 +265,6 @@ static void write_work(uv_work_t *w)
 }
 
 static void on_timer(uv_timer_t *t);
-static void release_ref(struct warm_start *ws);
 
 static void arm_timer(struct warm_start *ws, uint64_t ms)
 {
@@ -286,11 +282,8 @@ static void after_write(uv_work_t *w, int status)
         ws->next_write_ms = uv_now(ws->conf.loop) + ws->writer.out.len / BYTES_PER_DELAY_MS;
         /* Free the buffer, which may be large, rather than keep it for the next write. */
         buf_fini(&ws->writer.out);
-        if (ws->closing) {
-                release_ref(ws);
+        if (!closer_finish_job(&ws->closer))
                 return;
-        }
-        ws->n_open--;
         if (ws->write_result < 0 && !ws->failed)
                 log_warn("cannot write the state file, so a restart without the API server would announce "
                          "nothing; check --announced-file and its volume",
@@ -310,7 +303,7 @@ static void save(struct warm_start *ws)
         ws->conf.write(ws->conf.ctx, &ws->writer);
         state_file_end(&ws->writer);
         ws->busy = true;
-        ws->n_open++;
+        closer_ref(&ws->closer);
         /* Fails only if the work callback is NULL. */
         (void)uv_queue_work(ws->conf.loop, &ws->work, write_work, after_write);
 }
@@ -319,7 +312,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct warm_start *ws = container_of(t, struct warm_start, timer);
 
-        if (ws->closing)
+        if (ws->closer.closing)
                 return;
         if (ws->phase == WAITING && ws->saved)
                 activate_saved_vips(ws);
@@ -329,7 +322,7 @@ static void on_timer(uv_timer_t *t)
 
 void warm_start_mark_dirty(struct warm_start *ws)
 {
-        if (ws->path[0] == '\0' || ws->closing)
+        if (ws->path[0] == '\0' || ws->closer.closing)
                 return;
         ws->changed = true;
         if (ws->phase == CONVERGED && !ws->busy)
@@ -345,13 +338,13 @@ bool warm_start_is_active(const struct warm_start *ws)
 
 void warm_start_on_synced(struct warm_start *ws)
 {
-        if (ws->phase == WAITING && !ws->closing)
+        if (ws->phase == WAITING && !ws->closer.closing)
                 (void)uv_timer_stop(&ws->timer);
 }
 
 void warm_start_on_converged(struct warm_start *ws, struct view *view)
 {
-        if (ws->closing || ws->phase == CONVERGED)
+        if (ws->closer.closing || ws->phase == CONVERGED)
                 return;
         if (ws->phase == ACTIVE)
                 deactivate_saved_vips(ws, view);
@@ -427,6 +420,11 @@ static void warm_start_free(struct warm_start *ws)
         free(ws);
 }
 
+static void destroy(void *object)
+{
+        (void)warm_start_free(object);
+}
+
 int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
 {
         static const char *const state[] = { "state", NULL };
@@ -456,7 +454,7 @@ int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
                 "IPs from the state file while the API server is unavailable, by outcome.", state, NULL, 0);
         (void)uv_timer_init(conf->loop, &ws->timer); /* Never fails. */
         ws->timer.data = ws;
-        ws->n_open = 1;
+        closer_init(&ws->closer, destroy, ws);
         if (ws->path[0] != '\0')
                 read_saved(ws);
         if (ws->saved)
@@ -465,29 +463,9 @@ int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
         return 0;
 }
 
-static void release_ref(struct warm_start *ws)
-{
-        void (*closed)(void *ctx) = ws->closed;
-        void *ctx = ws->closed_ctx;
-
-        assert(ws->closing && ws->n_open > 0);
-        if (--ws->n_open > 0)
-                return;
-        warm_start_free(ws);
-        closed(ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(h->data);
-}
-
 void warm_start_close(struct warm_start *ws, void (*closed)(void *ctx), void *ctx)
 {
-        if (ws->closing)
+        if (!closer_begin(&ws->closer, closed, ctx))
                 return;
-        ws->closing = true;
-        ws->closed = closed;
-        ws->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&ws->timer, on_timer_closed);
+        closer_close_last(&ws->closer, &ws->timer);
 }
