@@ -28,6 +28,7 @@
 #include "common/kube/denied.h"
 #include "common/kube/informer.h"
 #include "common/kube/peek.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "speaker/status/l2object.h"
@@ -110,10 +111,7 @@ struct l2status_writer {
         struct backoff backoff;
         struct rng rng;
         struct log_limit log_limit;
-        bool closing;
-        unsigned n_open; /* Counts the informer, the timer, requests in flight and a running sweep. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 /* ---- entries ---- */
@@ -197,7 +195,7 @@ static enum l2status_action next_action(const struct l2status_entry *e)
         const struct l2object *cached = l2object_of(e->cached);
         const struct l2status_writer *w = e->w;
 
-        assert(!w->closing); /* The informer's store, and with it `cached`, may be gone. */
+        assert(!w->closer.closing); /* The informer's store, and with it `cached`, may be gone. */
         if (e->rejected || e->busy || e->expected)
                 return ACTION_NONE;
         if (!e->announced && !e->was_announced && w->retain_until_ms)
@@ -232,7 +230,7 @@ static void arm_timer(struct l2status_writer *w)
         const struct l2status_entry *first = TAILQ_FIRST(&w->expecting);
         uint64_t due = first ? first->expected_until_ms : UINT64_MAX;
 
-        if (w->closing)
+        if (w->closer.closing)
                 return;
         if (w->paused)
                 due = MIN(due, w->pause_until_ms);
@@ -276,7 +274,7 @@ static void on_timer(uv_timer_t *t)
         struct l2status_writer *w = container_of(t, struct l2status_writer, timer);
         uint64_t now = uv_now(t->loop);
 
-        if (w->closing)
+        if (w->closer.closing)
                 return;
         if (w->paused && now >= w->pause_until_ms)
                 w->paused = false;
@@ -324,30 +322,6 @@ static void log_permanent_error(struct l2status_writer *w, int code, const char 
 
 /* ---- requests ---- */
 
-static void release_ref(struct l2status_writer *w)
-{
-        void (*closed)(void *ctx) = w->closed;
-        void *ctx = w->closed_ctx;
-
-        assert(w->n_open > 0);
-        if (--w->n_open > 0 || !w->closing)
-                return;
-        assert(w->in_flight == 0 && TAILQ_EMPTY(&w->stale_in_flight) && !w->sweep);
-        while (w->entries.root)
-                entry_free(entry_at(w->entries.root));
-        for (struct l2status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
-                TAILQ_REMOVE(&w->stale, s, link);
-                free(s);
-        }
-        free(w->ns);
-        free(w->node);
-        free(w->pod);
-        free(w->uid);
-        free(w);
-        if (closed)
-                closed(ctx);
-}
-
 static int send_request(struct l2status_writer *w, struct kube_request **ret, const char *method,
         const char *name, const char *sub, const struct buf *body,
         void (*on_done)(void *ctx, const struct kube_response *res), void *ctx)
@@ -376,7 +350,7 @@ static int send_request(struct l2status_writer *w, struct kube_request **ret, co
         if (r < 0)
                 return r;
         w->in_flight++;
-        w->n_open++;
+        closer_ref(&w->closer);
         return 0;
 }
 
@@ -416,7 +390,7 @@ static void finish_write(
         e->request = NULL;
         e->busy = false;
         w->in_flight--;
-        if (!w->closing) {
+        if (!w->closer.closing) {
                 if (code == 0) {
                         backoff_reset(&w->backoff);
                         expect_write(e, expected);
@@ -431,7 +405,7 @@ static void finish_write(
                 enqueue_or_free(e);
                 process_queue(w);
         }
-        release_ref(w);
+        closer_unref(&w->closer);
 }
 
 static void on_written(void *ctx, const struct kube_response *res)
@@ -464,7 +438,7 @@ static void on_created(void *ctx, const struct kube_response *res)
         int code = denied_classify_write(w->kube, &w->permissions[ACTION_CREATE], res);
         uint64_t expected = parse_response(res, &name);
 
-        if (!w->closing && code == 0) {
+        if (!w->closer.closing && code == 0) {
                 const struct l2object_desired desired = desired_of(e);
 
                 backoff_reset(&w->backoff);
@@ -474,7 +448,7 @@ static void on_created(void *ctx, const struct kube_response *res)
                         send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written,
                                 e) == 0) {
                         w->in_flight--;
-                        release_ref(w);
+                        closer_unref(&w->closer);
                         return;
                 }
         }
@@ -528,23 +502,23 @@ static void on_stale_deleted(void *ctx, const struct kube_response *res)
         TAILQ_REMOVE(&w->stale_in_flight, s, link);
         w->in_flight--;
         s->request = NULL;
-        if (w->closing || code == 0 || code == ERR_MISSING || code == ERR_REJECTED) {
+        if (w->closer.closing || code == 0 || code == ERR_MISSING || code == ERR_REJECTED) {
                 free(s);
         } else {
                 log_permanent_error(w, code, res->error);
                 pause_writing(w, res->retry_after_s);
                 TAILQ_INSERT_TAIL(&w->stale, s, link);
         }
-        if (!w->closing)
+        if (!w->closer.closing)
                 process_queue(w);
-        release_ref(w);
+        closer_unref(&w->closer);
 }
 
 static void process_queue(struct l2status_writer *w)
 {
         bool may_write = w->started && informer_is_synced(w->informer);
 
-        while (may_write && !w->closing && !w->paused && w->in_flight < IN_FLIGHT) {
+        while (may_write && !w->closer.closing && !w->paused && w->in_flight < IN_FLIGHT) {
                 struct l2status_stale *s = TAILQ_FIRST(&w->stale);
                 struct l2status_entry *e = TAILQ_FIRST(&w->queue);
                 enum l2status_action action = ACTION_NONE;
@@ -619,13 +593,13 @@ static void on_sweep_done(void *ctx, int code)
         struct l2status_writer *w = ctx;
 
         w->sweep = NULL;
-        if (!w->closing && code < 0) {
+        if (!w->closer.closing && code < 0) {
                 w->needs_full_sweep = true;
                 schedule_sweep(w, backoff_next(&w->backoff, &w->rng));
         }
-        if (!w->closing)
+        if (!w->closer.closing)
                 process_queue(w);
-        release_ref(w);
+        closer_unref(&w->closer);
 }
 
 /* Stores the names of the Services announced since the last sweep in @names and returns their number. Returns
@@ -681,7 +655,7 @@ static void start_sweep(struct l2status_writer *w)
                 schedule_sweep(w, w->sweep_delay_ms);
                 return;
         }
-        w->n_open++;
+        closer_ref(&w->closer);
 }
 
 /* ---- informer callbacks ---- */
@@ -730,7 +704,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
                 strcmp(l2object_of(old)->service_name, l2object_of(updated)->service_name) == 0 &&
                 strcmp(l2object_of(old)->service_ns, l2object_of(updated)->service_ns) == 0;
 
-        if (w->closing)
+        if (w->closer.closing)
                 return;
         if (has_service(old) && !same)
                 unlink_object(w, old);
@@ -746,7 +720,7 @@ static bool is_new_announcement(const struct l2status_entry *e)
 
 static void mark_synced(struct l2status_writer *w)
 {
-        if (w->synced || w->closing)
+        if (w->synced || w->closer.closing)
                 return;
         w->synced = true;
         for (struct l2status_entry *e = TAILQ_FIRST(&w->queue); e && w->on_new_announcement;
@@ -767,7 +741,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct l2status_writer *w = ctx;
 
-        if (ok || w->closing)
+        if (ok || w->closer.closing)
                 return;
         log_permanent_error(w, code, message);
         if (is_permanent_error(code))
@@ -776,17 +750,30 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 
 /* ---- lifecycle and public functions ---- */
 
-/* Frees a writer that has no open handles yet. */
 static struct l2status_writer *writer_free(struct l2status_writer *w)
 {
         if (!w)
                 return NULL;
+        assert(w->in_flight == 0 && TAILQ_EMPTY(&w->stale_in_flight) && !w->sweep);
+        while (w->entries.root)
+                entry_free(entry_at(w->entries.root));
+        for (struct l2status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
+                TAILQ_REMOVE(&w->stale, s, link);
+                free(s);
+        }
         free(w->ns);
         free(w->node);
+        free(w->pod);
+        free(w->uid);
         free(w);
         return NULL;
 }
 DEFINE_CLEANUP(struct l2status_writer, writer_free);
+
+static void destroy(void *object)
+{
+        (void)writer_free(object);
+}
 
 int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
 {
@@ -828,29 +815,16 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
         if (r < 0)
                 return r;
         (void)uv_timer_init(kube_loop(conf->kube), &w->timer); /* Never fails. */
-        w->n_open = 2;
+        closer_init(&w->closer, destroy, w);
 
         *ret = TAKE(w);
         return 0;
 }
 
-static void on_informer_closed(void *ctx)
-{
-        release_ref(ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of((uv_timer_t *)h, struct l2status_writer, timer));
-}
-
 void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *ctx)
 {
-        if (w->closing)
+        if (!closer_begin(&w->closer, closed, ctx))
                 return;
-        w->closing = true;
-        w->closed = closed;
-        w->closed_ctx = ctx;
         TREE_FOREACH (node, &w->entries)
                 if (entry_at(node)->request)
                         kube_cancel(entry_at(node)->request);
@@ -858,8 +832,8 @@ void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *
                 kube_cancel(s->request);
         if (w->sweep)
                 l2sweep_cancel(w->sweep);
-        informer_close(w->informer, on_informer_closed, w);
-        uv_close((uv_handle_t *)&w->timer, on_timer_closed);
+        informer_close(w->informer, closer_unref, closer_ref(&w->closer));
+        closer_close_last(&w->closer, &w->timer);
 }
 
 void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *uid)
