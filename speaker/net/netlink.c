@@ -16,6 +16,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/runtime/closer.h"
+
 #define RETRY_MS 100
 /* Datagrams read before returning to the loop. This is more than the socket buffer holds. */
 #define BATCH 500
@@ -35,12 +37,9 @@ struct netlink_monitor {
         enum netlink_dump_phase dump;
         bool needs_dump, ready;
         bool messages_lost; /* messages were lost since the last dump started */
-        bool closing;
-        unsigned n_open;
         void (*on_change)(void *ctx);
         void *ctx;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
         uint8_t bytes[DATAGRAM_MAX];
 };
 
@@ -89,7 +88,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct netlink_monitor *l = container_of(t, struct netlink_monitor, timer);
 
-        if (!l->closing && l->dump == DUMP_NONE)
+        if (!l->closer.closing && l->dump == DUMP_NONE)
                 start_dump(l, DUMP_LINKS);
 }
 
@@ -148,7 +147,7 @@ static void on_readable(uv_poll_t *p, int status, int events)
         bool changed = false;
 
         (void)events;
-        if (l->closing)
+        if (l->closer.closing)
                 return;
         if (status < 0) {
                 /* libuv stops polling on a socket error. Here the error is ENOBUFS, and the next read clears
@@ -184,6 +183,11 @@ static struct netlink_monitor *monitor_free(struct netlink_monitor *l)
 }
 DEFINE_CLEANUP(struct netlink_monitor, monitor_free);
 
+static void destroy(void *object)
+{
+        (void)monitor_free(object);
+}
+
 int netlink_monitor_new(
         struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx, struct err *e)
 {
@@ -207,36 +211,19 @@ int netlink_monitor_new(
         if (r < 0)
                 return err_set(e, r, "cannot watch the interfaces: %s", err_name(r));
         (void)uv_timer_init(loop, &l->timer); /* cannot fail */
-        l->n_open = 2;
+        closer_init(&l->closer, destroy, l);
         (void)uv_poll_start(&l->poll, UV_READABLE, on_readable); /* fails only for a closing handle */
         start_dump(l, DUMP_LINKS);
         *ret = TAKE(l);
         return 0;
 }
 
-static void on_handle_closed(uv_handle_t *h)
-{
-        struct netlink_monitor *l = h->data;
-        void (*closed)(void *ctx) = l->closed;
-        void *ctx = l->closed_ctx;
-
-        assert(l->closing && l->n_open > 0);
-        if (--l->n_open > 0)
-                return;
-        (void)monitor_free(l);
-        closed(ctx);
-}
-
 void netlink_monitor_close(struct netlink_monitor *l, void (*closed)(void *ctx), void *ctx)
 {
-        if (l->closing)
+        if (!closer_begin(&l->closer, closed, ctx))
                 return;
-        l->closing = true;
-        l->closed = closed;
-        l->closed_ctx = ctx;
-        l->poll.data = l->timer.data = l;
-        uv_close((uv_handle_t *)&l->poll, on_handle_closed);
-        uv_close((uv_handle_t *)&l->timer, on_handle_closed);
+        closer_close_handle(&l->closer, &l->poll);
+        closer_close_last(&l->closer, &l->timer);
 }
 
 /* ---- Local address lookup (without a monitor) ---- */
