@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "common/base/err.h"
+#include "common/runtime/closer.h"
 #include "speaker/net/eth.h"
 #include "speaker/net/ndp.h"
 
@@ -44,7 +45,7 @@ struct packet_socket {
         pcap_t *pcap; /* Owned by the thread pool in states OPENING and CLOSING, and by the loop otherwise. */
         int fd; /* pcap's file descriptor; -1 unless OPEN */
         enum packet_socket_state state;
-        bool closing, failure_reported;
+        bool failure_reported;
         /* The interface changed during the open. Owned by the thread pool in state OPENING. */
         bool iface_changed;
         void (*on_frame)(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns);
@@ -64,35 +65,24 @@ struct packet_socket {
         uint64_t recovery_window_ms; /* start of the one-second window in which `recoveries` is counted */
         unsigned recoveries, last_drops;
         struct err error; /* The last failure. Owned by the thread pool in state OPENING. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void start_open(struct packet_socket *ps);
 static void start_close(struct packet_socket *ps);
 static void start_batches(struct packet_socket_batcher *batcher);
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct packet_socket *ps = container_of((uv_timer_t *)h, struct packet_socket, timer);
-        void (*closed)(void *ctx) = ps->closed;
-        void *ctx = ps->closed_ctx;
-
-        free(ps);
-        closed(ctx);
-}
-
 static void finish_close(struct packet_socket *ps)
 {
-        assert(ps->closing && !ps->pcap && !ps->next);
-        uv_close((uv_handle_t *)&ps->timer, on_timer_closed);
+        assert(ps->closer.closing && !ps->pcap && !ps->next);
+        closer_close_last(&ps->closer, &ps->timer);
 }
 
 static void on_timer(uv_timer_t *t)
 {
         struct packet_socket *ps = container_of(t, struct packet_socket, timer);
 
-        if (!ps->closing && ps->state == STATE_BACKOFF)
+        if (!ps->closer.closing && ps->state == STATE_BACKOFF)
                 start_open(ps);
 }
 
@@ -239,7 +229,7 @@ static void deliver_frame(u_char *user, const struct pcap_pkthdr *h, const u_cha
 {
         struct packet_socket *ps = (struct packet_socket *)(void *)user;
 
-        if (!ps->closing) /* With nanosecond precision, tv_usec holds nanoseconds. */
+        if (!ps->closer.closing) /* With nanosecond precision, tv_usec holds nanoseconds. */
                 ps->on_frame(ps->ctx, frame, h->caplen,
                         (uint64_t)h->ts.tv_sec * 1000000000u + (uint64_t)h->ts.tv_usec);
 }
@@ -249,7 +239,7 @@ static void on_poll_closed(uv_handle_t *h)
         struct packet_socket *ps = container_of((uv_poll_t *)h, struct packet_socket, poll);
 
         start_close(ps);
-        if (!ps->closing)
+        if (!ps->closer.closing)
                 ps->on_state(ps->ctx, false, NULL);
 }
 
@@ -287,11 +277,11 @@ static void on_readable(uv_poll_t *p, int status, int events)
         struct packet_socket *ps = container_of(p, struct packet_socket, poll);
 
         (void)events;
-        if (ps->closing)
+        if (ps->closer.closing)
                 return;
         if (status >= 0 && pcap_dispatch(ps->pcap, FRAMES_PER_READ, deliver_frame, (u_char *)ps) >= 0)
                 return;
-        if (ps->closing || try_recover(ps))
+        if (ps->closer.closing || try_recover(ps))
                 return;
         stop_polling(ps);
 }
@@ -302,11 +292,11 @@ static void finish_open(struct packet_socket *ps)
         bool expected_failure;
 
         assert(ps->state == STATE_OPENING);
-        if (ps->closing && ps->pcap) {
+        if (ps->closer.closing && ps->pcap) {
                 start_close(ps);
                 return;
         }
-        if (ps->closing) {
+        if (ps->closer.closing) {
                 finish_close(ps);
                 return;
         }
@@ -382,7 +372,7 @@ static void after_close(uv_work_t *w, int status)
         while (list) {
                 struct packet_socket *ps = queue_pop(&list);
 
-                if (ps->closing)
+                if (ps->closer.closing)
                         finish_close(ps);
                 else
                         schedule_reopen(ps);
@@ -400,7 +390,7 @@ static void fill_batch(
         while (*waiting && n < BATCH_MAX) {
                 struct packet_socket *ps = queue_pop(waiting);
 
-                if (waiting == &batcher->opens && ps->closing) {
+                if (waiting == &batcher->opens && ps->closer.closing) {
                         /* The socket was closed before it was opened. */
                         finish_close(ps);
                         continue;
@@ -431,7 +421,7 @@ static void start_batches(struct packet_socket_batcher *batcher)
 
 static void start_open(struct packet_socket *ps)
 {
-        assert(!ps->pcap && !ps->closing);
+        assert(!ps->pcap && !ps->closer.closing);
         ps->state = STATE_OPENING;
         queue_push(&ps->batcher->opens, ps);
         start_batches(ps->batcher);
@@ -451,6 +441,7 @@ int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct 
 
         if (!ps)
                 return -ENOMEM;
+        closer_init(&ps->closer, free, ps);
         ps->loop = loop;
         ps->batcher = conf->batcher;
         ps->fd = -1;
@@ -472,11 +463,8 @@ int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct 
 
 void packet_socket_close(struct packet_socket *ps, void (*closed)(void *ctx), void *ctx)
 {
-        if (ps->closing)
+        if (!closer_begin(&ps->closer, closed, ctx))
                 return;
-        ps->closing = true;
-        ps->closed = closed;
-        ps->closed_ctx = ctx;
         if (ps->state == STATE_OPEN)
                 stop_polling(ps);
         else if (ps->state == STATE_BACKOFF)
@@ -501,13 +489,13 @@ void packet_socket_rename(struct packet_socket *ps, const char *name)
 
 bool packet_socket_is_open(const struct packet_socket *ps)
 {
-        return ps->state == STATE_OPEN && !ps->closing;
+        return ps->state == STATE_OPEN && !ps->closer.closing;
 }
 
 void packet_socket_set_filter(struct packet_socket *ps, const struct bpf_socket_filter *f)
 {
         ps->filter = f;
-        if (ps->state == STATE_OPEN && !ps->closing && attach_filter_or_fallback(ps) < 0)
+        if (ps->state == STATE_OPEN && !ps->closer.closing && attach_filter_or_fallback(ps) < 0)
                 /* Reopen the socket, because the old filter does not match the new addresses. */
                 stop_polling(ps);
 }
