@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/runtime/closer.h"
 #include "speaker/net/reach_hosts.h"
 
 #define FRAMES_PER_READ  64 /* frames read from one socket before returning to the loop */
@@ -73,10 +74,7 @@ struct reach {
         struct reach_sent_syn syns[SYNS_MAX];
         size_t next_query, next_syn; /* the oldest entries, which are overwritten next */
         struct reach_link links[LINKS_MAX];
-        bool closing;
-        size_t n_open; /* sockets that reach_close() has yet to finish */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void open_sockets(struct reach *r);
@@ -90,7 +88,7 @@ static bool send_frame(struct reach *r, unsigned ifindex, const struct reach_fra
                 .sll_family = AF_PACKET, .sll_protocol = htons(type), .sll_ifindex = (int)ifindex
         };
 
-        if (r->closing)
+        if (r->closer.closing)
                 return false;
         open_sockets(r);
         for (size_t i = 0; i < N_SOCKETS; i++)
@@ -359,7 +357,7 @@ static void handle_neighbor(struct reach *r, unsigned ifindex, const struct reac
         }
         if (link)
                 learn_host(link, in, witness);
-        for (size_t i = 0; i < n && !r->closing; i++)
+        for (size_t i = 0; i < n && !r->closer.closing; i++)
                 r->conf.on_reply(r->conf.ctx, in->mac, tokens[i]);
 }
 
@@ -382,7 +380,7 @@ static void on_readable(uv_poll_t *p, int status, int events)
         (void)events;
         if (status < 0) /* libuv stops polling on a socket error, and the next read clears the error. */
                 (void)uv_poll_start(p, UV_READABLE, on_readable);
-        for (unsigned i = 0; i < FRAMES_PER_READ && !s->reach->closing; i++) {
+        for (unsigned i = 0; i < FRAMES_PER_READ && !s->reach->closer.closing; i++) {
                 uint8_t frame[REACH_FRAME_MAX];
                 struct sockaddr_ll from = { .sll_family = AF_PACKET };
                 socklen_t n_from = sizeof(from);
@@ -435,6 +433,7 @@ int reach_new(struct reach **ret, uv_loop_t *loop, const struct reach_conf *conf
 
         if (!r)
                 return -ENOMEM;
+        closer_init(&r->closer, free, r);
         r->loop = loop;
         r->conf = *conf;
         for (size_t i = 0; i < N_SOCKETS; i++) {
@@ -454,18 +453,9 @@ static void close_descriptor(uv_work_t *w)
                 (void)close(s->fd); /* a failure cannot be handled */
 }
 
-static void on_descriptor_closed(uv_work_t *w, int status)
+static void on_descriptor_closed(uv_work_t *w, int status UNUSED) /* The work is never cancelled. */
 {
-        struct reach *r = container_of(w, struct reach_socket, close_work)->reach;
-        void (*closed)(void *ctx) = r->closed;
-        void *ctx = r->closed_ctx;
-
-        (void)status; /* the work is never cancelled */
-        if (--r->n_open > 0)
-                return;
-        free(r);
-        if (closed)
-                closed(ctx);
+        closer_unref(&container_of(w, struct reach_socket, close_work)->reach->closer);
 }
 
 /* The sockets are closed in parallel, so that they share one grace period. */
@@ -482,16 +472,14 @@ static void on_poll_closed(uv_handle_t *h)
 
 void reach_close(struct reach *r, void (*closed)(void *ctx), void *ctx)
 {
-        if (r->closing)
+        if (!closer_begin(&r->closer, closed, ctx))
                 return;
-        r->closing = true;
-        r->closed = closed;
-        r->closed_ctx = ctx;
-        r->n_open = N_SOCKETS;
         for (struct reach_socket *s = r->sockets; s < r->sockets + N_SOCKETS; s++) {
+                closer_ref(&r->closer);
                 if (s->polling)
                         uv_close((uv_handle_t *)&s->poll, on_poll_closed);
                 else
                         queue_close(s);
         }
+        closer_unref(&r->closer); /* The sockets replace the reference of the owner. */
 }
