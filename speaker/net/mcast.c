@@ -13,6 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/runtime/closer.h"
+
 #define NO_SOCKET SIZE_MAX
 
 struct mcast_entry {
@@ -29,13 +31,12 @@ struct mcast_socket {
 struct mcast {
         uv_loop_t *loop;
         uv_work_t work;
-        bool busy, closing, has_next;
+        bool busy, has_next;
         struct mcast_membership *next;
         size_t n_next;
         void (*on_done)(void *ctx, size_t n_failed, int code);
         void *ctx;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
         /* Worker state: the fields below belong to the worker thread while busy is set. */
         struct mcast_membership *desired;
         size_t n_desired;
@@ -220,15 +221,9 @@ static void close_work(uv_work_t *w)
                 (void)close(g->sockets[i].fd); /* closing a socket leaves its groups */
 }
 
-static void after_close(uv_work_t *w, int status)
+static void after_close(uv_work_t *w, int status UNUSED) /* The work is never cancelled. */
 {
-        struct mcast *g = container_of(w, struct mcast, work);
-        void (*closed)(void *ctx) = g->closed;
-        void *ctx = g->closed_ctx;
-
-        (void)status; /* the work is never cancelled */
-        (void)mcast_free(g);
-        closed(ctx);
+        closer_unref(&container_of(w, struct mcast, work)->closer);
 }
 
 static void start_sync(struct mcast *g);
@@ -240,7 +235,7 @@ static void after_sync(uv_work_t *w, int status)
         (void)status;
         assert(g->busy);
         g->busy = false;
-        if (g->closing)
+        if (g->closer.closing)
                 /* fails only if the work callback is NULL */
                 (void)uv_queue_work(g->loop, &g->work, close_work, after_close);
         else if (g->has_next)
@@ -251,13 +246,18 @@ static void after_sync(uv_work_t *w, int status)
 
 static void start_sync(struct mcast *g)
 {
-        assert(!g->busy && g->has_next && !g->closing);
+        assert(!g->busy && g->has_next && !g->closer.closing);
         free(g->desired);
         g->desired = TAKE(g->next);
         g->n_desired = g->n_next;
         g->has_next = false;
         g->busy = true;
         (void)uv_queue_work(g->loop, &g->work, sync_work, after_sync);
+}
+
+static void destroy(void *object)
+{
+        (void)mcast_free(object);
 }
 
 int mcast_new(
@@ -267,6 +267,7 @@ int mcast_new(
 
         if (!g)
                 return -ENOMEM;
+        closer_init(&g->closer, destroy, g);
         g->loop = loop;
         g->on_done = on_done;
         g->ctx = ctx;
@@ -276,7 +277,7 @@ int mcast_new(
 
 void mcast_sync(struct mcast *g, struct mcast_membership *v, size_t n)
 {
-        if (g->closing || (!g->busy && n == 0 && g->n == 0)) {
+        if (g->closer.closing || (!g->busy && n == 0 && g->n == 0)) {
                 /* g->n must not be read while busy, because the worker owns it. */
                 free(v);
                 return;
@@ -291,11 +292,8 @@ void mcast_sync(struct mcast *g, struct mcast_membership *v, size_t n)
 
 void mcast_close(struct mcast *g, void (*closed)(void *ctx), void *ctx)
 {
-        if (g->closing)
+        if (!closer_begin(&g->closer, closed, ctx))
                 return;
-        g->closing = true;
-        g->closed = closed;
-        g->closed_ctx = ctx;
         if (!g->busy)
                 (void)uv_queue_work(g->loop, &g->work, close_work, after_close);
 }
