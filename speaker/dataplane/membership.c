@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/fnv.h"
+#include "common/runtime/closer.h"
 #include "speaker/dataplane/legacy_peer.h"
 
 #define FAST_PING_MS         100
@@ -43,10 +44,7 @@ struct membership {
         uint64_t neigh_ms;
         bool join_started;
         uint64_t join_started_ms;
-        bool closing;
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
         void (*left)(void *ctx);
         void *left_ctx;
 };
@@ -55,7 +53,7 @@ static void on_timer(uv_timer_t *t);
 
 static void schedule(struct membership *ms, uint64_t in_ms)
 {
-        if (ms->closing)
+        if (ms->closer.closing)
                 return;
         if (uv_is_active((uv_handle_t *)&ms->timer) && uv_timer_get_due_in(&ms->timer) <= in_ms)
                 return;
@@ -110,7 +108,7 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         struct membership *ms = ctx;
         uint64_t now = uv_now(ms->loop);
 
-        if (ms->closing)
+        if (ms->closer.closing)
                 return;
         if (!ev->member) {
                 update_all_members(ms);
@@ -142,7 +140,7 @@ static void on_user_message(void *ctx, const struct swim_addr *from, const uint8
 {
         struct membership *ms = ctx;
 
-        if (!ms->closing)
+        if (!ms->closer.closing)
                 ms->conf.on_message(ms->conf.ctx, from, bytes, n);
 }
 
@@ -150,7 +148,7 @@ static void on_gossip_warning(void *ctx, const char *message)
 {
         struct membership *ms = ctx;
 
-        if (!ms->closing)
+        if (!ms->closer.closing)
                 ms->conf.on_warning(ms->conf.ctx, message);
 }
 
@@ -181,7 +179,7 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         size_t n_subnets = 0, used = 0;
         struct ip_prefix *subnets;
 
-        assert(!ms->closing); /* membership_close() has released ms->gossip. */
+        assert(!ms->closer.closing); /* membership_close() has released ms->gossip. */
         n = MIN(n, (size_t)LINKS_MAX);
         for (size_t i = 0; i < n; i++)
                 n_subnets += links[i].n_subnets;
@@ -216,7 +214,7 @@ static void on_left(void *ctx)
 {
         struct membership *ms = ctx;
 
-        if (!ms->closing)
+        if (!ms->closer.closing)
                 ms->left(ms->left_ctx);
 }
 
@@ -255,7 +253,7 @@ void membership_after_tick(struct membership *ms)
         const char *names[PEER_LIST_MAX];
         size_t n;
 
-        if (ms->closing)
+        if (ms->closer.closing)
                 return;
         if (list_changed(ms, FAILOVER_LIST_FAST_PING, names, &n)) {
                 const struct swim_fast_ping_conf ping = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
@@ -414,7 +412,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct membership *ms = container_of(t, struct membership, timer);
 
-        if (ms->closing)
+        if (ms->closer.closing)
                 return;
         leave_when_ready(ms);
         learn_legacy_macs(ms);
@@ -444,7 +442,7 @@ struct memberlist *membership_transport(struct membership *ms)
 
 void membership_join(struct membership *ms)
 {
-        if (ms->join_started || ms->closing)
+        if (ms->join_started || ms->closer.closing)
                 return;
         ms->join_started = true;
         ms->join_started_ms = uv_now(ms->loop);
@@ -456,7 +454,7 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
 {
         struct swim_addr *list = calloc(n + 1, sizeof(*list));
 
-        assert(!ms->closing);
+        assert(!ms->closer.closing);
         for (size_t i = 0; list && i < n; i++)
                 list[i].ip = peers[i];
         if (!list || memberlist_set_peers(ms->gossip, list, n) < 0)
@@ -467,7 +465,7 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
 
 void membership_set_keys(struct membership *ms, const struct keyring *keys)
 {
-        assert(!ms->closing);
+        assert(!ms->closer.closing);
         memberlist_set_keys(ms->gossip, keys);
 }
 
@@ -480,28 +478,12 @@ void membership_leave(struct membership *ms, void (*done)(void *ctx), void *ctx)
         membership_after_tick(ms);
 }
 
-static void release_ref(struct membership *ms)
+static void destroy(void *object)
 {
-        void (*closed)(void *ctx) = ms->closed;
-        void *ctx = ms->closed_ctx;
+        struct membership *ms = object;
 
-        assert(ms->closing && ms->n_open > 0);
-        if (--ms->n_open > 0)
-                return;
         free(ms->subnets);
         free(ms);
-        if (closed)
-                closed(ctx);
-}
-
-static void on_gossip_closed(void *ctx)
-{
-        release_ref(ctx);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of((uv_timer_t *)h, struct membership, timer));
 }
 
 int membership_new(
@@ -528,7 +510,7 @@ int membership_new(
                 return code;
         }
         (void)uv_timer_init(loop, &ms->timer); /* Never fails. */
-        ms->n_open = 2;
+        closer_init(&ms->closer, destroy, ms);
         schedule(ms, 20);
         *ret = ms;
         return 0;
@@ -536,11 +518,8 @@ int membership_new(
 
 void membership_close(struct membership *ms, void (*closed)(void *ctx), void *ctx)
 {
-        if (ms->closing)
+        if (!closer_begin(&ms->closer, closed, ctx))
                 return;
-        ms->closing = true;
-        ms->closed = closed;
-        ms->closed_ctx = ctx;
-        memberlist_close(TAKE(ms->gossip), on_gossip_closed, ms);
-        uv_close((uv_handle_t *)&ms->timer, on_timer_closed);
+        memberlist_close(TAKE(ms->gossip), closer_unref, closer_ref(&ms->closer));
+        closer_close_last(&ms->closer, &ms->timer);
 }
