@@ -157,6 +157,6 @@ static void on_announce_timer(uv_timer_t *t)
 {
         struct engine *e = container_of(t, struct engine, announce_timer);
 
-        if (!e->closing)
+        if (!e->closer.closing)
                 engine_send_announcements(e);
 }

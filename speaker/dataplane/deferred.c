@@ -24,7 +24,7 @@ static void on_deferred_timer(uv_timer_t *t)
 {
         struct engine *e = container_of(t, struct engine, deferred_timer);
 
-        if (e->closing)
+        if (e->closer.closing)
                 return;
         if (e->pending)
                 engine_apply_pending(e);

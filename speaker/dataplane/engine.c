@@ -15,7 +15,7 @@ static void on_housekeeping_timer(uv_timer_t *t)
 {
         struct engine *e = container_of(t, struct engine, housekeeping_timer);
 
-        if (e->closing)
+        if (e->closer.closing)
                 return;
         for (size_t i = 0; i < e->n_ifaces; i++)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
@@ -49,7 +49,7 @@ static void on_prepare(uv_prepare_t *p)
         struct engine *e = container_of(p, struct engine, prepare);
 
         record_busy_time(e);
-        if (!e->closing)
+        if (!e->closer.closing)
                 (void)engine_check_stall(e);
         e->alive_ms = engine_boottime_ms();
 }
@@ -63,7 +63,7 @@ static void on_links_changed(void *ctx)
 {
         struct engine *e = ctx;
 
-        if (!e->closing)
+        if (!e->closer.closing)
                 engine_sync_ifaces(e);
 }
 
@@ -78,7 +78,7 @@ void engine_set_exclude(struct engine *e, struct exclude *x)
         (void)exclude_free(e->exclude);
         e->exclude = x;
         memset(e->exclude_cache, 0, sizeof(e->exclude_cache));
-        if (!e->closing)
+        if (!e->closer.closing)
                 engine_sync_ifaces(e);
 }
 
@@ -117,17 +117,17 @@ static int create_components(struct engine *e)
         return r;
 }
 
-static void on_aborted(void *ctx)
-{
-        (void)ctx;
-}
-
 /* Closes a partly started engine and returns @code. As after any failure of engine_new(), the caller then
  * runs the loop until it has no handles left. */
 static int abort_start(struct engine *e, int code)
 {
-        engine_close(e, on_aborted, NULL);
+        engine_close(e, NULL, NULL);
         return code;
+}
+
+static void destroy(void *object)
+{
+        (void)engine_free(object);
 }
 
 int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *conf, struct err *err)
@@ -158,9 +158,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         (void)uv_timer_init(loop, &e->hold_timer);
         (void)uv_prepare_init(loop, &e->prepare);
         (void)uv_check_init(loop, &e->check);
-        /* Objects that must close before the engine is freed: the eight handles above, the link monitor and
-         * the multicast groups. */
-        e->n_open = 10;
+        closer_init(&e->closer, destroy, e);
         /* Starting a handle fails only if the handle is closing. */
         (void)uv_timer_start(&e->housekeeping_timer, on_housekeeping_timer, HOUSEKEEPING_MS, HOUSEKEEPING_MS);
         (void)uv_prepare_start(&e->prepare, on_prepare);
@@ -176,37 +174,22 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         return 0;
 }
 
-static void on_handle_closed(uv_handle_t *h)
-{
-        engine_on_child_closed(h->data);
-}
-
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
 {
-        uv_handle_t *const handles[] = {
-                (uv_handle_t *)&e->announce_timer,
-                (uv_handle_t *)&e->deferred_timer,
-                (uv_handle_t *)&e->housekeeping_timer,
-                (uv_handle_t *)&e->failover_timer,
-                (uv_handle_t *)&e->selftest_timer,
-                (uv_handle_t *)&e->hold_timer,
-                (uv_handle_t *)&e->prepare,
-                (uv_handle_t *)&e->check,
-        };
-
         assert(engine_on_own_thread(e));
-        if (e->closing)
+        if (!closer_begin(&e->closer, closed, ctx))
                 return;
-        e->closing = true;
-        e->closed = closed;
-        e->closed_ctx = ctx;
         engine_close_sockets(e);
         if (e->membership)
-                membership_close(TAKE(e->membership), engine_on_child_closed, e);
-        netlink_monitor_close(e->links, engine_on_child_closed, e);
-        mcast_close(TAKE(e->groups), engine_on_child_closed, e);
-        for (size_t i = 0; i < ARRAY_LEN(handles); i++) {
-                handles[i]->data = e;
-                uv_close(handles[i], on_handle_closed);
-        }
+                membership_close(TAKE(e->membership), closer_unref, closer_ref(&e->closer));
+        netlink_monitor_close(e->links, closer_unref, closer_ref(&e->closer));
+        mcast_close(TAKE(e->groups), closer_unref, closer_ref(&e->closer));
+        closer_close_handle(&e->closer, &e->announce_timer);
+        closer_close_handle(&e->closer, &e->deferred_timer);
+        closer_close_handle(&e->closer, &e->housekeeping_timer);
+        closer_close_handle(&e->closer, &e->failover_timer);
+        closer_close_handle(&e->closer, &e->selftest_timer);
+        closer_close_handle(&e->closer, &e->hold_timer);
+        closer_close_handle(&e->closer, &e->prepare);
+        closer_close_last(&e->closer, &e->check);
 }

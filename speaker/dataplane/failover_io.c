@@ -151,7 +151,7 @@ static void on_failover_timer(uv_timer_t *t)
 {
         struct engine *e = container_of(t, struct engine, failover_timer);
 
-        if (e->closing)
+        if (e->closer.closing)
                 return;
         if (engine_check_stall(e)) {
                 engine_failover_tick_soon(e);
@@ -218,7 +218,7 @@ int engine_failover_new(struct engine *e)
 void engine_report_api(struct engine *e, bool reachable)
 {
         assert(engine_on_own_thread(e));
-        if (e->closing)
+        if (e->closer.closing)
                 return;
         failover_on_api_result(e->failover, reachable, uv_now(e->loop));
         engine_failover_tick_soon(e);

@@ -19,7 +19,7 @@ void engine_on_groups_result(void *ctx, size_t n_failed, int code)
         if (n_failed == 0 || e->groups_failed == 0)
                 e->groups_failed_ms = now;
         e->groups_failed = n_failed; /* The housekeeping timer retries the failed joins. */
-        if (n_failed == 0 || e->closing)
+        if (n_failed == 0 || e->closer.closing)
                 return;
         /* Do not warn yet. The interface was probably removed or lost IPv6, and the netlink notification is
          * still on its way. */

@@ -72,9 +72,8 @@ static void set_socket_wanted(struct engine_iface_family *fam, unsigned f, bool 
                 }
                 fam->filter_gen = e->filter_gen[f];
                 e->groups_dirty |= f == ENGINE_V6;
-                e->n_open++;
         } else if (!want && fam->socket) {
-                packet_socket_close(TAKE(fam->socket), engine_on_child_closed, e);
+                packet_socket_close(TAKE(fam->socket), closer_unref, closer_ref(&e->closer));
                 fam->failed = false;
         }
 }
@@ -227,7 +226,7 @@ void engine_sync_ifaces(struct engine *e)
 {
         const struct linktab *tab = netlink_monitor_table(e->links);
 
-        assert(!e->closing); /* A socket opened now would never be closed. */
+        assert(!e->closer.closing); /* A socket opened now would never be closed. */
         if (!tab) /* The first netlink dump is incomplete. Its completion calls this function again. */
                 return;
         e->sync_again = false;

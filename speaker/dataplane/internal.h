@@ -17,6 +17,7 @@
  * The exception is scheduling. Any file may call the five functions under "scheduling" below, which only
  * start a timer. The work then runs from the event loop. */
 #include "common/base/rng.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 #include "speaker/dataplane/engine.h"
 #include "speaker/dataplane/membership.h"
@@ -180,10 +181,8 @@ struct engine {
         uint64_t last_stall_ms; /* Time at which a stall was last detected, from uv_now(). */
         uv_prepare_t prepare;
         uv_check_t check;
-        bool sync_again, closing;
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool sync_again;
+        struct closer closer;
 };
 
 static inline bool engine_on_own_thread(const struct engine *e)
@@ -235,8 +234,6 @@ extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
 void engine_warn(struct engine *e, const char *message);
 struct engine *engine_free(struct engine *e); /* The engine must have no open handles. */
 DEFINE_CLEANUP(struct engine, engine_free);
-/* Decrements n_open, and frees the engine when the count reaches zero. */
-void engine_on_child_closed(void *engine);
 
 /* ---- iface_select.c ---- */
 /* Returns NULL if the engine does not use the interface. */

@@ -9,7 +9,7 @@ static void on_failover_input(void *ctx)
 {
         struct engine *e = ctx;
 
-        if (!e->closing)
+        if (!e->closer.closing)
                 engine_failover_tick_soon(e);
 }
 
@@ -27,7 +27,7 @@ static void on_members(void *ctx)
 {
         struct engine *e = ctx;
 
-        if (!e->closing)
+        if (!e->closer.closing)
                 e->conf.on_members(e->conf.ctx);
 }
 
@@ -35,7 +35,7 @@ static void on_membership_warning(void *ctx, const char *message)
 {
         struct engine *e = ctx;
 
-        if (!e->closing)
+        if (!e->closer.closing)
                 engine_warn(e, message);
 }
 
@@ -50,32 +50,28 @@ int engine_membership_new(struct engine *e, const struct memberlist_conf *gossip
                 .on_warning = on_membership_warning,
                 .ctx = e,
         };
-        int r = membership_new(&e->membership, e->loop, &conf, err);
 
-        if (r < 0)
-                return r;
-        e->n_open++;
-        return 0;
+        return membership_new(&e->membership, e->loop, &conf, err);
 }
 
 void engine_join(struct engine *e)
 {
         assert(engine_on_own_thread(e));
-        if (e->membership && !e->closing)
+        if (e->membership && !e->closer.closing)
                 membership_join(e->membership);
 }
 
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n)
 {
         assert(engine_on_own_thread(e));
-        if (e->membership && !e->closing)
+        if (e->membership && !e->closer.closing)
                 membership_set_peers(e->membership, peers, n);
 }
 
 void engine_set_keys(struct engine *e, const struct keyring *keys)
 {
         assert(engine_on_own_thread(e));
-        if (e->membership && !e->closing)
+        if (e->membership && !e->closer.closing)
                 membership_set_keys(e->membership, keys);
 }
 
@@ -83,7 +79,7 @@ struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_
 {
         assert(engine_on_own_thread(e));
         *ret_n = 0;
-        return e->membership && !e->closing ? membership_get_members(e->membership, ret_n) : NULL;
+        return e->membership && !e->closer.closing ? membership_get_members(e->membership, ret_n) : NULL;
 }
 
 static void on_membership_left(void *ctx)
@@ -97,7 +93,7 @@ static void on_membership_left(void *ctx)
 void engine_leave(struct engine *e)
 {
         assert(engine_on_own_thread(e));
-        if (e->closing || e->leaving)
+        if (e->closer.closing || e->leaving)
                 return;
         e->leaving = true;
         e->leaving_ms = uv_now(e->loop);

@@ -45,13 +45,11 @@ void engine_set_reach_wanted(struct engine *e, bool want)
                 FAILOVER_WITNESS_QUERY_MS(e->conf.failover_ms) };
 
         if (!want && e->reach)
-                reach_close(TAKE(e->reach), engine_on_child_closed, e);
+                reach_close(TAKE(e->reach), closer_unref, closer_ref(&e->closer));
         if (!want || e->reach)
                 return;
         if (reach_new(&e->reach, e->loop, &conf) < 0)
                 engine_retry_later(e);
-        else
-                e->n_open++;
 }
 
 /* Returns NULL if the interface cannot be used. */

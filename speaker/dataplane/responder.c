@@ -217,7 +217,7 @@ static void on_hold_timer(uv_timer_t *t)
         struct engine *e = container_of(t, struct engine, hold_timer);
         size_t kept = 0;
 
-        if (e->closing)
+        if (e->closer.closing)
                 return;
         (void)engine_check_stall(e);
         for (struct engine_held_request *r = e->held; r < e->held + e->n_held; r++) {

@@ -22,7 +22,7 @@ static void on_selftest_timer(uv_timer_t *t)
 {
         struct engine *e = container_of(t, struct engine, selftest_timer);
 
-        if (e->closing)
+        if (e->closer.closing)
                 return;
         selftest_tick(e->selftest, uv_now(e->loop));
         if (selftest_changed(e->selftest)) {

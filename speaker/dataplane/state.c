@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The lowest layer of the engine: reports warnings, and frees the engine's state once every handle and child
- * object has closed. */
+/* The lowest layer of the engine: reports warnings, and frees the engine's state. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,18 +45,4 @@ struct engine *engine_free(struct engine *e)
         free(e->last_warning);
         free(e);
         return NULL;
-}
-
-void engine_on_child_closed(void *ctx)
-{
-        struct engine *e = ctx;
-        void (*closed)(void *ctx) = e->closed;
-        void *closed_ctx = e->closed_ctx;
-
-        assert(e->n_open > 0);
-        if (--e->n_open > 0)
-                return;
-        assert(e->closing); /* The engine's own handles keep n_open above zero until engine_close(). */
-        (void)engine_free(e);
-        closed(closed_ctx);
 }

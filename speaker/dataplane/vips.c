@@ -174,6 +174,6 @@ void engine_set_desired(struct engine *e, struct desired *d)
 {
         assert(engine_on_own_thread(e));
         e->pending = desired_queue(e->pending, d);
-        if (!e->closing)
+        if (!e->closer.closing)
                 engine_apply_pending(e);
 }
