@@ -29,8 +29,9 @@ struct dataplane_event_batch {
         bool has_members, has_left;
 };
 
-static void dataplane_free(struct dataplane *dp)
+static void dataplane_free(void *object)
 {
+        struct dataplane *dp = object;
         struct keyring *keys;
 
         (void)desired_free(atomic_load(&dp->next_desired));
@@ -50,30 +51,16 @@ static void dataplane_free(struct dataplane *dp)
         free(dp);
 }
 
-static void on_handle_closed(uv_handle_t *h)
-{
-        struct dataplane *dp = h->data;
-        void (*closed)(void *ctx) = dp->closed;
-        void *ctx = dp->closed_ctx;
-
-        assert(dp->closing && dp->n_open > 0);
-        if (--dp->n_open > 0)
-                return;
-        dataplane_free(dp);
-        closed(ctx);
-}
-
 static void finish(struct dataplane *dp)
 {
-        assert(dp->closing);
+        assert(dp->closer.closing);
         /* Joining the dataplane thread does not block, because notifying the control loop was its last
          * action. */
         (void)uv_thread_join(&dp->thread);
-        dp->events.data = dp->exclude_poll.data = dp->heartbeat.data = dp;
-        uv_close((uv_handle_t *)&dp->events, on_handle_closed);
-        uv_close((uv_handle_t *)&dp->heartbeat, on_handle_closed);
+        closer_close_handle(&dp->closer, &dp->events);
+        closer_close_last(&dp->closer, &dp->heartbeat);
         if (dp->has_exclude_poll)
-                uv_close((uv_handle_t *)&dp->exclude_poll, on_handle_closed);
+                closer_close_handle(&dp->closer, &dp->exclude_poll);
 }
 
 static void deliver_links(struct dataplane *dp, struct engine_link_list *links)
@@ -85,7 +72,7 @@ static void deliver_links(struct dataplane *dp, struct engine_link_list *links)
 
 static void deliver_failover_events(struct dataplane *dp, struct queued_failover_event *v, size_t n)
 {
-        for (size_t i = 0; i < n && !dp->closing; i++) {
+        for (size_t i = 0; i < n && !dp->closer.closing; i++) {
                 struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &v[i].ev };
 
                 v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : NULL;
@@ -100,24 +87,24 @@ static void deliver_batch(struct dataplane *dp, const struct dataplane_event_bat
                 .type = DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members
         };
 
-        if (b->links && !dp->closing)
+        if (b->links && !dp->closer.closing)
                 deliver_links(dp, b->links);
-        if (b->has_members && !dp->closing)
+        if (b->has_members && !dp->closer.closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
         deliver_failover_events(dp, b->failover_events.v, b->failover_events.n);
         ev = (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = b->node_status };
-        if (b->node_status && !dp->closing)
+        if (b->node_status && !dp->closer.closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_PROBE_RESULTS,
                 .probe_results = b->probe_results.v,
                 .n_probe_results = b->probe_results.n };
-        if (b->probe_results.n > 0 && !dp->closing)
+        if (b->probe_results.n > 0 && !dp->closer.closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_CHECK_API };
-        if (atomic_exchange(&dp->check_api, false) && !dp->closing)
+        if (atomic_exchange(&dp->check_api, false) && !dp->closer.closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
         ev = (struct dataplane_event){ .type = DATAPLANE_LEFT };
-        if (b->has_left && !dp->closing)
+        if (b->has_left && !dp->closer.closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
 }
 
@@ -171,15 +158,15 @@ static void on_events(uv_async_t *a)
                         dp->n--;
                 }
                 uv_mutex_unlock(&dp->lock);
-                if (dp->closing) { /* No events are delivered after dataplane_close(). */
+                if (dp->closer.closing) { /* No events are delivered after dataplane_close(). */
                         if (done)
                                 finish(dp);
                         return;
                 }
                 deliver_batch(dp, &b);
-                if (more && !dp->closing)
+                if (more && !dp->closer.closing)
                         deliver_warning(dp, &q);
-                if (dp->closing)
+                if (dp->closer.closing)
                         return; /* The thread sends one more notification when it exits. */
         }
 }
@@ -194,7 +181,7 @@ static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t
         (void)status;
         (void)was;
         (void)is;
-        if (dp->closing)
+        if (dp->closer.closing)
                 return;
         if (exclude_file_load(&x, dp->exclude_file, &e) < 0) {
                 (void)err_wrap(&e, 0, "keeping the previous list of excluded interfaces");
@@ -281,10 +268,9 @@ int dataplane_new(
         (void)uv_timer_init(control, &dp->heartbeat);
         (void)uv_timer_start(&dp->heartbeat, on_heartbeat, 0,
                 conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
-        dp->n_open = 2;
+        closer_init(&dp->closer, dataplane_free, dp);
         if (dp->exclude_file && uv_fs_poll_init(control, &dp->exclude_poll) >= 0) {
                 dp->has_exclude_poll = true;
-                dp->n_open = 3;
                 if (uv_fs_poll_start(&dp->exclude_poll, on_exclude_file_changed, dp->exclude_file,
                             EXCLUDE_POLL_MS) < 0)
                         dataplane_queue_warning(dp,
@@ -303,7 +289,7 @@ int dataplane_new(
 void dataplane_publish(struct dataplane *dp, struct desired *d)
 {
         assert(dataplane_on_control_thread(dp));
-        if (dp->closing) {
+        if (dp->closer.closing) {
                 (void)desired_free(d);
                 return;
         }
@@ -314,7 +300,7 @@ void dataplane_publish(struct dataplane *dp, struct desired *d)
 void dataplane_join(struct dataplane *dp)
 {
         assert(dataplane_on_control_thread(dp));
-        assert(!dp->closing); /* The handle that wakes the dataplane thread may be closed. */
+        assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
         atomic_store(&dp->join, true);
         (void)uv_async_send(&dp->wake);
 }
@@ -324,7 +310,7 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n)
         struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
 
         assert(dataplane_on_control_thread(dp));
-        assert(!dp->closing); /* The handle that wakes the dataplane thread may be closed. */
+        assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
         if (!p)
                 return -ENOMEM;
         p->n = n;
@@ -340,7 +326,7 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
         struct keyring *copy = malloc(sizeof(*copy)), *old;
 
         assert(dataplane_on_control_thread(dp));
-        assert(!dp->closing); /* The handle that wakes the dataplane thread may be closed. */
+        assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
         if (!copy)
                 return -ENOMEM;
         *copy = *keys;
@@ -355,7 +341,7 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 void dataplane_report_api(struct dataplane *dp, bool reachable)
 {
         assert(dataplane_on_control_thread(dp));
-        if (dp->closing)
+        if (dp->closer.closing)
                 return;
         atomic_store(&dp->api_result, reachable ? 1 : -1);
         (void)uv_async_send(&dp->wake);
@@ -364,7 +350,7 @@ void dataplane_report_api(struct dataplane *dp, bool reachable)
 void dataplane_leave(struct dataplane *dp)
 {
         assert(dataplane_on_control_thread(dp));
-        if (dp->closing)
+        if (dp->closer.closing)
                 return;
         atomic_store(&dp->leave, true);
         (void)uv_async_send(&dp->wake);
@@ -373,11 +359,8 @@ void dataplane_leave(struct dataplane *dp)
 void dataplane_close(struct dataplane *dp, void (*closed)(void *ctx), void *ctx)
 {
         assert(dataplane_on_control_thread(dp));
-        if (dp->closing)
+        if (!closer_begin(&dp->closer, closed, ctx))
                 return;
-        dp->closing = true;
-        dp->closed = closed;
-        dp->closed_ctx = ctx;
         /* The heartbeat uses the thread's wake handle, which is about to be closed. */
         (void)uv_timer_stop(&dp->heartbeat);
         atomic_store(&dp->stop, true);

@@ -14,6 +14,7 @@
  * handles. */
 #include <stdatomic.h>
 
+#include "common/runtime/closer.h"
 #include "speaker/dataplane/engine.h"
 #include "speaker/dataplane/thread.h"
 
@@ -50,10 +51,8 @@ struct dataplane {
         uv_fs_poll_t exclude_poll;
         uv_timer_t heartbeat;
         unsigned missed; /* Number of consecutive missed heartbeats. */
-        bool has_exclude_poll, closing;
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool has_exclude_poll;
+        struct closer closer;
         /* Fields used only by the dataplane thread. */
         uv_loop_t loop;
         uv_thread_t thread;
