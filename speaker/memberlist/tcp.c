@@ -34,8 +34,7 @@ struct memberlist_conn {
         bool succeeded; /* the exchange completed */
         unsigned key_variant; /* KEYRING_VARIANT_* flags of the key that encrypted the sent message. */
         bool lingering; /* A complete message was received; further input is discarded. */
-        bool closing;
-        unsigned n_open;
+        struct closer closer;
         struct swim_addr peer;
         uint32_t seq; /* sequence number of an outbound ping */
         struct buf in, out;
@@ -45,18 +44,13 @@ struct memberlist_conn {
 
 /* ---- Connection lifecycle ---- */
 
-static void on_closed(uv_handle_t *h)
+static void destroy(void *object)
 {
-        struct memberlist_conn *c = h->data;
-        struct memberlist *ml = c->ml;
+        struct memberlist_conn *c = object;
 
-        assert(c->closing && c->n_open > 0);
-        if (--c->n_open == 0) {
-                buf_fini(&c->in);
-                buf_fini(&c->out);
-                free(c);
-        }
-        memberlist_on_handle_closed(ml);
+        buf_fini(&c->in);
+        buf_fini(&c->out);
+        free(c);
 }
 
 static void report_join(struct memberlist *ml, bool ok)
@@ -81,20 +75,19 @@ static void conn_close(struct memberlist_conn *c)
 {
         struct memberlist *ml = c->ml;
 
-        if (c->closing)
+        if (!closer_begin(&c->closer, closer_unref, &ml->closer))
                 return;
         assert(*c->link == c);
         assert((c->role == ROLE_INBOUND ? ml->n_inbound : ml->n_outbound) > 0);
         assert(ml->buffered >= c->buffered);
-        c->closing = true;
         *c->link = c->next;
         if (c->next)
                 c->next->link = c->link;
         (*(c->role == ROLE_INBOUND ? &ml->n_inbound : &ml->n_outbound))--;
         ml->buffered -= c->buffered;
-        uv_close((uv_handle_t *)&c->tcp, on_closed);
-        uv_close((uv_handle_t *)&c->timer, on_closed);
-        if (c->join && !ml->closing) {
+        closer_close_handle(&c->closer, &c->tcp);
+        closer_close_last(&c->closer, &c->timer);
+        if (c->join && !ml->closer.closing) {
                 join_done(&ml->joins, &c->peer,
                         c->succeeded           ? JOIN_OK
                                 : c->connected ? JOIN_EXCHANGE_FAILED
@@ -128,7 +121,7 @@ static struct memberlist_conn *conn_new(struct memberlist *ml, enum memberlist_c
 {
         struct memberlist_conn *c = calloc(1, sizeof(*c));
 
-        assert(!ml->closing); /* Nothing would close the connection before its deadline. */
+        assert(!ml->closer.closing); /* Nothing would close the connection before its deadline. */
         if (!c)
                 return NULL;
         c->ml = ml;
@@ -137,8 +130,8 @@ static struct memberlist_conn *conn_new(struct memberlist *ml, enum memberlist_c
         (void)uv_tcp_init(ml->loop, &c->tcp); /* cannot fail, because no socket is created yet */
         (void)uv_timer_init(ml->loop, &c->timer);
         c->tcp.data = c->timer.data = c;
-        c->n_open = 2;
-        ml->n_open += 2;
+        closer_init(&c->closer, destroy, c);
+        closer_ref(&ml->closer); /* Dropped when the connection has closed. */
         c->link = &ml->conns;
         c->next = ml->conns;
         if (c->next)
@@ -160,7 +153,7 @@ static void on_written(uv_write_t *w, int status)
         struct memberlist_conn *c = container_of(w, struct memberlist_conn, write);
         struct memberlist *ml = c->ml;
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         if (status < 0) {
                 conn_close(c);
@@ -177,7 +170,7 @@ static void on_written(uv_write_t *w, int status)
 static bool reserve_buffer(struct memberlist_conn *c, size_t n)
 {
         /* conn_close() has already subtracted a closing connection's bytes from memberlist.buffered. */
-        assert(!c->closing);
+        assert(!c->closer.closing);
         if (c->ml->buffered + n > MEMBERLIST_BUFFERED_MAX)
                 return false;
         c->ml->buffered += n;
@@ -362,7 +355,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         struct memberlist_conn *c = s->data;
         struct memberlist *ml = c->ml;
 
-        if (c->closing || n == 0)
+        if (c->closer.closing || n == 0)
                 return;
         if (n < 0) {
                 conn_close(c);
@@ -433,7 +426,7 @@ static void on_connection(uv_stream_t *s, int status)
 {
         struct memberlist *ml = s->data;
 
-        if (ml->closing || status < 0)
+        if (ml->closer.closing || status < 0)
                 /* A negative status means, for example, that no file descriptors are left. The peer will
                  * retry. */
                 return;
@@ -454,7 +447,6 @@ int memberlist_tcp_open(struct memberlist *ml)
         if (r < 0)
                 return r;
         ml->server.data = ml;
-        ml->n_open++;
         memberlist_addr_to_sockaddr(&sa, &at);
         memberlist_set_freebind((uv_handle_t *)&ml->server, at.ip.family);
         r = uv_tcp_bind(&ml->server, (struct sockaddr *)&sa, at.ip.family == IP_V6 ? UV_TCP_IPV6ONLY : 0);
@@ -470,7 +462,7 @@ static void on_connected(uv_connect_t *r, int status)
         struct memberlist_conn *c = container_of(r, struct memberlist_conn, connect);
         struct memberlist *ml = c->ml;
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         c->connected = status == 0;
         if (status == 0) {

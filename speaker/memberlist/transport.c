@@ -21,7 +21,7 @@ static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
 {
         struct memberlist *ml = ctx;
 
-        if (!ml->closing && memberlist_tcp_push_pull(ml, to, join, ml->conf.tuning.tcp_timeout) < 0)
+        if (!ml->closer.closing && memberlist_tcp_push_pull(ml, to, join, ml->conf.tuning.tcp_timeout) < 0)
                 series_add(ml->metrics.unsent, 1);
 }
 
@@ -30,29 +30,21 @@ static void on_stream_ping(
 {
         struct memberlist *ml = ctx;
 
-        if (!ml->closing && memberlist_tcp_ping(ml, to, node, seq, timeout_ms) < 0)
+        if (!ml->closer.closing && memberlist_tcp_ping(ml, to, node, seq, timeout_ms) < 0)
                 series_add(ml->metrics.unsent, 1);
 }
 
 /* ---- Lifecycle ---- */
 
-static void on_closed(uv_handle_t *h)
-{
-        memberlist_on_handle_closed(h->data);
-}
-
 void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ctx)
 {
-        if (ml->closing)
+        if (!closer_begin(&ml->closer, closed, ctx))
                 return;
-        ml->closing = true;
-        ml->closed = closed;
-        ml->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&ml->timer, on_closed);
+        closer_close_last(&ml->closer, &ml->timer);
         if (ml->udp.data)
-                uv_close((uv_handle_t *)&ml->udp, on_closed);
+                closer_close_handle(&ml->closer, &ml->udp);
         if (ml->server.data)
-                uv_close((uv_handle_t *)&ml->server, on_closed);
+                closer_close_handle(&ml->closer, &ml->server);
         memberlist_tcp_close_all(ml);
 }
 
@@ -137,7 +129,7 @@ int memberlist_new(
 
         (void)uv_timer_init(loop, &ml->timer); /* cannot fail */
         ml->timer.data = ml;
-        ml->n_open = 1;
+        closer_init(&ml->closer, memberlist_destroy, ml);
         owned = TAKE(ml);
         r = memberlist_udp_open(owned);
         if (r == 0)
@@ -161,7 +153,7 @@ int memberlist_new(
 void memberlist_start(struct memberlist *ml)
 {
         ml->conf.paused = false;
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
 }
 
@@ -181,7 +173,7 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
                         list[i].port = ml->conf.port;
         }
         r = join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
-        if (r == 0 && !ml->closing)
+        if (r == 0 && !ml->closer.closing)
                 memberlist_arm_timer(ml);
         return r;
 }
@@ -200,7 +192,7 @@ int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n)
 {
         int r = swim_set_meta(ml->swim, meta, n, uv_now(ml->loop));
 
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
         return r;
 }
@@ -219,7 +211,7 @@ int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_
 {
         int r = swim_fast_ping_set(ml->swim, conf, uv_now(ml->loop));
 
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
         return r;
 }
@@ -235,7 +227,7 @@ void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys)
 
 void memberlist_leave(struct memberlist *ml, uint32_t timeout_ms, void (*done)(void *ctx), void *ctx)
 {
-        if (ml->closing || ml->leaving)
+        if (ml->closer.closing || ml->leaving)
                 return;
         log_info("leaving memberlist cluster", F_STR("component", "Memberlist"));
         ml->leaving = true;

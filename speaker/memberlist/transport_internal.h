@@ -12,6 +12,7 @@
  *
  * transport_loop.c and tcp.c call each other, because the timer opens connections (joins and accept retries)
  * and every callback of a connection rearms the timer. All other calls go downwards. */
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "speaker/memberlist/join.h"
 #include "speaker/memberlist/key_hints.h"
@@ -59,10 +60,7 @@ struct memberlist {
         uv_timer_t timer;
         uv_udp_t udp;
         uv_tcp_t server;
-        unsigned n_open; /* open libuv handles, including those of connections */
-        bool closing;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 
         struct memberlist_queued_event *events, **events_end;
         size_t n_events;
@@ -117,9 +115,8 @@ void memberlist_queue_event(void *ctx, const struct swim_event *ev);
 /* Arms the timer for the earliest pending work. The member must not be closing. */
 void memberlist_arm_timer(struct memberlist *ml);
 /* Frees the member, which must have no open handles. */
-void memberlist_destroy(struct memberlist *ml);
-/* Call this when a handle counted in n_open has closed. Frees a closing member after its last handle. */
-void memberlist_on_handle_closed(struct memberlist *ml);
+void memberlist_destroy(void *memberlist);
+
 /* Delivers pending events and rearms the timer. Call this at the end of every libuv callback. */
 void memberlist_finish_callback(struct memberlist *ml);
 
@@ -136,7 +133,7 @@ void memberlist_tcp_accept(struct memberlist *ml); /* accepts the pending connec
 void memberlist_tcp_close_all(struct memberlist *ml);
 
 /* udp.c */
-/* If n_open was incremented, the handle is open and must be closed even after a failure. */
+/* If its data pointer is set, the handle is open and must be closed even after a failure. */
 int memberlist_udp_open(struct memberlist *ml) MUST_CHECK;
 void memberlist_udp_send(
         struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc);

@@ -69,7 +69,7 @@ static struct memberlist_queued_event *pop_event(struct memberlist *ml)
 
 static void dispatch_events(struct memberlist *ml)
 {
-        for (unsigned n = 0; n < EVENTS_PER_BATCH && !ml->closing; n++) {
+        for (unsigned n = 0; n < EVENTS_PER_BATCH && !ml->closer.closing; n++) {
                 struct memberlist_queued_event *q = pop_event(ml);
 
                 if (!q)
@@ -83,7 +83,7 @@ static void dispatch_events(struct memberlist *ml)
                         ml->conf.event(ml->conf.ctx, &q->ev);
                 free(q);
         }
-        if (ml->events_lost && !ml->closing) {
+        if (ml->events_lost && !ml->closer.closing) {
                 ml->events_lost = false;
                 if (ml->conf.event)
                         ml->conf.event(ml->conf.ctx, &(struct swim_event){ .type = SWIM_UPDATE });
@@ -98,7 +98,7 @@ void memberlist_arm_timer(struct memberlist *ml)
 {
         uint64_t now = uv_now(ml->loop), due = swim_deadline(ml->swim);
 
-        assert(!ml->closing);
+        assert(!ml->closer.closing);
         if (!ml->leaving && !ml->conf.paused)
                 due = MIN(due, join_deadline(&ml->joins));
         if (ml->leaving && !ml->leave_finished)
@@ -131,13 +131,13 @@ static void finish_leave(struct memberlist *ml)
 
 void memberlist_finish_callback(struct memberlist *ml)
 {
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 dispatch_events(ml);
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 memberlist_flush_warning(ml);
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 finish_leave(ml);
-        if (!ml->closing)
+        if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
 }
 
@@ -193,7 +193,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct memberlist *ml = t->data;
 
-        if (ml->closing)
+        if (ml->closer.closing)
                 return;
         if (uv_now(ml->loop) >= swim_deadline(ml->swim))
                 swim_tick(ml->swim, uv_now(ml->loop));
@@ -206,11 +206,12 @@ static void on_timer(uv_timer_t *t)
 
 /* ---- Freeing ---- */
 
-void memberlist_destroy(struct memberlist *ml)
+void memberlist_destroy(void *memberlist)
 {
+        struct memberlist *ml = memberlist;
         struct memberlist_queued_event *q;
 
-        assert(ml->n_open == 0 && !ml->conns);
+        assert(!ml->conns);
         assert(ml->n_inbound == 0 && ml->n_outbound == 0 && ml->buffered == 0);
         while ((q = pop_event(ml)))
                 free(q);
@@ -226,17 +227,4 @@ void memberlist_destroy(struct memberlist *ml)
         free(ml->name);
         free(ml->label);
         free(ml);
-}
-
-void memberlist_on_handle_closed(struct memberlist *ml)
-{
-        void (*closed)(void *ctx) = ml->closed;
-        void *ctx = ml->closed_ctx;
-
-        assert(ml->n_open > 0);
-        if (--ml->n_open > 0 || !ml->closing)
-                return;
-        memberlist_destroy(ml);
-        if (closed)
-                closed(ctx); /* Called last, because the callback may free ctx or stop the loop. */
 }

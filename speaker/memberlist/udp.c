@@ -27,7 +27,7 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
         struct udp_receive_ctx *rx = ctx;
         struct memberlist *ml = rx->ml;
 
-        if (ml->closing) /* The user callback closed the member earlier in this datagram. */
+        if (ml->closer.closing) /* The user callback closed the member earlier in this datagram. */
                 return;
         memberlist_metrics_count_message(ml, 0, bytes, n);
         if (bytes[0] != MEMBERLIST_MSG_USER)
@@ -76,7 +76,7 @@ static void on_recv(uv_udp_t *u, ssize_t n, const uv_buf_t *b, const struct sock
         struct swim_addr from;
 
         /* n == 0 means no more data for now, or an empty datagram. */
-        if (ml->closing || n == 0 || ml->conf.paused)
+        if (ml->closer.closing || n == 0 || ml->conf.paused)
                 return;
         if (n < 0 || !sa)
                 /* An ICMP error for an earlier datagram. The missing response is detected by its timeout
@@ -105,7 +105,6 @@ int memberlist_udp_open(struct memberlist *ml)
         if (r < 0)
                 return r;
         ml->udp.data = ml;
-        ml->n_open++;
         memberlist_addr_to_sockaddr(&sa, &at);
         r = uv_udp_bind(&ml->udp, (struct sockaddr *)&sa, flags);
         if (r == UV_EADDRNOTAVAIL) {
@@ -146,7 +145,7 @@ void memberlist_udp_send(
         uv_buf_t b;
         int r = -EIO;
 
-        if (ml->closing || to->ip.family != ml->conf.bind.family)
+        if (ml->closer.closing || to->ip.family != ml->conf.bind.family)
                 return;
         if (n > 0 && bytes[0] == MEMBERLIST_MSG_USER)
                 layers.compress =
@@ -183,7 +182,7 @@ static bool build_user_message(struct memberlist *ml, const uint8_t *bytes, size
 
 void memberlist_send_user(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n)
 {
-        if (ml->closing || ml->conf.paused)
+        if (ml->closer.closing || ml->conf.paused)
                 return;
         if (build_user_message(ml, bytes, n))
                 memberlist_udp_send(ml, to, (const uint8_t *)ml->user_out.p, ml->user_out.len, false);
