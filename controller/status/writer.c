@@ -17,6 +17,7 @@
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/permission.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/status/patch.h"
@@ -69,9 +70,8 @@ struct writer {
         uint64_t pause_until_ms;
         struct writer_resource resources[RESOURCE_MAX];
         struct metrics_family *results;
-        bool stopped, closing, timer_closed;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool stopped;
+        struct closer closer;
 };
 
 static const char *const result_labels[] = { "resource", "result", NULL };
@@ -126,20 +126,6 @@ static void job_finish(struct writer_job *j, enum writer_result result, int stat
         job_free(j);
         if (w->on_capacity && writer_has_capacity(w))
                 w->on_capacity(w->conf_ctx);
-}
-
-static void finish_close_if_idle(struct writer *w)
-{
-        void (*closed)(void *ctx) = w->closed;
-        void *ctx = w->closed_ctx;
-
-        if (!w->closing || !w->timer_closed || !TAILQ_EMPTY(&w->in_flight))
-                return;
-        assert(TAILQ_EMPTY(&w->canceled));
-        for (size_t i = 0; i < RESOURCE_MAX; i++)
-                watch_cache_fini(&w->resources[i].cache);
-        free(w);
-        closed(ctx);
 }
 
 static bool may_send(const struct writer *w)
@@ -251,9 +237,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         assert(j->list == &w->in_flight);
         j->request = NULL;
         handle_response(j, res);
-        if (w->closing)
-                finish_close_if_idle(w);
-        else
+        if (closer_finish_job(&w->closer))
                 process_queue(w);
 }
 
@@ -272,6 +256,7 @@ static int send_request(struct writer_job *j, const char *method, const char *ty
                         : method[0] == 'P' ? "update"
                                            : "get",
                 .resource = j->resource };
+        int r;
 
         assert(!j->request);
         buf_adds(&path, j->path);
@@ -280,7 +265,10 @@ static int send_request(struct writer_job *j, const char *method, const char *ty
         if (!buf_ok(&path))
                 return -ENOMEM;
         call.path = buf_str(&path);
-        return kube_send(j->w->k, &j->request, &call);
+        r = kube_send(j->w->k, &j->request, &call);
+        if (r == 0)
+                closer_ref(&j->w->closer);
+        return r;
 }
 
 /* Applies the job's patch to @object and sends the result with PUT. */
@@ -321,14 +309,14 @@ static void on_read(void *ctx, const struct kube_response *res)
                 r = json_parse(&object, res->body, res->len);
                 if (r == 0)
                         r = send_put(j, object);
-                if (r == 0)
+                if (r == 0) {
+                        closer_unref(&w->closer); /* The PUT has taken a reference of its own. */
                         return;
+                }
                 job_finish(j, r == ERR_CONFLICT ? WRITER_CONFLICT : WRITER_REJECTED, 0,
                         r == ERR_CONFLICT ? "" : err_name(r));
         }
-        if (w->closing)
-                finish_close_if_idle(w);
-        else
+        if (closer_finish_job(&w->closer))
                 process_queue(w);
 }
 
@@ -355,7 +343,7 @@ static void on_timer(uv_timer_t *t)
 {
         struct writer *w = container_of(t, struct writer, timer);
 
-        if (!w->closing)
+        if (!w->closer.closing)
                 process_queue(w);
 }
 
@@ -385,9 +373,9 @@ static void process_queue(struct writer *w)
         uint64_t due_ms = requeue_due_jobs(w);
         struct writer_job *j;
 
-        while (!w->closing && (j = TAILQ_FIRST(&w->canceled)))
+        while (!w->closer.closing && (j = TAILQ_FIRST(&w->canceled)))
                 job_finish(j, WRITER_CANCELED, 0, "");
-        while (!w->closing && w->n_in_flight < w->max_in_flight && (j = TAILQ_FIRST(&w->ready))) {
+        while (!w->closer.closing && w->n_in_flight < w->max_in_flight && (j = TAILQ_FIRST(&w->ready))) {
                 if (now(w) < w->pause_until_ms) {
                         due_ms = MIN(due_ms, w->pause_until_ms);
                         break;
@@ -402,22 +390,28 @@ static void process_queue(struct writer *w)
                 }
                 job_move(j, &w->in_flight);
         }
-        if (!w->closing && due_ms != UINT64_MAX)
+        if (!w->closer.closing && due_ms != UINT64_MAX)
                 arm_timer(w, due_ms);
+}
+
+static void destroy(void *object)
+{
+        struct writer *w = object;
+
+        assert(TAILQ_EMPTY(&w->in_flight) && TAILQ_EMPTY(&w->canceled));
+        for (size_t i = 0; i < RESOURCE_MAX; i++)
+                watch_cache_fini(&w->resources[i].cache);
+        free(w);
 }
 
 int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf)
 {
         struct writer *w = calloc(1, sizeof(*w));
-        int r;
 
         if (!w)
                 return -ENOMEM;
-        r = uv_timer_init(kube_loop(k), &w->timer);
-        if (r < 0) {
-                free(w);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(k), &w->timer); /* Cannot fail. */
+        closer_init(&w->closer, destroy, w);
         w->k = k;
         TAILQ_INIT(&w->ready);
         TAILQ_INIT(&w->in_flight);
@@ -501,7 +495,7 @@ void writer_stop(struct writer *w)
         w->stopped = true;
         while ((j = TAILQ_FIRST(&w->ready)) || (j = TAILQ_FIRST(&w->delayed)))
                 job_move(j, &w->canceled);
-        if (!w->closing)
+        if (!w->closer.closing)
                 arm_timer(w, 0);
 }
 
@@ -515,22 +509,18 @@ static void on_timer_closed(uv_handle_t *h)
         struct writer *w = h->data;
         struct writer_job *j;
 
-        w->timer_closed = true;
         while ((j = TAILQ_FIRST(&w->canceled)))
                 job_finish(j, WRITER_CANCELED, 0, "");
-        finish_close_if_idle(w);
+        closer_unref(&w->closer);
 }
 
 void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx)
 {
         struct writer_job *j;
 
-        if (w->closing)
+        if (!closer_begin(&w->closer, closed, ctx))
                 return;
         writer_stop(w);
-        w->closing = true;
-        w->closed = closed;
-        w->closed_ctx = ctx;
         TAILQ_FOREACH(j, &w->in_flight, next)
         {
                 if (j->request)
