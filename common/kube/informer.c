@@ -41,6 +41,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/api/order.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
@@ -804,10 +805,18 @@ static int init_metrics(struct informer *inf)
 
 static int conf_copy(struct informer *inf, const struct informer_conf *conf)
 {
+        CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
+
+        if (conf->type)
+                kube_resource_path(&path, conf->type, conf->ns, NULL, NULL);
+        else
+                buf_adds(&path, conf->path);
+        buf_adds(&query, conf->query ? conf->query : "");
+        buf_add_url(&query, conf->query_value ? conf->query_value : "");
         inf->conf = *conf;
-        inf->path = strdup(conf->path);
-        inf->query = conf->query ? strdup(conf->query) : NULL;
-        inf->resource = strdup(conf->resource);
+        inf->path = buf_take(&path);
+        inf->query = conf->query ? buf_take(&query) : NULL;
+        inf->resource = strdup(conf->type ? conf->type->plural : conf->resource);
         if (!inf->path || !inf->resource || (conf->query && !inf->query))
                 return -ENOMEM;
         inf->conf.path = inf->path;
@@ -933,6 +942,33 @@ size_t informer_count(const struct informer *inf)
 int informer_each(const struct informer *inf, int (*fn)(void *ctx, const struct object *o), void *ctx)
 {
         return store_each(inf->store, fn, ctx);
+}
+
+static int append_object(void *ctx, const struct object *o)
+{
+        const struct object ***end = ctx;
+
+        *(*end)++ = o;
+        return 0;
+}
+
+const struct object **informer_list(const struct informer *inf, size_t *ret_n)
+{
+        size_t n = inf ? informer_count(inf) : 0;
+        const struct object **v = calloc(n + 1, sizeof(const struct object *)), **end = v;
+
+        *ret_n = v ? n : 0;
+        if (*ret_n > 0)
+                (void)informer_each(inf, append_object, &end); /* append_object() never fails. */
+        return v;
+}
+
+const struct object **informer_list_by_name(const struct informer *inf, size_t *ret_n)
+{
+        const struct object **v = informer_list(inf, ret_n);
+
+        object_sort_by_name(v, *ret_n);
+        return v;
 }
 
 void informer_get_stats(const struct informer *inf, struct informer_stats *ret)

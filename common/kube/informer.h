@@ -25,12 +25,19 @@
 #include "common/api/object.h"
 #include "common/kube/kube.h"
 
+/* Values for informer_conf.query. The name or the label selector follows in query_value. */
+#define INFORMER_BY_NAME   "fieldSelector=metadata.name%3D"
+#define INFORMER_BY_LABELS "labelSelector="
+
 struct informer;
 
 struct informer_conf { /* informer_new() copies this struct and its strings. */
-        const char *path; /* Path of the collection without a query, such as "/api/v1/services". */
-        /* Extra query parameters, such as "fieldSelector=metadata.name%3Dx"; may be NULL. */
-        const char *query;
+        const struct resource_type *type;
+        const char *ns; /* NULL for all namespaces, and for a cluster-scoped type. */
+        const char *path; /* Used if @type is NULL: path of the collection without a query. */
+        /* Extra query parameters, already URL-escaped; may be NULL. @query_value is escaped and appended, unless it
+         * is NULL. */
+        const char *query, *query_value;
         const char *resource; /* Resource name for logs and metric labels, such as "services". */
         object_decode_fn decode;
         unsigned page_size; /* Objects per page of a paginated list; 0 means 500. */
@@ -90,6 +97,11 @@ size_t informer_count(const struct informer *inf);
 /* Calls @fn for each cached object in unspecified order. The cache must not change during the iteration. A
  * non-zero result from @fn stops the iteration and is returned. */
 int informer_each(const struct informer *inf, int (*fn)(void *ctx, const struct object *o), void *ctx);
+/* Returns an array of the cached objects in unspecified order, or NULL if out of memory. The caller frees the
+ * array but not the objects. The array is empty if @inf is NULL. */
+const struct object **informer_list(const struct informer *inf, size_t *ret_n) MUST_CHECK;
+/* Like informer_list(), sorted by name. */
+const struct object **informer_list_by_name(const struct informer *inf, size_t *ret_n) MUST_CHECK;
 
 struct informer_stats {
         uint64_t lists, watches, events, bad_objects, errors;

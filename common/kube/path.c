@@ -30,3 +30,9 @@ void kube_path(struct buf *out, const char *group, const char *version, const ch
         if (is_nonempty(subresource))
                 add_segment(out, subresource);
 }
+
+void kube_resource_path(struct buf *out, const struct resource_type *type, const char *ns, const char *name,
+        const char *subresource)
+{
+        kube_path(out, type->group, type->version, ns, type->plural, name, subresource);
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* resource - the API names of the resource types that the programs list or watch. Pure: no I/O, clock or
+ * logging. */
+
+struct resource_type {
+        const char *kind;
+        const char *plural; /* The name in paths, logs and metric labels. */
+        const char *group, *version; /* The core group is "". */
+};
+
+extern const struct resource_type resource_config_maps, resource_crds, resource_endpoint_slices,
+        resource_namespaces, resource_nodes, resource_pods, resource_secrets, resource_services,
+        resource_webhook_configs;
+/* The group metallb.io. */
+extern const struct resource_type resource_bfd_profiles, resource_bgp_advs, resource_bgp_peers,
+        resource_communities, resource_confstates, resource_l2advs, resource_l2statuses, resource_pools;
