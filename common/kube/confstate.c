@@ -29,9 +29,6 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define GROUP        "metallb.io"
-#define VERSION_NAME "v1beta1"
-#define RESOURCE     "configurationstates"
 /* How long to wait for the watch to deliver this process's own write. */
 #define OBSERVE_WRITE_TIMEOUT_MS 10000
 /* Maximum size of the error text in bytes. A condition's message is limited to 32,768. */
@@ -218,9 +215,7 @@ static void add_metadata(struct buf *b, const struct confstate *c, const struct 
 
 static void add_object(struct buf *b, const struct confstate *c)
 {
-        buf_adds(b,
-                "{\"apiVersion\":\"" GROUP "/" VERSION_NAME
-                "\",\"kind\":\"ConfigurationState\",\"metadata\":{");
+        buf_adds(b, "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"ConfigurationState\",\"metadata\":{");
         buf_adds(b, "\"name\":");
         buf_add_json(b, c->name);
         buf_adds(b, ",");
@@ -338,12 +333,12 @@ static void send_write(
                 .on_done = on_done,
                 .ctx = c,
                 .verb = name ? "patch" : "create",
-                .resource = RESOURCE,
+                .resource = resource_confstates.plural,
         };
         struct kube_call with_path = call;
 
         assert(!c->request);
-        kube_path(&path, GROUP, VERSION_NAME, c->ns, RESOURCE, name, sub);
+        kube_resource_path(&path, &resource_confstates, c->ns, name, sub);
         with_path.path = buf_str(&path);
         if (!buf_ok(body) || !buf_ok(&path) || kube_send(c->kube, &c->request, &with_path) < 0) {
                 c->last_action = ACTION_NONE;
@@ -465,7 +460,6 @@ static void destroy(void *object)
 int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstate_conf *conf)
 {
         CLEANUP(confstate_freep) struct confstate *c = calloc(1, sizeof(*c));
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
         int r;
 
         if (!c)
@@ -477,15 +471,11 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
         c->skips_validation = conf->skips_validation;
         c->backoff = (struct backoff){ .base_ms = 1000, .cap_ms = 300000 };
         c->rng.state = uv_hrtime() ^ (uint64_t)getpid();
-        kube_path(&path, GROUP, VERSION_NAME, conf->ns, RESOURCE, NULL, NULL);
-        buf_adds(&query, "fieldSelector=metadata.name%3D");
-        buf_add_url(&query, c->name);
-        if (!buf_ok(&path) || !buf_ok(&query))
-                return -ENOMEM;
         r = informer_new(&c->informer, conf->kube,
-                &(struct informer_conf){ .path = buf_str(&path),
-                        .query = buf_str(&query),
-                        .resource = RESOURCE,
+                &(struct informer_conf){ .type = &resource_confstates,
+                        .ns = c->ns,
+                        .query = INFORMER_BY_NAME,
+                        .query_value = c->name,
                         .decode = decode,
                         .on_change = on_change,
                         .on_synced = on_synced,
