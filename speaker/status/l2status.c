@@ -34,7 +34,6 @@
 #include "speaker/status/l2object.h"
 #include "speaker/status/l2sweep.h"
 
-#define RESOURCE           "servicel2statuses"
 #define IN_FLIGHT          8
 #define OBSERVE_TIMEOUT_MS 30000
 #define LOG_INTERVAL_MS    3600000
@@ -338,11 +337,11 @@ static int send_request(struct l2status_writer *w, struct kube_request **ret, co
                 .verb = is_patch ? "patch"
                         : name   ? "delete"
                                  : "create",
-                .resource = RESOURCE,
+                .resource = resource_l2statuses.plural,
         };
         int r;
 
-        kube_path(&path, "metallb.io", "v1beta1", w->ns, RESOURCE, name, sub);
+        kube_resource_path(&path, &resource_l2statuses, w->ns, name, sub);
         call.path = buf_str(&path);
         if (!buf_ok(&path) || (body && !buf_ok(body)))
                 return -ENOMEM;
@@ -778,7 +777,6 @@ static void destroy(void *object)
 int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
 {
         CLEANUP(writer_freep) struct l2status_writer *w = calloc(1, sizeof(*w));
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
         char label[LABEL_VALUE_MAX];
         int r;
 
@@ -797,15 +795,13 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
         TAILQ_INIT(&w->expecting);
         TAILQ_INIT(&w->stale);
         TAILQ_INIT(&w->stale_in_flight);
-        kube_path(&path, "metallb.io", "v1beta1", conf->ns, RESOURCE, NULL, NULL);
-        buf_adds(&query, "labelSelector=metallb.io%2Fnode%3D");
-        buf_add_url(&query, label_value(label, conf->node));
-        if (!w->ns || !w->node || !buf_ok(&path) || !buf_ok(&query))
+        if (!w->ns || !w->node)
                 return -ENOMEM;
         r = informer_new(&w->informer, conf->kube,
-                &(struct informer_conf){ .path = buf_str(&path),
-                        .query = buf_str(&query),
-                        .resource = RESOURCE,
+                &(struct informer_conf){ .type = &resource_l2statuses,
+                        .ns = conf->ns,
+                        .query = INFORMER_BY_LABELS "metallb.io%2Fnode%3D",
+                        .query_value = label_value(label, conf->node),
                         .decode = l2object_decode,
                         .on_change = on_change,
                         .on_synced = on_synced,

@@ -102,7 +102,7 @@ int l2sweep_start(struct l2sweep **ret, const struct l2sweep_conf *conf)
         r = stream_new(&s->stream, STREAM_LIST, OBJECT_MAX, on_object, s);
         if (r < 0)
                 return r;
-        kube_path(&path, "metallb.io", "v1beta1", conf->ns, "servicel2statuses", NULL, NULL);
+        kube_resource_path(&path, &resource_l2statuses, conf->ns, NULL, NULL);
         add_query(&path, conf, s->node);
         if (!buf_ok(&path))
                 return -ENOMEM;
@@ -114,7 +114,7 @@ int l2sweep_start(struct l2sweep **ret, const struct l2sweep_conf *conf)
                         .on_done = on_done,
                         .ctx = s,
                         .verb = "list",
-                        .resource = "servicel2statuses" });
+                        .resource = resource_l2statuses.plural });
         if (r < 0)
                 return r;
 
