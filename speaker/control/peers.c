@@ -116,9 +116,11 @@ void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)
 
 int peers_new(struct peers **ret, const struct peers_conf *conf)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
         struct peers *p = calloc(1, sizeof(*p));
-        struct informer_conf informer = { .resource = "pods",
+        const struct informer_conf informer = { .type = &resource_pods,
+                .ns = conf->ns,
+                .query = INFORMER_BY_LABELS,
+                .query_value = conf->labels,
                 .decode = pod_decode,
                 .retry_cap_ms = RETRY_MAX_MS,
                 .on_change = on_change,
@@ -131,15 +133,8 @@ int peers_new(struct peers **ret, const struct peers_conf *conf)
         if (!p)
                 return -ENOMEM;
         p->conf = *conf;
-        kube_path(&path, "", "v1", conf->ns, "pods", NULL, NULL);
-        buf_adds(&query, "labelSelector=");
-        buf_add_url(&query, conf->labels);
-        informer.path = buf_str(&path);
-        informer.query = buf_str(&query);
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Never fails. */
         closer_init(&p->closer, free, p);
         *ret = p;
-        if (!buf_ok(&path) || !buf_ok(&query) || informer_new(&p->informer, conf->kube, &informer) < 0)
-                return -ENOMEM;
-        return 0;
+        return informer_new(&p->informer, conf->kube, &informer) < 0 ? -ENOMEM : 0;
 }
