@@ -163,9 +163,9 @@ const struct announced_speakers *speaker_health_summary(const struct speaker_hea
 
 static int open_informer(struct speaker_health *s, enum speaker_health_kind kind)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct speaker_health_resource *resource = &s->resources[kind];
-        struct informer_conf conf = { .resource = kind == PODS ? "pods" : "configurationstates",
+        const struct informer_conf conf = { .type = kind == PODS ? &resource_pods : &resource_confstates,
+                .ns = s->conf.ns,
                 .decode = kind == PODS ? pod_decode : metadata_decode,
                 .retry_cap_ms = RETRY_CAP_MS,
                 .on_change = on_change,
@@ -175,11 +175,6 @@ static int open_informer(struct speaker_health *s, enum speaker_health_kind kind
                 .ctx = resource };
 
         *resource = (struct speaker_health_resource){ .s = s, .kind = kind };
-        kube_path(&path, kind == PODS ? "" : "metallb.io", kind == PODS ? "v1" : "v1beta1", s->conf.ns,
-                conf.resource, NULL, NULL);
-        if (!buf_ok(&path))
-                return -ENOMEM;
-        conf.path = buf_str(&path);
         return informer_new(&resource->inf, s->conf.kube, &conf);
 }
 
