@@ -83,13 +83,12 @@ struct cert_rotator {
 };
 
 static const struct {
-        const char *group, *version, *resource;
+        const struct resource_type *type;
         object_decode_fn decode;
 } targets[N_TARGETS] = {
-        [SECRET] = { "", "v1", "secrets", cert_objects_secret_decode },
-        [WEBHOOK_CONFIG] = { "admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations",
-                cert_objects_webhook_config_decode },
-        [CRD] = { "apiextensions.k8s.io", "v1", "customresourcedefinitions", cert_objects_crd_decode },
+        [SECRET] = { &resource_secrets, cert_objects_secret_decode },
+        [WEBHOOK_CONFIG] = { &resource_webhook_configs, cert_objects_webhook_config_decode },
+        [CRD] = { &resource_crds, cert_objects_crd_decode },
 };
 
 static void reconcile(struct cert_rotator *rotator);
@@ -205,12 +204,11 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
                 .on_done = on_written,
                 .ctx = rotator,
                 .verb = type ? "patch" : "create",
-                .resource = targets[target].resource };
+                .resource = targets[target].type->plural };
         int r;
 
         assert(!rotator->request);
-        kube_path(&path, targets[target].group, targets[target].version,
-                target == SECRET ? rotator->ns : NULL, targets[target].resource,
+        kube_resource_path(&path, targets[target].type, target == SECRET ? rotator->ns : NULL,
                 type ? name_of(rotator, target) : NULL, NULL);
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         if (!buf_ok(&path) || !buf_ok(body))
@@ -522,10 +520,11 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 
 static int open_informer(struct cert_resource *resource)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        CLEANUP(buf_fini) struct buf query = BUF_INIT;
         struct cert_rotator *rotator = resource->rotator;
-        struct informer_conf conf = { .resource = targets[resource->target].resource,
+        const struct informer_conf conf = { .type = targets[resource->target].type,
+                .ns = resource->target == SECRET ? rotator->ns : NULL,
+                .query = INFORMER_BY_NAME,
+                .query_value = name_of(rotator, resource->target),
                 .decode = targets[resource->target].decode,
                 .retry_cap_ms = RETRY_CAP_MS,
                 .on_change = on_change,
@@ -534,15 +533,6 @@ static int open_informer(struct cert_resource *resource)
                 .debounce_denials = true,
                 .ctx = resource };
 
-        kube_path(&path, targets[resource->target].group, targets[resource->target].version,
-                resource->target == SECRET ? rotator->ns : NULL, targets[resource->target].resource, NULL,
-                NULL);
-        buf_adds(&query, "fieldSelector=metadata.name%3D");
-        buf_add_url(&query, name_of(rotator, resource->target));
-        if (!buf_ok(&path) || !buf_ok(&query))
-                return -ENOMEM;
-        conf.path = buf_str(&path);
-        conf.query = buf_str(&query);
         return informer_new(&resource->inf, rotator->conf.kube, &conf);
 }
 
