@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/order.h"
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 
@@ -89,13 +90,8 @@ static bool uses_old_pool(const struct pool_impact *impact, const struct service
 
 static int compare_by_age(const void *a, const void *b)
 {
-        const struct service *x = *(const struct service *const *)a, *y = *(const struct service *const *)b;
-        int c;
-
-        if (x->meta.created_s != y->meta.created_s)
-                return x->meta.created_s < y->meta.created_s ? -1 : 1;
-        c = strcmp(x->meta.ns, y->meta.ns);
-        return c ? c : strcmp(x->meta.name, y->meta.name);
+        return object_compare_age(
+                &(*(const struct service *const *)a)->meta, &(*(const struct service *const *)b)->meta);
 }
 
 static int collect_services(struct pool_impact *impact)

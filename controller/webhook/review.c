@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/order.h"
 #include "controller/webhook/internal.h"
 
 /* ---- denials and warnings ---- */
@@ -104,18 +105,13 @@ const char *webhook_review_denial(const struct webhook_review *review)
 
 /* ---- snapshot lists ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-        return strcmp((*(const struct object *const *)a)->name, (*(const struct object *const *)b)->name);
-}
-
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list)
 {
         const struct object **v = calloc(list->n + 1, sizeof(const struct object *));
 
         for (size_t i = 0; v && i < list->n; i++)
                 v[i] = list->v[i];
-        if (v && list->n > 1)
-                qsort(v, list->n, sizeof(*v), compare_names);
+        if (v)
+                object_sort_by_name(v, list->n);
         return v;
 }
