@@ -37,41 +37,6 @@ struct l2adv_status {
 
 /* ---- cache snapshot ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-        const struct object *x = *(const struct object *const *)a, *y = *(const struct object *const *)b;
-
-        return strcmp(x->name, y->name);
-}
-
-struct l2adv_object_array {
-        const struct object **v;
-        size_t n;
-};
-
-static int add_object(void *ctx, const struct object *o)
-{
-        struct l2adv_object_array *l = ctx;
-
-        l->v[l->n++] = o;
-        return 0;
-}
-
-/* Returns an array of all objects of @inf, sorted by name; the array is empty if @inf is NULL. The caller
- * frees the array. Returns NULL if out of memory. */
-static const struct object **collect_sorted(const struct informer *inf, size_t *n)
-{
-        size_t capacity = inf ? informer_count(inf) : 0;
-        struct l2adv_object_array l = { .v = calloc(capacity + 1, sizeof(const struct object *)) };
-
-        if (l.v && inf)
-                (void)informer_each(inf, add_object, &l); /* add_object() never fails. */
-        if (l.n > 1)
-                qsort(l.v, l.n, sizeof(*l.v), compare_names);
-        *n = l.n;
-        return l.v;
-}
-
 void l2adv_status_end_batch(struct l2adv_status *s)
 {
         free(s->snapshot.pools);
@@ -92,9 +57,9 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
         snapshot->nodes_known = nodes != NULL;
         snapshot->speakers = s->conf.speakers(s->conf.ctx);
         s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
-        snapshot->pools = collect_sorted(s->conf.pools, &snapshot->n_pools);
-        snapshot->l2advs = collect_sorted(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
-        snapshot->nodes = collect_sorted(nodes, &snapshot->n_nodes);
+        snapshot->pools = informer_list_by_name(s->conf.pools, &snapshot->n_pools);
+        snapshot->l2advs = informer_list_by_name(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
+        snapshot->nodes = informer_list_by_name(nodes, &snapshot->n_nodes);
         if (snapshot->pools && snapshot->l2advs && snapshot->nodes)
                 return snapshot;
         l2adv_status_end_batch(s);
