@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/order.h"
 #include "common/diagnose/l2adv.h"
 #include "common/runtime/log.h"
 
@@ -24,13 +25,6 @@ static const char *error_of(enum config_errors_kind kind, const struct object *o
         return kind == CONFIG_ERRORS_POOLS ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
 }
 
-static int by_name(const void *a, const void *b)
-{
-        const struct object *x = *(const struct object *const *)a, *y = *(const struct object *const *)b;
-
-        return strcmp(x->name, y->name);
-}
-
 static int collect(void *ctx, const struct object *o)
 {
         struct invalid_objects *invalid = ctx;
@@ -48,7 +42,7 @@ void config_errors_format(struct buf *out, enum config_errors_kind kind, const s
         struct invalid_objects invalid = { .kind = kind };
 
         (void)informer_each(inf, collect, &invalid); /* collect() never aborts the iteration. */
-        qsort(invalid.v, invalid.n, sizeof(invalid.v[0]), by_name);
+        object_sort_by_name(invalid.v, invalid.n);
         for (size_t i = 0; i < invalid.n; i++)
                 buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", kinds[kind], invalid.v[i]->name,
                         error_of(kind, invalid.v[i]));
@@ -87,34 +81,6 @@ struct config_errors_logged {
         struct config_errors_logged *next;
         char *name, *message;
 };
-
-struct config_object_list {
-        const struct object **v;
-        size_t n, cap;
-};
-
-static int add_to_list(void *ctx, const struct object *o)
-{
-        struct config_object_list *l = ctx;
-
-        if (l->n < l->cap)
-                l->v[l->n++] = o;
-        return 0;
-}
-
-/* Returns all objects of the informer, sorted by name. The caller frees the member v, which is NULL if
- * allocation failed. */
-static struct config_object_list sorted_objects(const struct informer *inf)
-{
-        struct config_object_list l = { .cap = informer_count(inf) };
-
-        l.v = calloc(l.cap + 1, sizeof(struct object *));
-        if (l.v) {
-                (void)informer_each(inf, add_to_list, &l); /* add_to_list() never aborts the iteration. */
-                qsort(l.v, l.n, sizeof(l.v[0]), by_name);
-        }
-        return l;
-}
 
 static bool was_logged(const struct config_errors_logged *s, const char *name, const char *message)
 {
@@ -157,15 +123,19 @@ static void remember(struct config_errors_logged **state, const char *name, cons
 void config_errors_check_l2advs(
         struct config_errors_logged **state, const struct informer *pools, const struct informer *l2advs)
 {
-        struct config_object_list p = sorted_objects(pools), a = sorted_objects(l2advs);
+        size_t n_pools, n_l2advs;
+        CLEANUP(freep) const struct object **p = informer_list_by_name(pools, &n_pools);
+        CLEANUP(freep) const struct object **a = informer_list_by_name(l2advs, &n_l2advs);
         const struct diagnose_l2adv_input cluster = {
-                .pools = p.v, .n_pools = p.n, .l2advs = a.v, .n_l2advs = a.n, .nodes_known = false
+                .pools = p, .n_pools = n_pools, .l2advs = a, .n_l2advs = n_l2advs, .nodes_known = false
         };
         struct config_errors_logged *now = NULL;
         struct diagnose_l2adv_result result;
 
-        for (size_t i = 0; p.v && a.v && i < MIN(a.n, (size_t)CHECKED_L2ADVS_MAX); i++) {
-                const struct l2adv *l2adv = l2adv_of(a.v[i]);
+        if (!p || !a)
+                return;
+        for (size_t i = 0; i < MIN(n_l2advs, (size_t)CHECKED_L2ADVS_MAX); i++) {
+                const struct l2adv *l2adv = l2adv_of(a[i]);
 
                 diagnose_l2adv(&result, &cluster, l2adv);
                 /* Invalid objects are logged by config_errors_log_change(). */
@@ -177,10 +147,6 @@ void config_errors_check_l2advs(
                                 F_STR("error", result.message));
                 remember(&now, l2adv->meta.name, result.message);
         }
-        if (p.v && a.v) {
-                config_errors_logged_free(state);
-                *state = now;
-        }
-        free(p.v);
-        free(a.v);
+        config_errors_logged_free(state);
+        *state = now;
 }
