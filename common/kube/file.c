@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements file.h. Reads until end of file instead of trusting the size that fstat() reports. */
+/* Implements file.h.  */
 #include "common/kube/file.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+
+#include "common/runtime/read_file.h"
 
 static struct file_stamp stamp_of(const struct stat *st)
 {
@@ -32,57 +31,21 @@ bool file_stamp_equal(const struct file_stamp *a, const struct file_stamp *b)
                 a->inode == b->inode;
 }
 
-static int read_all(char **ret, int fd, struct file_stamp *ret_stamp)
-{
-        CLEANUP(freep) char *text = NULL;
-        struct stat st;
-        size_t len = 0, cap;
-
-        if (fstat(fd, &st) < 0)
-                return -errno;
-        if (S_ISDIR(st.st_mode))
-                return -EISDIR;
-        if (st.st_size > FILE_TEXT_MAX)
-                return ERR_TOO_BIG;
-        /* One extra byte, so that end of file is detected without growing the buffer. */
-        cap = (size_t)st.st_size + 1;
-        for (;;) {
-                char *grown = realloc(text, cap + 1);
-                ssize_t n;
-
-                if (!grown)
-                        return -ENOMEM;
-                text = grown;
-                n = read(fd, text + len, cap - len);
-                if (n < 0 && errno == EINTR)
-                        continue;
-                if (n < 0)
-                        return -errno;
-                if (n == 0)
-                        break;
-                len += (size_t)n;
-                if (len == cap && cap > FILE_TEXT_MAX)
-                        return ERR_TOO_BIG;
-                if (len == cap)
-                        cap = MIN(cap * 2 + 4096, (size_t)FILE_TEXT_MAX + 1);
-        }
-        if (memchr(text, '\0', len))
-                return ERR_MALFORMED;
-        while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r'))
-                len--;
-        text[len] = '\0';
-        *ret_stamp = stamp_of(&st);
-        *ret = TAKE(text);
-        return 0;
-}
-
 int file_read(char **ret, const char *path, struct file_stamp *ret_stamp, struct err *e)
 {
-        int fd = open(path, O_RDONLY | O_CLOEXEC), r;
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        struct file_stamp stamp = { 0 };
+        int r = file_stat(&stamp, path);
 
-        if (fd < 0)
-                return err_set(e, -errno, "cannot read %s: %s", path, err_name(-errno));
-        r = read_all(ret, fd, ret_stamp);
-        (void)close(fd); /* The file was only read, so a failed close loses nothing. */
-        return r < 0 ? err_set(e, r, "cannot read %s: %s", path, err_name(r)) : 0;
+        if (r == 0)
+                r = read_file(&text, path, 0, FILE_TEXT_MAX);
+        if (r == 0 && memchr(text.p, '\0', text.len))
+                r = ERR_MALFORMED;
+        if (r < 0)
+                return err_set(e, r, "cannot read %s: %s", path, err_name(r));
+        while (text.len > 0 && (text.p[text.len - 1] == '\n' || text.p[text.len - 1] == '\r'))
+                text.p[--text.len] = '\0';
+        *ret_stamp = stamp;
+        *ret = TAKE(text.p);
+        return 0;
 }
