@@ -8,12 +8,13 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
+
+#include "common/runtime/read_file.h"
 
 #define PEM_MAX ((size_t)256 * 1024) /* Size limit of a PEM file. Real chains have a few KiB. */
 
@@ -97,29 +98,13 @@ void tlsctx_config_stamp(const struct tlsctx_config *config, struct tlsctx_stamp
         }
 }
 
-static void close_fd(int *fd)
+static int read_pem(struct buf *out, const char *path, struct err *e)
 {
-        if (*fd >= 0)
-                (void)close(*fd); /* Errors do not matter, because the file was only read. */
-}
+        int r = read_file(out, path, O_NONBLOCK, PEM_MAX);
 
-static int read_file(struct buf *out, const char *path, struct err *e)
-{
-        CLEANUP(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-        char bytes[4096];
-        ssize_t n;
-
-        if (fd < 0)
-                return err_set(e, -errno, "%s: %s", path, strerror(errno));
-        out->max = PEM_MAX;
-        while ((n = read(fd, bytes, sizeof(bytes))) > 0)
-                buf_add(out, bytes, (size_t)n);
-        OPENSSL_cleanse(bytes, sizeof(bytes));
-        if (n < 0)
-                return err_set(e, -errno, "%s: %s", path, strerror(errno));
-        if (!buf_ok(out))
+        if (r == ERR_TOO_BIG || r == -ENOMEM)
                 return err_set(e, ERR_TOO_BIG, "%s: too long for a PEM file", path);
-        return 0;
+        return r < 0 ? err_set(e, r, "%s: %s", path, strerror(-r)) : 0;
 }
 
 /* Stores OpenSSL's most recent error in @e and clears OpenSSL's error queue. Returns @code. */
@@ -254,9 +239,9 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
         int r = 0;
 
         if (tlsctx_config_has_files(config)) {
-                r = read_file(&cert, config->cert_file, e);
+                r = read_pem(&cert, config->cert_file, e);
                 if (r == 0)
-                        r = read_file(&key, config->key_file, e);
+                        r = read_pem(&key, config->key_file, e);
         } else if (!config->cert_pem || !config->key_pem) {
                 r = err_set(e, -EINVAL, "no certificate given");
         }
