@@ -14,28 +14,17 @@
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 #include "common/diagnose/completeness.h"
+#include "common/runtime/read_file.h"
 
 static int read_all(struct buf *ret, const char *path, struct err *e)
 {
-        bool is_stdin = strcmp(path, "-") == 0;
-        FILE *f = is_stdin ? stdin : fopen(path, "re");
-        char chunk[65536];
-        size_t n;
-        int r = 0;
+        int r = strcmp(path, "-") == 0 ? read_file_fd(ret, fileno(stdin), FETCH_FILE_MAX)
+                                       : read_file(ret, path, 0, FETCH_FILE_MAX);
 
-        if (!f)
-                return err_set(e, -errno, "%s: %s", path, strerror(errno));
-        ret->max = FETCH_FILE_MAX;
-        while ((n = fread(chunk, 1, sizeof(chunk), f)) > 0 && buf_ok(ret))
-                buf_add(ret, chunk, n);
-        if (ferror(f))
-                r = err_set(e, -errno, "%s: %s", path, strerror(errno));
-        else if (!buf_ok(ret))
-                r = err_set(
+        if (r == ERR_TOO_BIG || r == -ENOMEM)
+                return err_set(
                         e, ERR_TOO_BIG, "%s: larger than %zu bytes, or out of memory", path, FETCH_FILE_MAX);
-        if (!is_stdin)
-                (void)fclose(f); /* The file was only read, so a close error does not matter. */
-        return r;
+        return r < 0 ? err_set(e, r, "%s: %s", path, strerror(-r)) : 0;
 }
 
 /* Selects directory entries as kubectl does: files that end in .yaml, .yml or .json, and no subdirectories.
