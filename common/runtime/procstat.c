@@ -3,27 +3,13 @@
 #include "common/runtime/procstat.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
-static bool read_proc(const char *path, char *out, size_t size)
-{
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n;
-
-        if (fd < 0)
-                return false;
-        n = read(fd, out, size - 1);
-        (void)close(fd);
-        if (n <= 0)
-                return false;
-        out[n] = '\0';
-        return true;
-}
+#include "common/runtime/read_file.h"
 
 /* Returns field @n of /proc/self/stat, numbered as in proc(5): field 3 is the first after the command name.
  * Counting starts at the last ')', because the name may contain spaces and parentheses. */
@@ -86,7 +72,7 @@ void procstat_init(struct procstat *p, struct metrics *reg)
                 "Total user and system CPU time spent in seconds.");
         p->start = register_series(reg, METRIC_GAUGE, "process_start_time_seconds",
                 "Start time of the process since unix epoch in seconds.");
-        if (read_proc("/proc/self/stat", text, sizeof(text)))
+        if (read_file_head(text, sizeof(text), "/proc/self/stat") > 0)
                 series_set(p->start,
                         clock_seconds(CLOCK_REALTIME) - clock_seconds(CLOCK_BOOTTIME) +
                                 (double)stat_field(text, 22) / (double)sysconf(_SC_CLK_TCK));
@@ -97,7 +83,7 @@ static bool read_memory_usage(uint64_t *ret_virtual, uint64_t *ret_resident)
         uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
         char text[128], *cursor;
 
-        if (!read_proc("/proc/self/statm", text, sizeof(text)))
+        if (read_file_head(text, sizeof(text), "/proc/self/statm") <= 0)
                 return false;
         *ret_virtual = strtoull(text, &cursor, 10) * page;
         *ret_resident = strtoull(cursor, NULL, 10) * page;
