@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/runtime/read_file.h"
 
 #define FORMAT     "metallb-speaker-starts 1 %u %" PRIu64 "\n"
 #define FORMAT_IN  "metallb-speaker-starts 1 %9u %" SCNu64 "%c"
@@ -38,19 +39,6 @@ uint32_t restart_count_delay(unsigned starts, uint32_t failback_ms)
         return failback_ms == 0 ? 0 : MIN(ms, MAX(failback_ms, RESTART_COUNT_MAX_DELAY_MS));
 }
 
-static const char *read_text(const char *path, char text[static TEXT_MAX])
-{
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd < 0 ? -1 : read(fd, text, TEXT_MAX - 1);
-
-        if (fd >= 0)
-                (void)close(fd); /* The file was only read, so errors do not matter. */
-        if (n < 0)
-                return NULL;
-        text[n] = '\0';
-        return text;
-}
-
 /* Overwrites the file in place. No atomic rename is needed, because the reader rejects an incomplete line. */
 static void write_text(const char *path, const char *text)
 {
@@ -75,7 +63,8 @@ unsigned restart_count_record(const char *state_file_path, uint64_t now_s)
         buf_addf(&path, "%s.starts", state_file_path);
         if (!buf_ok(&path))
                 return 1;
-        starts = restart_count_next(read_text(buf_str(&path), text), now_s);
+        starts = restart_count_next(
+                read_file_head(text, sizeof(text), buf_str(&path)) < 0 ? NULL : text, now_s);
         (void)snprintf(text, sizeof(text), FORMAT, starts, now_s);
         write_text(buf_str(&path), text);
         return starts;
