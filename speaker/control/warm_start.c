@@ -14,6 +14,7 @@
 #include "common/base/mac.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
+#include "common/runtime/read_file.h"
 #include "common/runtime/timer.h"
 
 #define WRITE_RETRY_MS 60000 /* Delay before a failed write is retried. */
@@ -354,53 +355,19 @@ void warm_start_on_converged(struct warm_start *ws, struct view *view)
         warm_start_mark_dirty(ws); /* The existing file may be out of date. */
 }
 
-/* Reads the whole file. If the file does not exist, returns 0 and leaves *ret unchanged. */
-static int read_file(char **ret, size_t *ret_len, const char *path)
-{
-        CLEANUP(freep) char *text = NULL;
-        int fd = open(path, O_RDONLY | O_CLOEXEC), r = 0;
-        size_t len = 0;
-        ssize_t n = 1;
-        off_t size;
-
-        if (fd < 0)
-                return errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
-        size = lseek(fd, 0, SEEK_END);
-        if (size < 0 || lseek(fd, 0, SEEK_SET) < 0)
-                r = -errno;
-        else if (size > STATE_FILE_BYTES_MAX)
-                r = ERR_TOO_BIG;
-        else if (!(text = malloc((size_t)size + 1)))
-                r = -ENOMEM;
-        while (r == 0 && n > 0 && len < (size_t)size) {
-                n = read(fd, text + len, (size_t)size - len);
-                if (n < 0)
-                        r = -errno;
-                else
-                        len += (size_t)n;
-        }
-        (void)close(fd); /* The file was only read, so errors do not matter. */
-        if (r < 0)
-                return r;
-        *ret = TAKE(text);
-        *ret_len = len;
-        return 0;
-}
-
 static void read_saved(struct warm_start *ws)
 {
-        CLEANUP(freep) char *text = NULL;
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct err e = { "" };
-        size_t len = 0;
-        int r = read_file(&text, &len, ws->path);
+        int r = read_file(&text, ws->path, 0, STATE_FILE_BYTES_MAX);
 
-        if (r == 0 && !text)
+        if (r == -ENOENT || r == -ENOTDIR)
                 return;
         if (r < 0)
                 (void)err_set(&e, r, "%s", err_name(r));
         else
-                r = state_file_parse(&s, text, len, &e);
+                r = state_file_parse(&s, text.p, text.len, &e);
         if (r == 0 && strcmp(s->node, ws->node) != 0)
                 r = err_set(&e, ERR_REJECTED, "another node wrote the file");
         if (r < 0)
