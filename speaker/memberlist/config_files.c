@@ -3,46 +3,29 @@
 #include "speaker/memberlist/config_files.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <openssl/crypto.h>
 
 #include "common/base/buf.h"
+#include "common/runtime/read_file.h"
 
 #define FILE_MAX 65536
 
-static void closep(int *fd)
-{
-        if (*fd >= 0)
-                (void)close(*fd);
-}
-
 /* Reads the whole file into @bytes. Returns its length, -errno, or -E2BIG if it has FILE_MAX bytes or
  * more. */
-static ssize_t read_file(const char *path, char bytes[static FILE_MAX])
+static ssize_t read_config(const char *path, char bytes[static FILE_MAX + 1])
 {
-        CLEANUP(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-        size_t n = 0;
-        ssize_t r;
+        ssize_t n = read_file_head(bytes, FILE_MAX + 1, path);
 
-        if (fd < 0)
-                return -errno;
-        do {
-                r = read(fd, bytes + n, FILE_MAX - n);
-                if (r < 0 && errno != EINTR)
-                        return -errno;
-                n += r > 0 ? (size_t)r : 0;
-        } while (r != 0 && n < FILE_MAX);
-        return n < FILE_MAX ? (ssize_t)n : -E2BIG;
+        return n < FILE_MAX ? n : -E2BIG;
 }
 
 int config_files_load_key(struct keyring *k, const char *dir, struct err *e)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct keyring_key key = { .n = 0 };
-        char bytes[FILE_MAX];
+        char bytes[FILE_MAX + 1];
         ssize_t n;
         int r = 0;
 
@@ -51,7 +34,7 @@ int config_files_load_key(struct keyring *k, const char *dir, struct err *e)
         buf_addf(&path, "%s/secretkey", dir);
         if (!buf_ok(&path))
                 return err_set(e, -ENOMEM, "out of memory");
-        n = read_file(buf_str(&path), bytes);
+        n = read_config(buf_str(&path), bytes);
         if (n < 0)
                 return err_set(e, (int)n, "memberlist: %s: %s", buf_str(&path), strerror((int)-n));
         if (n > 0)
@@ -65,8 +48,8 @@ int config_files_load_key(struct keyring *k, const char *dir, struct err *e)
 
 int config_files_load_tuning(struct tuning *ret, bool wan, const char *path, struct err *e)
 {
-        char bytes[FILE_MAX];
-        ssize_t n = read_file(path, bytes);
+        char bytes[FILE_MAX + 1];
+        ssize_t n = read_config(path, bytes);
         int r;
 
         if (n == -ENOENT || n == -ENOTDIR) {
