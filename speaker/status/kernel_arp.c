@@ -2,7 +2,6 @@
 /* Implements kernel_arp.h by reading the arp_ignore sysctls and looking up each address over netlink. */
 #include "speaker/status/kernel_arp.h"
 
-#include <fcntl.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,23 +9,17 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
+#include "common/runtime/read_file.h"
 #include "speaker/net/netlink.h"
 
 /* Reads net.ipv4.conf.NAME.arp_ignore. If the value cannot be read, returns 8 ("never reply") to avoid a
  * false warning. */
 static unsigned read_arp_ignore(const char *name)
 {
-        char path[64], text[8] = "8";
-        int fd;
+        char path[64], text[8];
 
         (void)snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/arp_ignore", name);
-        fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
-                return 8;
-        if (read(fd, text, sizeof(text) - 1) < 0)
-                text[0] = '8';
-        (void)close(fd); /* The file was only read, so errors do not matter. */
-        return (unsigned)strtoul(text, NULL, 10);
+        return read_file_head(text, sizeof(text), path) > 0 ? (unsigned)strtoul(text, NULL, 10) : 8;
 }
 
 /* True if the kernel would reply to an ARP request for @ip on one of @links. @not_strict has one flag per
