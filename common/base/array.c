@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements array.h. */
+#include "common/base/array.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
+{
+        size_t next = MAX(*cap, (size_t)16);
+        void *array;
+
+        if (n <= *cap)
+                return 0;
+        if (n > SIZE_MAX / 2 / size)
+                return -ENOMEM;
+        while (next < n)
+                next *= 2;
+        memcpy(&array, array_ptr, sizeof(array)); /* The pointer's type is not void *, so copy its bytes. */
+        array = realloc(array, next * size);
+        if (!array)
+                return -ENOMEM;
+        memcpy(array_ptr, &array, sizeof(array));
+        *cap = next;
+        return 0;
+}
