@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
+
 #define NAMED_MAX        3 /* Maximum number of subnets that a message names. */
 #define SUBNETS_TEXT_MAX (NAMED_MAX * (IP_TEXT_MAX + 6) + 32)
 
@@ -36,16 +38,8 @@ static bool add_subnet(struct pool_lint_subnets *s, const struct ip_prefix *pref
                 else
                         hi = mid;
         }
-        if (s->n == s->cap) {
-                size_t cap = MAX(2 * s->cap, (size_t)16);
-                struct pool_lint_subnet *v =
-                        cap <= POOL_LINT_SUBNETS_MAX ? realloc(s->v, cap * sizeof(*v)) : NULL;
-
-                if (!v)
-                        return false;
-                s->v = v;
-                s->cap = cap;
-        }
+        if (s->n == POOL_LINT_SUBNETS_MAX || ARRAY_RESERVE(s->v, s->cap, s->n + 1) < 0)
+                return false;
         memmove(&s->v[lo + 1], &s->v[lo], (s->n++ - lo) * sizeof(*s->v));
         s->v[lo] = (struct pool_lint_subnet){ *prefix, 1 };
         return true;
