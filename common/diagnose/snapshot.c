@@ -13,6 +13,7 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/base/array.h"
 #include "common/diagnose/internal.h"
 
 #define NAME_LEN_MAX 253 /* Longest name of a Kubernetes object. */
@@ -77,16 +78,9 @@ void snapshot_fini(struct snapshot *s)
 
 static int list_add(struct snapshot_list *l, struct object *o)
 {
-        if (l->n == l->cap) {
-                size_t cap = l->cap ? 2 * l->cap : 64;
-                const struct object **v = realloc(l->v, cap * sizeof(*v));
-
-                if (!v) {
-                        (void)object_free(o);
-                        return -ENOMEM;
-                }
-                l->v = v;
-                l->cap = cap;
+        if (ARRAY_RESERVE(l->v, l->cap, l->n + 1) < 0) {
+                (void)object_free(o);
+                return -ENOMEM;
         }
         l->v[l->n++] = o;
         return 0;
