@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "speaker/dataplane/internal.h"
 #include "speaker/net/eth.h"
 
@@ -110,15 +111,8 @@ static int iface_new(struct engine *e, const struct linktab_link *l, struct engi
         size_t at = e->n_ifaces;
         struct engine_iface *iface;
 
-        if (e->n_ifaces == e->cap_ifaces) {
-                size_t cap = e->cap_ifaces ? e->cap_ifaces * 2 : 8;
-                struct engine_iface **v = realloc(e->ifaces, cap * sizeof(struct engine_iface *));
-
-                if (!v)
-                        return -ENOMEM;
-                e->ifaces = v;
-                e->cap_ifaces = cap;
-        }
+        if (ARRAY_RESERVE(e->ifaces, e->cap_ifaces, e->n_ifaces + 1) < 0)
+                return -ENOMEM;
         iface = calloc(1, sizeof(*iface));
         if (!iface)
                 return -ENOMEM;
