@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/base/array.h"
 #include "speaker/dataplane/thread_internal.h"
 
 #define DEFAULT_REFRESH_MS           30000
@@ -55,21 +56,9 @@ static void on_links(void *ctx)
  * size depends on the number of VIPs. */
 static void outbox_add(struct dataplane *dp, struct dataplane_outbox *o, const void *item, size_t size)
 {
-        size_t cap;
-        void *grown;
-
         uv_mutex_lock(&dp->lock);
-        if (o->n == o->cap) {
-                cap = MAX(2 * o->cap, (size_t)16);
-                grown = realloc(o->v, cap * size);
-                if (grown) {
-                        o->v = grown;
-                        o->cap = cap;
-                }
-        }
-        if (o->n < o->cap) {
-                /* If the outbox could not grow, the item is dropped. That affects only the status shown to
-                 * users. */
+        /* If the outbox cannot grow, the item is dropped. That affects only the status shown to users. */
+        if (array_reserve(&o->v, &o->cap, o->n + 1, size) == 0) {
                 memcpy((char *)o->v + o->n * size, item, size);
                 o->n++;
         }
