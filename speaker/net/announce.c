@@ -20,6 +20,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
+
 #define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
 /* When rate-limited, wait for this many milliseconds' worth of tokens instead of waking for every frame. */
 #define STEP_MS           10
@@ -251,27 +253,9 @@ static struct announce_job *jobs_new(const struct ip *ip, unsigned ifindex)
         return both;
 }
 
-/* Grows the array *@v to hold at least @n pointers. */
-static int array_reserve(struct announce_job ***v, size_t *cap, size_t n)
-{
-        size_t next = MAX(*cap, (size_t)16);
-        struct announce_job **more;
-
-        if (n <= *cap)
-                return 0;
-        while (next < n)
-                next *= 2;
-        more = realloc(*v, next * sizeof(struct announce_job *));
-        if (!more)
-                return -ENOMEM;
-        *v = more;
-        *cap = next;
-        return 0;
-}
-
 static int heap_reserve(struct announce *a, size_t jobs)
 {
-        return array_reserve(&a->heap, &a->heap_cap, 2 * jobs);
+        return ARRAY_RESERVE(a->heap, a->heap_cap, 2 * jobs);
 }
 
 static void jobs_insert(struct announce_job_list *l, size_t at, struct announce_job *j)
@@ -346,7 +330,7 @@ int announce_add(struct announce *a, const struct ip *ip)
 
         if (at < l->n && ip_equal(&l->v[at]->ip, ip))
                 return 0;
-        if (array_reserve(&l->v, &l->cap, l->n + 1) < 0 || heap_reserve(a, l->n + a->ifaces.n + 1) < 0)
+        if (ARRAY_RESERVE(l->v, l->cap, l->n + 1) < 0 || heap_reserve(a, l->n + a->ifaces.n + 1) < 0)
                 return -ENOMEM;
         j = jobs_new(ip, 0);
         if (!j)
@@ -382,7 +366,7 @@ int announce_add_iface(struct announce *a, enum ip_family family, unsigned ifind
                 start_burst(a, l->v[at]);
                 return 0;
         }
-        if (array_reserve(&l->v, &l->cap, l->n + 1) < 0 || heap_reserve(a, a->vips.n + l->n + 1) < 0)
+        if (ARRAY_RESERVE(l->v, l->cap, l->n + 1) < 0 || heap_reserve(a, a->vips.n + l->n + 1) < 0)
                 return -ENOMEM;
         j = jobs_new(&(struct ip){ .family = (uint8_t)family }, ifindex);
         if (!j)
