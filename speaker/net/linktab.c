@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "speaker/net/eth.h"
 
 struct linktab {
@@ -138,15 +139,8 @@ static int insert(struct linktab *t, struct linktab_link *l)
         size_t at = position(t, l->index);
 
         assert(at == t->n || t->v[at]->index > l->index); /* The caller has found no link with this index. */
-        if (t->n == t->cap) {
-                size_t cap = t->cap ? t->cap * 2 : 16;
-                struct linktab_link **v = realloc(t->v, cap * sizeof(struct linktab_link *));
-
-                if (!v)
-                        return -ENOMEM;
-                t->v = v;
-                t->cap = cap;
-        }
+        if (ARRAY_RESERVE(t->v, t->cap, t->n + 1) < 0)
+                return -ENOMEM;
         memmove(t->v + at + 1, t->v + at, (t->n - at) * sizeof(struct linktab_link *));
         t->v[at] = l;
         t->n++;
