@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "speaker/view/internal.h"
 
 /* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
@@ -37,15 +38,8 @@ static int add_vip(struct view *v, struct view_vip *vip)
 {
         size_t at = sorted_index_of(v, &vip->ip);
 
-        if (v->n_sorted == v->cap_sorted) {
-                size_t cap = MAX(2 * v->cap_sorted, (size_t)16);
-                struct view_vip **more = realloc(v->sorted, cap * sizeof(struct view_vip *));
-
-                if (!more)
-                        return -ENOMEM;
-                v->sorted = more;
-                v->cap_sorted = cap;
-        }
+        if (ARRAY_RESERVE(v->sorted, v->cap_sorted, v->n_sorted + 1) < 0)
+                return -ENOMEM;
         HASH_ADD(hh, v->vips, ip, sizeof(vip->ip), vip);
         if (!vip->hh.tbl)
                 return -ENOMEM;
