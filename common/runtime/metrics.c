@@ -35,7 +35,7 @@ struct metrics_family {
         struct metrics_family *next; /* The list is sorted by name. */
         enum metric_type type;
         const char *name, *help;
-        const char *const *labels;
+        const char *labels[METRIC_LABELS_MAX];
         size_t n_labels;
         const double *bounds;
         size_t n_bounds, n_buckets;
@@ -99,9 +99,10 @@ static struct metrics_family *family_new(
         f->type = type;
         f->name = name;
         f->help = help;
-        f->labels = labels;
-        while (labels && labels[f->n_labels])
-                f->n_labels++;
+        for (; labels && labels[f->n_labels]; f->n_labels++) {
+                assert(f->n_labels < METRIC_LABELS_MAX);
+                f->labels[f->n_labels] = labels[f->n_labels];
+        }
         return f;
 }
 
@@ -266,6 +267,24 @@ struct series *metrics_series(struct metrics_family *f, const char *const *value
         if (registered != s)
                 free(s);
         return registered;
+}
+
+int metrics_register(struct metrics *m, const struct metric_def *defs, size_t n)
+{
+        int r = 0;
+
+        for (const struct metric_def *d = defs; m && d < defs + n; d++) {
+                struct metrics_family *f =
+                        metrics_family(m, d->type, d->name, d->help, d->labels, d->bounds, d->n_bounds);
+
+                if (d->family)
+                        *d->family = f;
+                if (d->series)
+                        *d->series = metrics_series(f, d->values);
+                if (!f || (d->series && !*d->series))
+                        r = -ENOMEM;
+        }
+        return r;
 }
 
 void metrics_remove(struct metrics_family *f, const char *const *values)

@@ -20,12 +20,30 @@ int metrics_new(struct metrics **ret) MUST_CHECK;
 struct metrics *metrics_free(struct metrics *m);
 DEFINE_CLEANUP(struct metrics, metrics_free);
 
+#define METRIC_LABELS_MAX 4
+
 /* Registers a metric family, or returns the existing family with that name. @labels is a NULL-terminated list
  * of label names in output order, or NULL for no labels. @bounds holds the ascending bucket upper bounds of a
- * histogram, without +Inf. All strings must be static. Returns NULL if out of memory or if the name is
+ * histogram, without +Inf. All strings and @bounds must be static. Returns NULL if out of memory or if the name is
  * already registered with another type. */
 struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name,
         const char *help, const char *const *labels, const double *bounds, size_t n_bounds);
+
+struct metric_def { /* One row of a module's table of metrics. See metrics_family(). */
+        enum metric_type type;
+        const char *name, *help;
+        const char *labels[METRIC_LABELS_MAX + 1];
+        const double *bounds; /* Set with METRIC_BOUNDS(). */
+        size_t n_bounds;
+        struct metrics_family **family; /* Receives the family; may be NULL. */
+        struct series **series; /* Receives the series with the label values @values; may be NULL. */
+        const char *values[METRIC_LABELS_MAX + 1];
+};
+#define METRIC_BOUNDS(array) .bounds = (array), .n_bounds = ARRAY_LEN(array)
+
+/* Registers a table of metrics. Does nothing if @m is NULL. Returns 0, or -ENOMEM if a family or series was set
+ * to NULL; a module that works without its metrics can ignore that. */
+int metrics_register(struct metrics *m, const struct metric_def *defs, size_t n);
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
  * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family

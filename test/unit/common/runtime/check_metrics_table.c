@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the registration of a table of metrics. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/runtime/metrics.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/unit.h"
+
+struct handles {
+        struct series *plain, *fixed;
+        struct metrics_family *family;
+};
+
+/* The table is gone when this function returns, so the registry must have copied the list of labels. */
+static int register_table(struct metrics *m, struct handles *h)
+{
+        static const double bounds[] = { 1, 2 };
+        const struct metric_def defs[] = {
+                { METRIC_HISTOGRAM, "plain", "P.", METRIC_BOUNDS(bounds), .series = &h->plain },
+                { METRIC_GAUGE, "fixed", "F.", .labels = { "a" }, .values = { "x" }, .series = &h->fixed },
+                { METRIC_COUNTER, "family", "G.", .labels = { "a", "b", "c", "d" }, .family = &h->family },
+        };
+
+        return metrics_register(m, defs, ARRAY_LEN(defs));
+}
+
+START_TEST(table_fills_the_handles)
+{
+        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        struct handles h = { NULL };
+
+        ck_assert(register_table(NULL, &h) == 0 && !h.plain && !h.fixed && !h.family);
+        ck_assert_int_eq(metrics_new(&m), 0);
+        ck_assert_int_eq(register_table(m, &h), 0);
+        series_observe(h.plain, 2);
+        series_set(h.fixed, 7);
+        series_add(metrics_with(h.family, "1", "2", "3", "4"), 3);
+        metrics_print(m, &out);
+        ck_assert_ptr_nonnull(strstr(buf_str(&out), "plain_bucket{le=\"2\"} 1\n"));
+        ck_assert_ptr_nonnull(strstr(buf_str(&out), "fixed{a=\"x\"} 7\n"));
+        ck_assert_ptr_nonnull(strstr(buf_str(&out), "family{a=\"1\",b=\"2\",c=\"3\",d=\"4\"} 3\n"));
+}
+END_TEST
+
+START_TEST(every_failed_allocation_is_reported)
+{
+        bool failed = true;
+
+        for (unsigned n = 0; failed; n++) {
+                CLEANUP(metrics_freep) struct metrics *m = NULL;
+                struct handles h = { NULL };
+                int r;
+
+                ck_assert_int_eq(metrics_new(&m), 0);
+                alloc_fault_arm(n);
+                r = register_table(m, &h);
+                failed = alloc_fault_disarm();
+                ck_assert_int_eq(r, failed ? -ENOMEM : 0);
+                ck_assert_int_eq(!h.plain + !h.fixed + !h.family, failed);
+        }
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("metrics_table");
+        TCase *tc = tcase_create("metrics_table");
+
+        tcase_add_test(tc, table_fills_the_handles);
+        tcase_add_test(tc, every_failed_allocation_is_reported);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
