@@ -44,34 +44,28 @@ static double clock_seconds(clockid_t clock)
         return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static struct series *register_series(
-        struct metrics *reg, enum metric_type type, const char *name, const char *help)
-{
-        struct metrics_family *f = metrics_family(reg, type, name, help, NULL, NULL, 0);
-
-        return f ? metrics_series(f, NULL) : NULL;
-}
-
 void procstat_init(struct procstat *p, struct metrics *reg)
 {
-        static const char *const by_version[] = { "version", NULL };
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_build_info", "Always 1. The label is the version of metallb-c.",
+                        .labels = { "version" }, .family = &p->build_info },
+                { METRIC_GAUGE, "process_resident_memory_bytes", "Resident memory size in bytes.",
+                        .series = &p->resident },
+                { METRIC_GAUGE, "process_virtual_memory_bytes", "Virtual memory size in bytes.",
+                        .series = &p->virtual },
+                { METRIC_GAUGE, "process_open_fds", "Number of open file descriptors.",
+                        .series = &p->open_fds },
+                { METRIC_GAUGE, "process_max_fds", "Maximum number of open file descriptors.",
+                        .series = &p->max_fds },
+                { METRIC_COUNTER, "process_cpu_seconds_total",
+                        "Total user and system CPU time spent in seconds.", .series = &p->cpu },
+                { METRIC_GAUGE, "process_start_time_seconds",
+                        "Start time of the process since unix epoch in seconds.", .series = &p->start },
+        };
         char text[1024];
 
-        p->build_info = metrics_family(reg, METRIC_GAUGE, "metallb_build_info",
-                "Always 1. The label is the version of metallb-c.", by_version, NULL, 0);
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         series_set(metrics_with(p->build_info, VERSION), 1);
-        p->resident = register_series(
-                reg, METRIC_GAUGE, "process_resident_memory_bytes", "Resident memory size in bytes.");
-        p->virtual = register_series(
-                reg, METRIC_GAUGE, "process_virtual_memory_bytes", "Virtual memory size in bytes.");
-        p->open_fds =
-                register_series(reg, METRIC_GAUGE, "process_open_fds", "Number of open file descriptors.");
-        p->max_fds = register_series(
-                reg, METRIC_GAUGE, "process_max_fds", "Maximum number of open file descriptors.");
-        p->cpu = register_series(reg, METRIC_COUNTER, "process_cpu_seconds_total",
-                "Total user and system CPU time spent in seconds.");
-        p->start = register_series(reg, METRIC_GAUGE, "process_start_time_seconds",
-                "Start time of the process since unix epoch in seconds.");
         if (read_file_head(text, sizeof(text), "/proc/self/stat") > 0)
                 series_set(p->start,
                         clock_seconds(CLOCK_REALTIME) - clock_seconds(CLOCK_BOOTTIME) +
