@@ -169,26 +169,21 @@ static void count_connections(struct kube *k)
 
 static int metrics_init(struct kube *k)
 {
-        static const char *const labels[] = { "verb", "resource", "code", NULL };
-        static const char *const rest_labels[] = { "code", "host", "method", NULL };
-
-        if (!k->reg)
-                return 0;
-        k->requests = metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_requests_total",
-                "Requests to the Kubernetes API by outcome; the code \"error\" means no response.", labels,
-                NULL, 0);
-        k->rest_client_requests = metrics_family(k->reg, METRIC_COUNTER, "rest_client_requests_total",
-                "Requests to the Kubernetes API, with the labels of client-go.", rest_labels, NULL, 0);
-        k->probe_failures = metrics_series(
-                metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_probe_failures_total",
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_k8s_api_requests_total",
+                        "Requests to the Kubernetes API by outcome; the code \"error\" means no response.",
+                        .labels = { "verb", "resource", "code" }, .family = &k->requests },
+                { METRIC_COUNTER, "rest_client_requests_total",
+                        "Requests to the Kubernetes API, with the labels of client-go.",
+                        .labels = { "code", "host", "method" }, .family = &k->rest_client_requests },
+                { METRIC_COUNTER, "metallb_k8s_api_probe_failures_total",
                         "Times the connections to the Kubernetes API were closed because the server stopped responding.",
-                        NULL, NULL, 0),
-                (const char *const[]){ NULL });
-        k->connections =
-                metrics_series(metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_connections_total",
-                                       "Connection attempts to the Kubernetes API.", NULL, NULL, 0),
-                        (const char *const[]){ NULL });
-        return k->requests && k->rest_client_requests && k->probe_failures && k->connections ? 0 : -ENOMEM;
+                        .series = &k->probe_failures },
+                { METRIC_COUNTER, "metallb_k8s_api_connections_total",
+                        "Connection attempts to the Kubernetes API.", .series = &k->connections },
+        };
+
+        return metrics_register(k->reg, defs, ARRAY_LEN(defs));
 }
 
 /* ---- request state transitions ---- */
