@@ -772,35 +772,29 @@ static void on_done(void *ctx, const struct kube_response *res)
 
 static int init_metrics(struct informer *inf)
 {
-        static const char *const labels[] = { "resource", NULL };
-        const struct {
-                struct series **to;
-                enum metric_type type;
-                const char *name, *help;
-        } all[] = {
-                { &inf->metrics.lists, METRIC_COUNTER, "metallb_k8s_informer_lists_total",
-                        "Completed list requests." },
-                { &inf->metrics.watches, METRIC_COUNTER, "metallb_k8s_informer_watches_total",
-                        "Watches opened." },
-                { &inf->metrics.errors, METRIC_COUNTER, "metallb_k8s_informer_retries_total",
-                        "Lists and watches that failed and were retried." },
-                { &inf->metrics.bad_objects, METRIC_COUNTER, "metallb_k8s_informer_bad_objects_total",
-                        "Objects that could not be decoded." },
-                { &inf->metrics.objects, METRIC_GAUGE, "metallb_k8s_informer_objects",
-                        "Objects in the cache." },
-                { &inf->metrics.last_contact, METRIC_GAUGE, "metallb_k8s_informer_last_contact_seconds",
-                        "Unix time at which data was last received from the API server." },
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_k8s_informer_lists_total", "Completed list requests.",
+                        .labels = { "resource" }, .values = { inf->resource },
+                        .series = &inf->metrics.lists },
+                { METRIC_COUNTER, "metallb_k8s_informer_watches_total", "Watches opened.",
+                        .labels = { "resource" }, .values = { inf->resource },
+                        .series = &inf->metrics.watches },
+                { METRIC_COUNTER, "metallb_k8s_informer_retries_total",
+                        "Lists and watches that failed and were retried.", .labels = { "resource" },
+                        .values = { inf->resource }, .series = &inf->metrics.errors },
+                { METRIC_COUNTER, "metallb_k8s_informer_bad_objects_total",
+                        "Objects that could not be decoded.", .labels = { "resource" },
+                        .values = { inf->resource }, .series = &inf->metrics.bad_objects },
+                { METRIC_GAUGE, "metallb_k8s_informer_objects", "Objects in the cache.",
+                        .labels = { "resource" }, .values = { inf->resource },
+                        .series = &inf->metrics.objects },
+                { METRIC_GAUGE, "metallb_k8s_informer_last_contact_seconds",
+                        "Unix time at which data was last received from the API server.",
+                        .labels = { "resource" }, .values = { inf->resource },
+                        .series = &inf->metrics.last_contact },
         };
-        struct metrics *reg = kube_metrics(inf->k);
 
-        for (size_t i = 0; reg && i < ARRAY_LEN(all); i++) {
-                *all[i].to = metrics_with(
-                        metrics_family(reg, all[i].type, all[i].name, all[i].help, labels, NULL, 0),
-                        inf->resource);
-                if (!*all[i].to)
-                        return -ENOMEM;
-        }
-        return 0;
+        return metrics_register(kube_metrics(inf->k), defs, ARRAY_LEN(defs));
 }
 
 static int conf_copy(struct informer *inf, const struct informer_conf *conf)
