@@ -216,13 +216,16 @@ static void send_due_events(struct events *ev)
 
 static int init_metrics(struct events *ev, struct metrics *reg)
 {
-        static const char *const labels[] = { "result", NULL };
-        struct metrics_family *f;
+        struct metrics_family *f = NULL;
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_k8s_events_total",
+                        "Kubernetes events by result: written, dropped by a limit, or failed.",
+                        .labels = { "result" }, .family = &f },
+        };
 
         if (!reg)
                 return 0;
-        f = metrics_family(reg, METRIC_COUNTER, "metallb_k8s_events_total",
-                "Kubernetes events by result: written, dropped by a limit, or failed.", labels, NULL, 0);
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         ev->counters.written = metrics_with(f, "written");
         ev->counters.dropped = metrics_with(f, "dropped");
         ev->counters.failed = metrics_with(f, "failed");
