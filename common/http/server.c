@@ -318,43 +318,42 @@ void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *c
 
 static void register_metrics(struct http_server *s, struct metrics *reg, bool with_tls)
 {
-        static const char *const codes[] = { "code", NULL }, *const reasons[] = { "reason", NULL };
-        static const char *const listeners[] = { "listener", NULL };
         static const char *const drops[HTTP_N_DROPS] = { [HTTP_DROP_EVICTED] = "evicted",
                 [HTTP_DROP_REFUSED] = "refused",
                 [HTTP_DROP_TIMEOUT] = "timeout",
                 [HTTP_DROP_TLS] = "tls",
                 [HTTP_DROP_MALFORMED] = "malformed" };
-        struct metrics_family *f;
+        struct metrics_family *f = NULL;
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_http_responses_total",
+                        "HTTP responses sent by this process, by status code.", .labels = { "code" },
+                        .family = &s->m_responses },
+                { METRIC_COUNTER, "metallb_http_dropped_total",
+                        "Connections that were closed early, by reason.", .labels = { "reason" },
+                        .family = &f },
+        };
+        const struct metric_def tls_defs[] = {
+                { METRIC_COUNTER, "certwatcher_read_certificate_total",
+                        "Certificates that were loaded successfully.", .series = &s->m_reads },
+                { METRIC_COUNTER, "certwatcher_read_certificate_errors_total",
+                        "Certificates that could not be used.", .series = &s->m_read_errors },
+        };
+        const struct metric_def named_tls_defs[] = {
+                { METRIC_GAUGE, "metallb_tls_certificate_expiry_seconds",
+                        "Unix time at which the certificate in use expires; 0 if there is none.",
+                        .labels = { "listener" }, .values = { s->name }, .series = &s->m_expiry },
+                { METRIC_GAUGE, "metallb_tls_certificate_ok_bool",
+                        "1 while a valid certificate is in use and its files are readable and match.",
+                        .labels = { "listener" }, .values = { s->name }, .series = &s->m_good },
+        };
 
-        if (!reg)
-                return;
-        s->m_responses = metrics_family(reg, METRIC_COUNTER, "metallb_http_responses_total",
-                "HTTP responses sent by this process, by status code.", codes, NULL, 0);
-        f = metrics_family(reg, METRIC_COUNTER, "metallb_http_dropped_total",
-                "Connections that were closed early, by reason.", reasons, NULL, 0);
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         for (int i = 0; i < HTTP_N_DROPS; i++)
                 s->m_drops[i] = metrics_with(f, drops[i]);
-        if (!with_tls)
-                return;
-        f = metrics_family(reg, METRIC_COUNTER, "certwatcher_read_certificate_total",
-                "Certificates that were loaded successfully.", NULL, NULL, 0);
-        s->m_reads = f ? metrics_series(f, NULL) : NULL;
-        f = metrics_family(reg, METRIC_COUNTER, "certwatcher_read_certificate_errors_total",
-                "Certificates that could not be used.", NULL, NULL, 0);
-        s->m_read_errors = f ? metrics_series(f, NULL) : NULL;
-        if (!s->name)
-                return;
-        s->m_expiry =
-                metrics_with(metrics_family(reg, METRIC_GAUGE, "metallb_tls_certificate_expiry_seconds",
-                                     "Unix time at which the certificate in use expires; 0 if there is none.",
-                                     listeners, NULL, 0),
-                        s->name);
-        s->m_good = metrics_with(
-                metrics_family(reg, METRIC_GAUGE, "metallb_tls_certificate_ok_bool",
-                        "1 while a valid certificate is in use and its files are readable and match.",
-                        listeners, NULL, 0),
-                s->name);
+        if (with_tls)
+                (void)metrics_register(reg, tls_defs, ARRAY_LEN(tls_defs));
+        if (with_tls && s->name)
+                (void)metrics_register(reg, named_tls_defs, ARRAY_LEN(named_tls_defs));
 }
 
 int http_server_new(
