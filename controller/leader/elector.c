@@ -265,9 +265,20 @@ static void destroy(void *object)
         free(el);
 }
 
+static void register_metrics(struct elector *el, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_controller_leader",
+                        "1 while this process is the leader and assigns IPs.", .series = &el->gauge },
+                { METRIC_COUNTER, "metallb_controller_leader_changes_total",
+                        "Times this process became or stopped being the leader.", .series = &el->changes },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
 int elector_new(struct elector **ret, const struct elector_conf *conf)
 {
-        struct metrics *m = kube_metrics(conf->kube);
         struct elector *el = calloc(1, sizeof(*el));
         int r;
 
@@ -286,16 +297,7 @@ int elector_new(struct elector **ret, const struct elector_conf *conf)
                 return r;
         }
         closer_init(&el->closer, destroy, el);
-        if (m) {
-                el->gauge = metrics_series(
-                        metrics_family(m, METRIC_GAUGE, "metallb_controller_leader",
-                                "1 while this process is the leader and assigns IPs.", NULL, NULL, 0),
-                        NULL);
-                el->changes = metrics_series(
-                        metrics_family(m, METRIC_COUNTER, "metallb_controller_leader_changes_total",
-                                "Times this process became or stopped being the leader.", NULL, NULL, 0),
-                        NULL);
-        }
+        register_metrics(el, kube_metrics(conf->kube));
         timer_soon(&el->timer, on_timer); /* Send the first request from the event loop. */
         *ret = el;
         return 0;
