@@ -204,6 +204,17 @@ static void destroy(void *object)
         free(task);
 }
 
+static void register_metrics(struct other_controllers *task, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_controller_rivals",
+                        "Number of other MetalLB or metallb-c controllers that run in this cluster.",
+                        .series = &task->controllers_gauge },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
 int other_controllers_new(struct other_controllers **ret, const struct other_controllers_conf *conf)
 {
         struct other_controllers *task = calloc(1, sizeof(*task));
@@ -213,12 +224,7 @@ int other_controllers_new(struct other_controllers **ret, const struct other_con
         task->conf = *conf;
         (void)uv_timer_init(kube_loop(conf->kube), &task->timer); /* Cannot fail. */
         closer_init(&task->closer, destroy, task);
-        if (conf->reg)
-                task->controllers_gauge = metrics_series(
-                        metrics_family(conf->reg, METRIC_GAUGE, "metallb_controller_rivals",
-                                "Number of other MetalLB or metallb-c controllers that run in this cluster.",
-                                NULL, NULL, 0),
-                        NULL);
+        register_metrics(task, conf->reg);
         uv_timer_start(&task->timer, on_timer, conf->initial_delay_ms, 0);
         *ret = task;
         return 0;
