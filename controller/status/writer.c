@@ -74,7 +74,6 @@ struct writer {
         struct closer closer;
 };
 
-static const char *const result_labels[] = { "resource", "result", NULL };
 static const char *const result_names[] = { "done", "conflict", "gone", "refused", "canceled" };
 
 static void process_queue(struct writer *w);
@@ -404,6 +403,17 @@ static void destroy(void *object)
         free(w);
 }
 
+static void register_metrics(struct writer *w, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_controller_status_writes_total",
+                        "Status writes by resource and result.", .labels = { "resource", "result" },
+                        .family = &w->results },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
 int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf)
 {
         struct writer *w = calloc(1, sizeof(*w));
@@ -424,10 +434,7 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
         w->conf_ctx = conf->ctx;
         w->rng.state = conf->seed;
         w->pause = (struct backoff){ .base_ms = 200, .cap_ms = 5000 };
-        if (kube_metrics(k))
-                w->results = metrics_family(kube_metrics(k), METRIC_COUNTER,
-                        "metallb_controller_status_writes_total", "Status writes by resource and result.",
-                        result_labels, NULL, 0);
+        register_metrics(w, kube_metrics(k));
         *ret = w;
         return 0;
 }
