@@ -56,7 +56,6 @@ static const struct {
         [RESERVED] = { "metallb_allocator_addresses_withheld",
                 "Number of IP addresses that cannot be assigned (node IPs, reserved IPs and IPs in cool-down), per pool." },
 };
-static const char *const pool_label[] = { "pool", NULL };
 
 static struct pool_status_entry *entry_of(struct tree_node *n)
 {
@@ -330,10 +329,25 @@ static void destroy(void *object)
         free(p);
 }
 
+static void register_metrics(struct pool_status *p, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_k8s_client_config_stale_bool",
+                        "1 if the configuration of any pool is invalid.", .series = &p->stale },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        for (size_t i = 0; i < N_GAUGES; i++) {
+                const struct metric_def def = { METRIC_GAUGE, gauge_defs[i].name, gauge_defs[i].help,
+                        .labels = { "pool" }, .family = &p->families[i] };
+
+                (void)metrics_register(reg, &def, 1);
+        }
+}
+
 int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf)
 {
         struct pool_status *p = calloc(1, sizeof(*p));
-        struct metrics *m = kube_metrics(conf->kube);
         const struct cr_sync_conf sync_conf = { .kube = conf->kube,
                 .writer = conf->writer,
                 .ns = conf->ns,
@@ -352,14 +366,7 @@ int pool_status_new(struct pool_status **ret, const struct pool_status_conf *con
         }
         p->conf = *conf;
         closer_init(&p->closer, destroy, p);
-        for (size_t i = 0; m && i < N_GAUGES; i++)
-                p->families[i] = metrics_family(
-                        m, METRIC_GAUGE, gauge_defs[i].name, gauge_defs[i].help, pool_label, NULL, 0);
-        if (m)
-                p->stale = metrics_series(
-                        metrics_family(m, METRIC_GAUGE, "metallb_k8s_client_config_stale_bool",
-                                "1 if the configuration of any pool is invalid.", NULL, NULL, 0),
-                        NULL);
+        register_metrics(p, kube_metrics(conf->kube));
         *ret = p;
         return 0;
 }
