@@ -566,20 +566,17 @@ void cert_rotator_close(struct cert_rotator *rotator, void (*closed)(void *ctx),
 
 static void register_metrics(struct cert_rotator *rotator, struct metrics *reg)
 {
-        if (!reg)
-                return;
-        rotator->renewals =
-                metrics_series(metrics_family(reg, METRIC_COUNTER, "metallb_webhook_cert_renewals_total",
-                                       "Webhook certificates that were generated.", NULL, NULL, 0),
-                        NULL);
-        rotator->errors =
-                metrics_series(metrics_family(reg, METRIC_COUNTER, "metallb_webhook_cert_errors_total",
-                                       "Failures to generate or store webhook certificates.", NULL, NULL, 0),
-                        NULL);
-        rotator->expiry = metrics_series(
-                metrics_family(reg, METRIC_GAUGE, "metallb_webhook_cert_expiry_seconds",
-                        "Unix time at which the webhook certificate in use expires.", NULL, NULL, 0),
-                NULL);
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_webhook_cert_renewals_total",
+                        "Webhook certificates that were generated.", .series = &rotator->renewals },
+                { METRIC_COUNTER, "metallb_webhook_cert_errors_total",
+                        "Failures to generate or store webhook certificates.", .series = &rotator->errors },
+                { METRIC_GAUGE, "metallb_webhook_cert_expiry_seconds",
+                        "Unix time at which the webhook certificate in use expires.",
+                        .series = &rotator->expiry },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf)
