@@ -601,18 +601,18 @@ static int start_rotator(struct webhook_server *w)
 
 static void register_metrics(struct webhook_server *w, struct metrics *reg)
 {
-        static const char *const by_path[] = { "webhook", NULL },
-                                 *const by_code[] = { "webhook", "code", NULL };
         static const double bounds[] = { 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1,
                 2.5, 5, 10 };
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "controller_runtime_webhook_requests_total",
+                        "Total number of admission requests by HTTP status code.",
+                        .labels = { "webhook", "code" }, .family = &w->m_requests },
+                { METRIC_HISTOGRAM, "controller_runtime_webhook_latency_seconds",
+                        "Histogram of the latency of processing admission requests.", .labels = { "webhook" },
+                        METRIC_BOUNDS(bounds), .family = &w->m_latency },
+        };
 
-        if (!reg)
-                return;
-        w->m_requests = metrics_family(reg, METRIC_COUNTER, "controller_runtime_webhook_requests_total",
-                "Total number of admission requests by HTTP status code.", by_code, NULL, 0);
-        w->m_latency = metrics_family(reg, METRIC_HISTOGRAM, "controller_runtime_webhook_latency_seconds",
-                "Histogram of the latency of processing admission requests.", by_path, bounds,
-                ARRAY_LEN(bounds));
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 int webhook_server_new(struct webhook_server **ret, const struct webhook_server_conf *conf)
