@@ -392,9 +392,23 @@ static void destroy(void *object)
         (void)warm_start_free(object);
 }
 
+static void register_metrics(struct warm_start *ws, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_speaker_saved_announcements_bool",
+                        "1 while the speaker announces the IPs in its state file because the API server is "
+                        "unavailable.",
+                        .series = &ws->active_gauge },
+                { METRIC_GAUGE, "metallb_speaker_saved_addresses",
+                        "IPs from the state file while the API server is unavailable, by outcome.",
+                        .labels = { "state" }, .family = &ws->outcome_metric },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
 int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
 {
-        static const char *const state[] = { "state", NULL };
         struct warm_start *ws = calloc(1, sizeof(*ws));
         size_t size = strlen(conf->path) + sizeof(".new");
 
@@ -411,14 +425,7 @@ int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
                 return -ENOMEM;
         }
         (void)snprintf(ws->tmp_path, size, "%s.new", conf->path);
-        ws->active_gauge = metrics_series(
-                metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_announcements_bool",
-                        "1 while the speaker announces the IPs in its state file because the API server is "
-                        "unavailable.",
-                        NULL, NULL, 0),
-                NULL);
-        ws->outcome_metric = metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_addresses",
-                "IPs from the state file while the API server is unavailable, by outcome.", state, NULL, 0);
+        register_metrics(ws, conf->reg);
         (void)uv_timer_init(conf->loop, &ws->timer); /* Never fails. */
         ws->timer.data = ws;
         closer_init(&ws->closer, destroy, ws);
