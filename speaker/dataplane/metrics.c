@@ -2,10 +2,6 @@
 /* Registers and updates the dataplane thread's metrics; see metrics.h. Pure: no I/O, clock or logging. */
 #include "speaker/dataplane/metrics.h"
 
-static const char *const by_ip[] = { "ip", NULL };
-static const char *const by_reason[] = { "protocol", "reason", NULL };
-static const char *const by_result[] = { "result", NULL };
-static const char *const by_interface[] = { "interface", NULL };
 static const double latency_bounds[] = { 25e-6, 50e-6, 100e-6, 200e-6, 500e-6, 1e-3, 2e-3, 5e-3, 10e-3, 50e-3,
         100e-3, 1 };
 
@@ -26,60 +22,58 @@ static const char *const reasons[DATAPLANE_N_DROP_REASONS] = {
         [DATAPLANE_DROP_SEND] = "send",
 };
 
-static struct series *unlabeled_series(
-        struct metrics *reg, enum metric_type type, const char *name, const char *help)
-{
-        return metrics_series(metrics_family(reg, type, name, help, NULL, NULL, 0), NULL);
-}
-
 void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
 {
-        struct metrics_family *drops;
+        struct metrics_family *drops = NULL;
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_layer2_requests_received",
+                        "ARP requests and neighbor solicitations received for an IP that this node announces",
+                        .labels = { "ip" }, .family = &s->requests },
+                { METRIC_COUNTER, "metallb_layer2_responses_sent",
+                        "ARP and NDP replies sent for an IP that this node announces", .labels = { "ip" },
+                        .family = &s->responses },
+                { METRIC_COUNTER, "metallb_layer2_gratuitous_sent",
+                        "Gratuitous ARP frames and unsolicited neighbor advertisements sent for an IP",
+                        .labels = { "ip" }, .family = &s->gratuitous },
+                { METRIC_COUNTER, "metallb_layer2_conflicts_total",
+                        "Frames in which another host claims an IP that this node announces",
+                        .labels = { "ip" }, .family = &s->conflicts },
+                { METRIC_GAUGE, "metallb_layer2_interface_up",
+                        "1 if the interface is up and has a carrier, for each Ethernet interface that is not "
+                        "excluded",
+                        .labels = { "interface" }, .family = &s->links },
+                { METRIC_COUNTER, "metallb_layer2_selftests_total",
+                        "Self-test probes for IPs that other nodes announce, by result; ok means that only that "
+                        "node replied",
+                        .labels = { "result" }, .family = &s->selftests },
+                { METRIC_COUNTER, "metallb_layer2_dropped_total",
+                        "Received frames that were not answered, by reason",
+                        .labels = { "protocol", "reason" }, .family = &drops },
+                { METRIC_HISTOGRAM, "metallb_layer2_reply_latency_seconds",
+                        "Time from the kernel's receive timestamp of a request until the reply is sent",
+                        METRIC_BOUNDS(latency_bounds), .series = &s->latency },
+                { METRIC_GAUGE, "metallb_layer2_stall_seconds_max",
+                        "Longest time that the dataplane thread was busy without reading its sockets",
+                        .series = &s->stall },
+                { METRIC_COUNTER, "metallb_layer2_socket_reopened_total",
+                        "Packet sockets that failed and were reopened", .series = &s->reopened },
+                { METRIC_COUNTER, "metallb_layer2_capture_lost_total",
+                        "Frames dropped because the capture buffer was full", .series = &s->lost },
+                { METRIC_GAUGE, "metallb_layer2_owned_addresses", "IPs that this node announces",
+                        .series = &s->owned },
+                { METRIC_GAUGE, "metallb_layer2_shared_interfaces",
+                        "Interfaces that are on the same layer 2 segment as another interface of this node",
+                        .series = &s->shared },
+        };
 
         *s = (struct dataplane_metrics){ .requests = NULL };
-        if (!reg)
-                return;
-        s->requests = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_requests_received",
-                "ARP requests and neighbor solicitations received for an IP that this node announces", by_ip,
-                NULL, 0);
-        s->responses = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_responses_sent",
-                "ARP and NDP replies sent for an IP that this node announces", by_ip, NULL, 0);
-        s->gratuitous = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_gratuitous_sent",
-                "Gratuitous ARP frames and unsolicited neighbor advertisements sent for an IP", by_ip, NULL,
-                0);
-        s->conflicts = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_conflicts_total",
-                "Frames in which another host claims an IP that this node announces", by_ip, NULL, 0);
-        s->links = metrics_family(reg, METRIC_GAUGE, "metallb_layer2_interface_up",
-                "1 if the interface is up and has a carrier, for each Ethernet interface that is not "
-                "excluded",
-                by_interface, NULL, 0);
-        s->selftests = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_selftests_total",
-                "Self-test probes for IPs that other nodes announce, by result; ok means that only that "
-                "node replied",
-                by_result, NULL, 0);
-        drops = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_dropped_total",
-                "Received frames that were not answered, by reason", by_reason, NULL, 0);
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         for (unsigned i = 0; i < DATAPLANE_N_DROP_REASONS; i++) {
                 if (!reasons[i])
                         continue;
                 s->drops[0][i] = metrics_with(drops, "arp", reasons[i]);
                 s->drops[1][i] = metrics_with(drops, "ndp", reasons[i]);
         }
-        s->latency = metrics_series(
-                metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_reply_latency_seconds",
-                        "Time from the kernel's receive timestamp of a request until the reply is sent", NULL,
-                        latency_bounds, ARRAY_LEN(latency_bounds)),
-                NULL);
-        s->stall = unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_stall_seconds_max",
-                "Longest time that the dataplane thread was busy without reading its sockets");
-        s->reopened = unlabeled_series(reg, METRIC_COUNTER, "metallb_layer2_socket_reopened_total",
-                "Packet sockets that failed and were reopened");
-        s->lost = unlabeled_series(reg, METRIC_COUNTER, "metallb_layer2_capture_lost_total",
-                "Frames dropped because the capture buffer was full");
-        s->owned = unlabeled_series(
-                reg, METRIC_GAUGE, "metallb_layer2_owned_addresses", "IPs that this node announces");
-        s->shared = unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_shared_interfaces",
-                "Interfaces that are on the same layer 2 segment as another interface of this node");
 }
 
 void dataplane_metrics_drop(struct dataplane_metrics *s, bool ipv6, enum dataplane_drop_reason why)
