@@ -22,81 +22,72 @@ static const char *const type_names[MEMBERLIST_N_MSG_TYPES] = {
         [MEMBERLIST_MSG_ERR] = "error",
 };
 
-/* The label names are static because the registry keeps pointers to them. */
-static const char *const by_type[] = { "direction", "type", NULL };
-static const char *const by_transport[] = { "direction", "transport", NULL };
-static const char *const by_reason[] = { "reason", NULL };
-static const char *const by_state[] = { "state", NULL };
-static const char *const by_result[] = { "result", NULL };
-
-static struct metrics_family *family(struct memberlist *ml, enum metric_type type, const char *name,
-        const char *help, const char *const *labels)
-{
-        return metrics_family(ml->metrics.reg, type, name, help, labels, NULL, 0);
-}
-
-static struct series *unlabeled_series(
-        struct memberlist *ml, enum metric_type type, const char *name, const char *help)
-{
-        return metrics_series(family(ml, type, name, help, NULL), (const char *const[]){ NULL });
-}
-
 static void init_traffic(struct memberlist *ml)
 {
         static const char *const directions[] = { "in", "out" }, *const transports[] = { "udp", "tcp" };
         struct memberlist_metrics *s = &ml->metrics;
-        struct metrics_family *f = family(ml, METRIC_COUNTER, "metallb_memberlist_messages_total",
-                "Memberlist messages; each part of a compound message counts", by_type);
+        struct metrics_family *messages = NULL, *bytes = NULL, *dropped = NULL;
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_memberlist_messages_total",
+                        "Memberlist messages; each part of a compound message counts",
+                        .labels = { "direction", "type" }, .family = &messages },
+                { METRIC_COUNTER, "metallb_memberlist_bytes_total", "Memberlist bytes sent and received",
+                        .labels = { "direction", "transport" }, .family = &bytes },
+                { METRIC_COUNTER, "metallb_memberlist_dropped_total",
+                        "Memberlist messages that were dropped, by reason", .labels = { "reason" },
+                        .family = &dropped },
+        };
 
+        (void)metrics_register(s->reg, defs, ARRAY_LEN(defs));
         for (int d = 0; d < 2; d++)
                 for (int t = 0; t < MEMBERLIST_N_MSG_TYPES; t++)
                         if (type_names[t])
-                                s->messages[d][t] = metrics_with(f, directions[d], type_names[t]);
-        f = family(ml, METRIC_COUNTER, "metallb_memberlist_bytes_total", "Memberlist bytes sent and received",
-                by_transport);
+                                s->messages[d][t] = metrics_with(messages, directions[d], type_names[t]);
         for (int d = 0; d < 2; d++)
                 for (int t = 0; t < 2; t++)
-                        s->bytes[d][t] = metrics_with(f, directions[d], transports[t]);
-        f = family(ml, METRIC_COUNTER, "metallb_memberlist_dropped_total",
-                "Memberlist messages that were dropped, by reason", by_reason);
+                        s->bytes[d][t] = metrics_with(bytes, directions[d], transports[t]);
         for (int d = PACKET_OK + 1; d < PACKET_N_DROPS; d++)
-                s->drops[d] = metrics_with(f, packet_drop_reason_name((enum packet_drop_reason)d));
-        s->malformed = metrics_with(f, "message");
-        s->unsent = metrics_with(f, "unsent");
-        s->rejected_streams = metrics_with(f, "stream");
-        s->rejected_members = metrics_with(f, "member");
+                s->drops[d] = metrics_with(dropped, packet_drop_reason_name((enum packet_drop_reason)d));
+        s->malformed = metrics_with(dropped, "message");
+        s->unsent = metrics_with(dropped, "unsent");
+        s->rejected_streams = metrics_with(dropped, "stream");
+        s->rejected_members = metrics_with(dropped, "member");
 }
 
 void memberlist_metrics_init(struct memberlist *ml)
 {
         static const char *const states[] = { "alive", "suspect", "dead", "left" };
         struct memberlist_metrics *s = &ml->metrics;
-        struct metrics_family *f;
+        struct metrics_family *members = NULL, *joins = NULL;
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_memberlist_members",
+                        "Members of the memberlist cluster, including this one", .labels = { "state" },
+                        .family = &members },
+                { METRIC_COUNTER, "metallb_memberlist_joins_total", "Attempts to join a peer",
+                        .labels = { "result" }, .family = &joins },
+                { METRIC_COUNTER, "metallb_memberlist_suspicions_total", "Members that became suspected",
+                        .series = &s->suspicions },
+                { METRIC_COUNTER, "metallb_memberlist_refutations_total",
+                        "Suspect and dead messages about this member that it refuted",
+                        .series = &s->refutations },
+                { METRIC_COUNTER, "metallb_memberlist_conflicts_total",
+                        "Messages in which another IP address claimed a member's name",
+                        .series = &s->conflicts },
+                { METRIC_COUNTER, "metallb_memberlist_probes_total", "Probes of members",
+                        .series = &s->probes },
+                { METRIC_COUNTER, "metallb_memberlist_probe_failures_total",
+                        "Probes that were not acknowledged", .series = &s->probe_failures },
+                { METRIC_GAUGE, "metallb_memberlist_health_score",
+                        "Memberlist health score of this member; 0 is healthy", .series = &s->health },
+        };
 
         s->reg = ml->conf.reg;
-        if (!s->reg)
-                return;
-        f = family(ml, METRIC_GAUGE, "metallb_memberlist_members",
-                "Members of the memberlist cluster, including this one", by_state);
+        (void)metrics_register(s->reg, defs, ARRAY_LEN(defs));
         for (int i = 0; i < 4; i++)
-                s->members[i] = metrics_with(f, states[i]);
+                s->members[i] = metrics_with(members, states[i]);
+        s->joins[MEMBERLIST_JOIN_OK] = metrics_with(joins, "ok");
+        s->joins[MEMBERLIST_JOIN_FAILED] = metrics_with(joins, "failed");
         init_traffic(ml);
-        f = family(
-                ml, METRIC_COUNTER, "metallb_memberlist_joins_total", "Attempts to join a peer", by_result);
-        s->joins[MEMBERLIST_JOIN_OK] = metrics_with(f, "ok");
-        s->joins[MEMBERLIST_JOIN_FAILED] = metrics_with(f, "failed");
-        s->suspicions = unlabeled_series(
-                ml, METRIC_COUNTER, "metallb_memberlist_suspicions_total", "Members that became suspected");
-        s->refutations = unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_refutations_total",
-                "Suspect and dead messages about this member that it refuted");
-        s->conflicts = unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_conflicts_total",
-                "Messages in which another IP address claimed a member's name");
-        s->probes =
-                unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_probes_total", "Probes of members");
-        s->probe_failures = unlabeled_series(ml, METRIC_COUNTER, "metallb_memberlist_probe_failures_total",
-                "Probes that were not acknowledged");
-        s->health = unlabeled_series(ml, METRIC_GAUGE, "metallb_memberlist_health_score",
-                "Memberlist health score of this member; 0 is healthy");
 }
 
 static void add_delta(struct series *s, uint64_t now, uint64_t before)
