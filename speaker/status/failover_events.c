@@ -20,32 +20,48 @@ struct failover_pending_move {
 
 void failover_events_init(struct failover_events *fe, const char *node, struct metrics *reg)
 {
-        static const char *const cause[] = { "cause", NULL }, *const none[] = { NULL };
-        static const char *const move_labels[] = { "from", "to", "cause", NULL },
-                                 *const node_label[] = { "node", NULL };
         static const double takeover_buckets[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 0.7, 0.8, 0.9, 1,
                 1.25, 1.5, 2, 3, 4, 5, 10, 30 };
         static const double handover_buckets[] = { 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5,
                 30 };
-        struct metrics_family *f;
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_layer2_moves_total",
+                        "IPs that moved to this node, by previous node and cause.",
+                        .labels = { "from", "to", "cause" }, .family = &fe->moves },
+                { METRIC_COUNTER, "metallb_layer2_forwarding_failures_total",
+                        "Failed forwarding checks that this speaker reported, by the node that failed.",
+                        .labels = { "node" }, .family = &fe->forwarding_failures },
+                { METRIC_COUNTER, "metallb_layer2_taken_total",
+                        "IPs that this node started to announce, by cause.", .labels = { "cause" },
+                        .family = &fe->acquired },
+                { METRIC_COUNTER, "metallb_layer2_lost_total",
+                        "IPs that this node stopped announcing, by cause.", .labels = { "cause" },
+                        .family = &fe->lost },
+                { METRIC_COUNTER, "metallb_layer2_held_total",
+                        "Takeovers that this node did not make because another host answered for the IP, by "
+                        "cause.",
+                        .labels = { "cause" }, .family = &fe->blocked },
+                { METRIC_COUNTER, "metallb_layer2_strangers_total",
+                        "IP address conflicts with hosts that are not speakers.", .series = &fe->conflicts },
+                { METRIC_GAUGE, "metallb_layer2_selftest_wrong",
+                        "IPs of other nodes that currently fail this node's self-test.",
+                        .series = &fe->selftest_failures },
+                { METRIC_HISTOGRAM, "metallb_layer2_takeover_detection_seconds",
+                        "Time from the first sign that a node has failed until this node announces its IP.",
+                        METRIC_BOUNDS(takeover_buckets), .series = &fe->detection },
+                { METRIC_HISTOGRAM, "metallb_layer2_takeover_asking_seconds",
+                        "Time from the first check of a failed node until this node announces its IP.",
+                        METRIC_BOUNDS(takeover_buckets), .series = &fe->probing },
+                { METRIC_HISTOGRAM, "metallb_layer2_handover_seconds",
+                        "Time from offering an IP until the next node announces it. This node keeps announcing "
+                        "it meanwhile.",
+                        METRIC_BOUNDS(handover_buckets), .series = &fe->handover },
+        };
 
         *fe = (struct failover_events){ .node = node };
         STAILQ_INIT(&fe->pending_moves);
-        fe->moves = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_moves_total",
-                "IPs that moved to this node, by previous node and cause.", move_labels, NULL, 0);
-        fe->forwarding_failures =
-                metrics_family(reg, METRIC_COUNTER, "metallb_layer2_forwarding_failures_total",
-                        "Failed forwarding checks that this speaker reported, by the node that failed.",
-                        node_label, NULL, 0);
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         (void)metrics_with(fe->forwarding_failures, node);
-        fe->acquired = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_taken_total",
-                "IPs that this node started to announce, by cause.", cause, NULL, 0);
-        fe->lost = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_lost_total",
-                "IPs that this node stopped announcing, by cause.", cause, NULL, 0);
-        fe->blocked = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_held_total",
-                "Takeovers that this node did not make because another host answered for the IP, by "
-                "cause.",
-                cause, NULL, 0);
         for (int c = 0; c < FAILOVER_N_CAUSES; c++) {
                 /* Create every series with the value 0. Otherwise Prometheus would not see the first
                  * increment as an increase. */
@@ -53,25 +69,6 @@ void failover_events_init(struct failover_events *fe, const char *node, struct m
                 (void)metrics_with(fe->lost, failover_cause_name((enum failover_cause)c));
                 (void)metrics_with(fe->blocked, failover_cause_name((enum failover_cause)c));
         }
-        f = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_strangers_total",
-                "IP address conflicts with hosts that are not speakers.", none, NULL, 0);
-        fe->conflicts = metrics_series(f, (const char *const[]){ NULL });
-        f = metrics_family(reg, METRIC_GAUGE, "metallb_layer2_selftest_wrong",
-                "IPs of other nodes that currently fail this node's self-test.", none, NULL, 0);
-        fe->selftest_failures = metrics_series(f, (const char *const[]){ NULL });
-        f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_takeover_detection_seconds",
-                "Time from the first sign that a node has failed until this node announces its IP.", none,
-                takeover_buckets, ARRAY_LEN(takeover_buckets));
-        fe->detection = metrics_series(f, (const char *const[]){ NULL });
-        f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_takeover_asking_seconds",
-                "Time from the first check of a failed node until this node announces its IP.", none,
-                takeover_buckets, ARRAY_LEN(takeover_buckets));
-        fe->probing = metrics_series(f, (const char *const[]){ NULL });
-        f = metrics_family(reg, METRIC_HISTOGRAM, "metallb_layer2_handover_seconds",
-                "Time from offering an IP until the next node announces it. This node keeps announcing "
-                "it meanwhile.",
-                none, handover_buckets, ARRAY_LEN(handover_buckets));
-        fe->handover = metrics_series(f, (const char *const[]){ NULL });
 }
 
 struct failover_warning {
