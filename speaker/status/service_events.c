@@ -12,21 +12,23 @@
 
 void service_events_init(struct service_events *se, const char *node, struct metrics *reg)
 {
-        static const char *const announced[] = { "ip", "node", "protocol", "service", NULL };
-        static const char *const reason[] = { "reason", NULL },
-                                 *const eligible_label[] = { "able_nodes", NULL };
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_speaker_announced",
+                        "1 for each Service IP that this node announces.",
+                        .labels = { "ip", "node", "protocol", "service" }, .family = &se->announced },
+                { METRIC_GAUGE, "metallb_speaker_addresses",
+                        "Service IPs by their state on this node: announced, or the reason why not.",
+                        .labels = { "reason" }, .family = &se->addresses },
+                { METRIC_COUNTER, "metallb_speaker_withdrawn_total",
+                        "Service IPs that this node stopped announcing, by reason.", .labels = { "reason" },
+                        .family = &se->withdrawn },
+                { METRIC_GAUGE, "metallb_speaker_addresses_by_candidates",
+                        "Service IPs by the number of nodes that are eligible to announce them.",
+                        .labels = { "able_nodes" }, .family = &se->candidates },
+        };
 
         *se = (struct service_events){ .node = node };
-        se->announced = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_announced",
-                "1 for each Service IP that this node announces.", announced, NULL, 0);
-        se->addresses = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses",
-                "Service IPs by their state on this node: announced, or the reason why not.", reason, NULL,
-                0);
-        se->withdrawn = metrics_family(reg, METRIC_COUNTER, "metallb_speaker_withdrawn_total",
-                "Service IPs that this node stopped announcing, by reason.", reason, NULL, 0);
-        se->candidates = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses_by_candidates",
-                "Service IPs by the number of nodes that are eligible to announce them.", eligible_label,
-                NULL, 0);
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 /* Appends the address's interfaces as a JSON array, such as ["eth0","eth1"], or ["*"] for all interfaces. */
