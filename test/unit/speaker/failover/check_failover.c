@@ -7,21 +7,13 @@
 
 #include "speaker/failover/failover.h"
 #include "test/lib/alloc_fault.h"
-#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
-#define A          "10.0.0.1"
 #define B          "10.0.0.2"
 #define CANDIDATES A "=n0,n1,n2 " B "=n1,n2,n0"
 
 #define TAKEOVER_MS 1000 /* The longest outage after a node has died. */
-
-static struct failover_fixture w;
-
-static void teardown(void)
-{
-        failover_fixture_fini(&w);
-}
 
 START_TEST(first_use_is_probed)
 {
@@ -53,10 +45,7 @@ END_TEST
 START_TEST(two_successors_split_a_dead_owners_vips)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
-        for (size_t i = 0; i < 3; i++)
-                failover_fixture_start(&w, i);
-        failover_fixture_run(&w, 1000);
-        failover_fixture_measure(&w);
+        failover_fixture_start_all(&w, 1000);
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -165,9 +154,7 @@ START_TEST(failback_is_a_handover)
         failover_fixture_measure(&w);
         failover_fixture_start(&w, 0);
         failover_fixture_run(&w, 3000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(0, 10);
         ck_assert_uint_eq(w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 1);
 }
 END_TEST
@@ -191,9 +178,7 @@ START_TEST(failback_waits_for_the_delay)
         failover_fixture_run(&w, 1900);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_run(&w, 2000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(0, 10);
 }
 END_TEST
 
@@ -225,10 +210,7 @@ START_TEST(quick_restart_causes_no_long_outage)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
-        for (size_t i = 0; i < 3; i++)
-                failover_fixture_start(&w, i);
-        failover_fixture_run(&w, 10000);
-        failover_fixture_measure(&w);
+        failover_fixture_start_all(&w, 10000);
         failover_fixture_crash(&w, 0);
         failover_fixture_run(&w, 20);
         failover_fixture_start(&w, 0);
@@ -244,10 +226,7 @@ START_TEST(stalled_owner_is_replaced_and_probes_before_resuming)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
-        for (size_t i = 0; i < 3; i++)
-                failover_fixture_start(&w, i);
-        failover_fixture_run(&w, 10000);
-        failover_fixture_measure(&w);
+        failover_fixture_start_all(&w, 10000);
         failover_fixture_freeze(&w, 0, true);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
@@ -258,9 +237,7 @@ START_TEST(stalled_owner_is_replaced_and_probes_before_resuming)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
         failover_fixture_run(&w, 3000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(0, 10);
 }
 END_TEST
 
@@ -306,12 +283,9 @@ END_TEST
  * VIP. */
 START_TEST(many_vips_resume_quickly_after_a_stall)
 {
-        char candidates[1000 * 24] = "", *p = candidates;
+        const char *candidates = failover_fixture_many(1000, "n0,n1");
         unsigned answers = 0;
 
-        for (unsigned i = 0; i < 1000; i++)
-                p += snprintf(p, (size_t)(candidates + sizeof(candidates) - p), "10.1.%u.%u=n0,n1 ", i / 250,
-                        i % 250);
         failover_fixture_init(&w, 2, candidates);
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
@@ -473,9 +447,7 @@ START_TEST(new_owner_learns_of_the_move_first)
         failover_fixture_set_candidates(&w, 0, A "=n2,n1 " B "=n1,n2,n0");
         failover_fixture_set_candidates(&w, 1, A "=n2,n1 " B "=n1,n2,n0");
         failover_fixture_run(&w, 3000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 300);
+        EXPECT_HANDOVER(2, 300);
 }
 END_TEST
 
@@ -583,9 +555,7 @@ START_TEST(election_moves_the_vip)
         failover_fixture_set_candidates(&w, 2, other);
         failover_fixture_set_candidates(&w, 1, other);
         failover_fixture_run(&w, 100);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(2, 10);
         failover_fixture_run(&w, 3000);
         failover_fixture_set_candidates(&w, 0, CANDIDATES); /* this time the owner, n2, learns last */
         failover_fixture_set_candidates(&w, 1, CANDIDATES);
@@ -593,9 +563,7 @@ START_TEST(election_moves_the_vip)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         failover_fixture_set_candidates(&w, 2, CANDIDATES);
         failover_fixture_run(&w, 5000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(0, 10);
         ck_assert_uint_eq(w.moves[0], 2);
 }
 END_TEST
@@ -632,9 +600,7 @@ START_TEST(yielding_node_does_not_block_its_successor)
         failover_fixture_measure(&w);
         failover_fixture_set_candidates(&w, 2, CANDIDATES);
         failover_fixture_run(&w, 3000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 100);
+        EXPECT_HANDOVER(0, 100);
 }
 END_TEST
 

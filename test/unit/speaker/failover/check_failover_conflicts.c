@@ -2,18 +2,10 @@
 /* Tests the failover state machine when a foreign host, or a speaker with an unknown MAC address, uses a
  * VIP. */
 #include "speaker/failover/failover.h"
-#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
-#define A "10.0.0.1"
 #define B "10.0.0.2"
-
-static struct failover_fixture w;
-
-static void teardown(void)
-{
-        failover_fixture_fini(&w);
-}
 
 static const struct {
         const char *what;

@@ -290,12 +290,9 @@ END_TEST
  * legacy speaker learns of the move. */
 START_TEST(many_vips_move_at_once)
 {
-        char candidates[1000 * 24] = "", *p = candidates;
+        const char *candidates = failover_fixture_many(1000, "n0,n1");
         unsigned answers = 0;
 
-        for (unsigned i = 0; i < 1000; i++)
-                p += snprintf(p, (size_t)(candidates + sizeof(candidates) - p), "10.1.%u.%u=n0,n1 ", i / 250,
-                        i % 250);
         failover_fixture_init(&w, 2, candidates);
         w.legacy_delay_ms = 100;
         start_node(1, true);

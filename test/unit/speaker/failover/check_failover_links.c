@@ -4,21 +4,13 @@
 #include "common/base/buf.h"
 #include "common/base/rng.h"
 #include "speaker/failover/failover.h"
-#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
-#define A           "10.0.0.1"
 #define B           "10.0.0.2"
 #define CANDIDATES  A "=n0,n1,n2"
 #define N0_EXCLUDED A "=n1,n2"
 #define DELAY_MS    30000
-
-static struct failover_fixture w;
-
-static void teardown(void)
-{
-        failover_fixture_fini(&w);
-}
 
 /* Starts three nodes with a failback delay, and lets the first delay pass. */
 static void start_with_delay(const char *candidates)
@@ -58,9 +50,7 @@ static void set_view(size_t i, bool excluded, const char *candidates)
 
 static void expect_owner_without_outage(int node)
 {
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), node);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(node, 10);
 }
 
 /* A switch has restarted, so all nodes are in their failback delay, and one of its ports stays down. Gossip uses a

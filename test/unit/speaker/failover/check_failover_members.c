@@ -4,19 +4,11 @@
 
 #include "speaker/failover/failover.h"
 #include "test/lib/alloc_fault.h"
-#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
-#define A          "10.0.0.1"
 #define B          "10.0.0.2"
 #define CANDIDATES A "=n0,n1,n2 " B "=n1,n2,n0"
-
-static struct failover_fixture w;
-
-static void teardown(void)
-{
-        failover_fixture_fini(&w);
-}
 
 /* Gossip is partitioned, but the LAN is not. Each side declares the other dead, and the control loops
  * remove the dead nodes from the candidate lists. Then the owner stalls long enough for a takeover.
@@ -57,10 +49,7 @@ END_TEST
 START_TEST(node_that_answers_is_tracked_as_owner)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
-        for (size_t i = 0; i < 3; i++)
-                failover_fixture_start(&w, i);
-        failover_fixture_run(&w, 1000);
-        failover_fixture_measure(&w);
+        failover_fixture_start_all(&w, 1000);
         w.nodes[0].gossip_partition = 2;
         failover_fixture_run(&w, 8000);
         w.nodes[1].gossip_partition = 3;
@@ -304,9 +293,7 @@ START_TEST(owner_answers_until_successor_learns_of_the_move)
         failover_fixture_set_candidates(&w, 1, N0_EXCLUDED);
         failover_fixture_set_candidates(&w, 2, N0_EXCLUDED);
         failover_fixture_run(&w, 1000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_lt(w.double_ms[0], 10);
+        EXPECT_HANDOVER(1, 10);
 }
 END_TEST
 

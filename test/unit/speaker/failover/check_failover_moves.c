@@ -1,49 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests that a VIP leaves a node that no longer serves it, that it moves once, and that it ends with one
  * owner. Also tests the failback delay. */
-#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/failover_dual_stack.h"
 #include "test/lib/unit.h"
-
-#define A  "10.0.0.1"
-#define V6 "fd00::1"
-
-static struct failover_fixture w;
-
-static void teardown(void)
-{
-        failover_fixture_fini(&w);
-}
-
-#define BOTH     A "=n0,n1,n2 " V6 "=n0,n1,n2"
-#define DELAY_MS 30000
-
-/* Starts the nodes with the default failback delay, and lets the first delay pass. */
-static void start(void)
-{
-        w.conf.failback_ms = w.conf.failback_ms ? w.conf.failback_ms : DELAY_MS;
-        w.follow_members = true;
-        failover_fixture_start_all(&w, DELAY_MS + 1000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-}
-
-static void start_three(void)
-{
-        failover_fixture_init(&w, 3, BOTH);
-        start();
-}
-
-/* Each VIP has moved once, from n0 to node @to, with one event. */
-static void expect_one_move(int to, enum failover_move why, uint64_t max_outage_ms)
-{
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), to);
-        for (size_t v = 0; v < w.measured->n; v++) {
-                ck_assert_int_eq(w.moves[v], 1);
-                ck_assert_uint_le(w.outage_ms[v], max_outage_ms);
-        }
-        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), w.measured->n);
-        ck_assert_int_eq(w.nodes[to].moved[why], w.measured->n);
-        ck_assert_int_eq(w.nodes[to].moved_from, 0);
-}
 
 START_TEST(power_loss_moves_once)
 {

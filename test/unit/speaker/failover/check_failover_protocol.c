@@ -6,17 +6,8 @@
 
 #include "common/base/rng.h"
 #include "test/lib/alloc_fault.h"
-#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
-
-#define A "10.0.0.1"
-
-static struct failover_fixture w;
-
-static void teardown(void)
-{
-        failover_fixture_fini(&w);
-}
 
 static struct failover_fixture_packet tape[4096];
 static uint8_t tape_bytes[ARRAY_LEN(tape)][256];
