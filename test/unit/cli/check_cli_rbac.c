@@ -6,24 +6,13 @@
 #include <string.h>
 
 #include "common/base/yaml.h"
+#include "test/lib/files.h"
 #include "test/lib/unit.h"
 
 struct granted {
         const char *component, *group, *resource, *verb, *name;
         bool namespaced;
 };
-
-static void read_manifests(cJSON **ret)
-{
-        static char text[1 << 20];
-        FILE *f = fopen("manifests/metallb.yaml", "r"); /* Tests run in the root of the source tree. */
-        size_t n;
-
-        ck_assert_ptr_nonnull(f);
-        n = fread(text, 1, sizeof(text), f);
-        ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(yaml_parse_all(ret, text, n, NULL), 0);
-}
 
 static bool has_verb(const struct check_rbac_rule *r, const char *verb)
 {
@@ -86,7 +75,7 @@ START_TEST(rules_match_manifest_permissions)
         const cJSON *doc, *rule;
         size_t granted = 0, checked = 0, len;
 
-        read_manifests(&docs);
+        docs = files_read_manifests();
         cJSON_ArrayForEach (doc, docs) {
                 const char *kind = json_str_at(doc, "kind", ""),
                            *name = json_str_at(doc, "metadata.name", "");

@@ -6,6 +6,7 @@
 
 #include "cli/schema.h"
 #include "common/base/yaml.h"
+#include "test/lib/files.h"
 #include "test/lib/unit.h"
 
 #define OBJECT_HEADER(kind) "apiVersion: metallb.io/v1beta1\nkind: " kind "\nmetadata: {name: a}\n"
@@ -150,25 +151,13 @@ static cJSON *sample(const cJSON *schema)
         return o;
 }
 
-static void read_manifests(cJSON **ret)
-{
-        static char text[1 << 20];
-        FILE *f = fopen("manifests/metallb.yaml", "r"); /* Tests run in the root of the source tree. */
-        size_t n;
-
-        ck_assert_ptr_nonnull(f);
-        n = fread(text, 1, sizeof(text), f);
-        ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(yaml_parse_all(ret, text, n, NULL), 0);
-}
-
 START_TEST(every_crd_field_is_accepted)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
         const cJSON *doc, *version;
         size_t n = 0;
 
-        read_manifests(&docs);
+        docs = files_read_manifests();
         cJSON_ArrayForEach (doc, docs) {
                 if (strcmp(json_str_at(doc, "kind", ""), "CustomResourceDefinition") != 0)
                         continue;

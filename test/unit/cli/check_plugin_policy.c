@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/plugin_policy.h"
+#include "test/lib/files.h"
 #include "test/lib/unit.h"
 
 #define HEAD      "apiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference\n"
@@ -21,11 +22,7 @@ static int old_dir;
 
 static void write_file(const char *path, const char *text)
 {
-        FILE *f = fopen(path, "w");
-
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
+        files_write(path, text);
         ck_assert_int_eq(chmod(path, 0700), 0);
 }
 

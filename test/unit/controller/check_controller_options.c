@@ -4,9 +4,8 @@
 #include <string.h>
 
 #include "controller/options.h"
+#include "test/lib/literal.h"
 #include "test/lib/unit.h"
-
-#define ARGS_MAX 32
 
 static char *no_env(const char *name)
 {
@@ -31,20 +30,11 @@ static char *pod_env(const char *name)
 static int parse(struct controller_options *o, struct flags_result *found, char *store, const char *line,
         char *(*env)(const char *), struct err *e)
 {
-        char *argv[ARGS_MAX] = { NULL };
-        int argc = 0;
-        char *p = store;
+        char *argv[LITERAL_ARGS_MAX];
 
         ck_assert_uint_lt(strlen(line), 1000);
         memcpy(store, line, strlen(line) + 1);
-        while (*p != '\0') {
-                argv[argc++] = p;
-                ck_assert_int_lt(argc, ARGS_MAX);
-                p += strcspn(p, " ");
-                if (*p != '\0')
-                        *p++ = '\0';
-        }
-        return controller_options_parse(o, found, argc, argv, env, e);
+        return controller_options_parse(o, found, literal_args(argv, store), argv, env, e);
 }
 
 START_TEST(defaults_match_metallb)

@@ -13,6 +13,7 @@
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
 #include "speaker/net/arp.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
@@ -152,7 +153,6 @@ static void fixture_open(void)
         const struct dataplane_conf dataplane_conf = {
                 .reg = NULL, .node = "n1", .on_event = on_dataplane_event
         };
-        struct kube_conf kube = { 0 };
         struct err e = { "" };
 
         ck_assert(log_set_level("error") == 0);
@@ -160,9 +160,7 @@ static void fixture_open(void)
         ck_assert_int_eq(metrics_new(&w.reg), 0);
         w.version = 1;
         w.api = fake_http_new(&w.loop, serve, NULL);
-        kube.server = strdup(fake_http_url(w.api));
-        ck_assert_int_eq(kube_new(&w.kube, &w.loop, &kube, NULL, w.reg, NULL), 0);
-        kube_conf_fini(&kube);
+        w.kube = connect_kube(&w.loop, fake_http_url(w.api), NULL, w.reg);
         ck_assert_msg(dataplane_new(&w.dataplane, &w.loop, &dataplane_conf, &e) == 0, "%s", e.text);
         ck_assert_int_eq(control_new(&w.control,
                                  &(struct control_conf){ .kube = w.kube,

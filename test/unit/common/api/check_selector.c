@@ -8,19 +8,12 @@
 #include "common/api/selector.h"
 #include "common/base/json.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
 #define STR10(x) x x x x x x x x x x
 #define LONG63   STR10("abcdef") "abc"
 #define LONG64   LONG63 "d"
-
-static cJSON *parse_json(const char *text)
-{
-        cJSON *tree = NULL;
-
-        ck_assert_msg(json_parse(&tree, text, strlen(text)) == 0, "bad test data: %s", text);
-        return tree;
-}
 
 #define LABELS "{\"app\":\"web\",\"zone\":\"a\",\"empty\":\"\",\"example.com/tier\":\"front\"}"
 
@@ -71,7 +64,7 @@ START_TEST(valid_selector_compiles_and_matches)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep)
-        cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
+        cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
         const struct selector *s = NULL;
         struct kv_list labels = kv_list_from(a, labels_json), none = { 0 };
         struct err e = { "" };
@@ -87,7 +80,7 @@ START_TEST(well_known_keys_are_not_copied)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(0);
         CLEANUP(json_deletep)
-        cJSON *json = parse_json(
+        cJSON *json = literal_json(
                 "{\"metallb.io/ip-allocated-from-pool\":\"gold\",\"app.kubernetes.io/name\":\"web\"}");
         struct kv_list l = kv_list_from(a, json);
 
@@ -102,7 +95,7 @@ START_TEST(copy_outlives_its_original)
 {
         CLEANUP(arena_freep) struct arena *own = NULL;
         CLEANUP(json_deletep)
-        cJSON *json = parse_json(valid_cases[_i].json), *labels_json = parse_json(LABELS);
+        cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
         struct arena *a = NULL;
         struct selector_list copy = { NULL, 77 };
         struct kv_list labels, none = { 0 };
@@ -187,7 +180,7 @@ static const struct {
 START_TEST(invalid_selector_is_rejected)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(json_deletep) cJSON *json = parse_json(invalid_cases[_i].json);
+        CLEANUP(json_deletep) cJSON *json = literal_json(invalid_cases[_i].json);
         const struct selector *s = NULL;
         struct err e = { "" };
 
@@ -210,7 +203,7 @@ START_TEST(label_key_prefix_is_limited_to_253_bytes)
                 CLEANUP(json_deletep) cJSON *tree = NULL;
 
                 (void)snprintf(json, sizeof(json), "{\"matchLabels\":{\"%0*d/a\":\"x\"}}", n, 1);
-                tree = parse_json(json);
+                tree = literal_json(json);
                 ck_assert_int_eq(selector_parse(&s, a, tree, NULL), n == 253 ? 0 : -EINVAL);
         }
 }
@@ -263,7 +256,7 @@ static const struct {
 START_TEST(parses_lists_and_rejects_duplicates)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        CLEANUP(json_deletep) cJSON *json = parse_json(lists[_i].json), *labels_json = parse_json(LABELS);
+        CLEANUP(json_deletep) cJSON *json = literal_json(lists[_i].json), *labels_json = literal_json(LABELS);
         struct kv_list labels = kv_list_from(a, labels_json);
         struct selector_list l = { NULL, 77 };
         struct err e = { "" };
@@ -299,9 +292,9 @@ START_TEST(kv_list_sorts_and_deduplicates)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(json_deletep)
-        cJSON *json = parse_json("{\"b\":\"2\",\"a\":\"1\",\"n\":5,\"nil\":null,\"c\":\"\",\"b\":"
-                                 "\"again\",\"a\":\"again\",\"aa\":\"3\"}"),
-              *wrong = parse_json("[\"a\",\"b\"]"), *flat = parse_json("\"a\"");
+        cJSON *json = literal_json("{\"b\":\"2\",\"a\":\"1\",\"n\":5,\"nil\":null,\"c\":\"\",\"b\":"
+                                   "\"again\",\"a\":\"again\",\"aa\":\"3\"}"),
+              *wrong = literal_json("[\"a\",\"b\"]"), *flat = literal_json("\"a\"");
         struct kv_list l = kv_list_from(a, json);
 
         ck_assert(arena_ok(a));
@@ -331,7 +324,7 @@ START_TEST(parse_survives_failing_allocations)
 {
         static const char text[] =
                 "[{\"matchLabels\":{\"b\":\"2\",\"a\":\"1\"}},{\"matchExpressions\":[" ZONE_AB "," APP "]}]";
-        CLEANUP(json_deletep) cJSON *json = parse_json(text);
+        CLEANUP(json_deletep) cJSON *json = literal_json(text);
         unsigned n;
 
         for (n = 0;; n++) {

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "test/lib/alloc_fault.h"
+#include "test/lib/files.h"
 #include "test/lib/http_handler.h"
 #include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
@@ -131,20 +132,6 @@ START_TEST(drops_plain_http_on_tls_port)
 }
 END_TEST
 
-static void write_file(const char *dir, const char *name, const char *text)
-{
-        char path[300], temporary[300];
-        FILE *f;
-
-        (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-        (void)snprintf(temporary, sizeof(temporary), "%s/new", dir);
-        f = fopen(temporary, "w");
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(rename(temporary, path), 0);
-}
-
 /* True if the server presents @cert to a new connection. */
 static bool presents_certificate(struct http_handler *h, const char *cert)
 {
@@ -192,8 +179,8 @@ START_TEST(reloads_certificates)
         ck_assert(!presents_certificate(
                 &h, first.cert)); /* The files do not exist yet, so the connection is refused. */
         ck_assert(http_handler_dropped(&h, "refused") == 1);
-        write_file(dir, "tls.key", first.key);
-        write_file(dir, "tls.crt", first.cert);
+        files_replace_in(dir, "tls.key", first.key);
+        files_replace_in(dir, "tls.crt", first.cert);
         h.n_aborted = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
         tcp_client_run_until(&h.loop, reload_was_attempted, &h);
         ck_assert(presents_certificate(&h, first.cert));
@@ -202,12 +189,12 @@ START_TEST(reloads_certificates)
         tcp_client_expect(&old, GET("/a"), 200, NULL);
 
         /* Only the certificate has changed, so loading fails and the old pair stays in use. */
-        write_file(dir, "tls.crt", second.cert);
+        files_replace_in(dir, "tls.crt", second.cert);
         h.n_aborted = 1;
         tcp_client_run_until(&h.loop, reload_was_attempted, &h);
         ck_assert(http_handler_counter(&h, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
         ck_assert(presents_certificate(&h, first.cert));
-        write_file(dir, "tls.key", second.key);
+        files_replace_in(dir, "tls.key", second.key);
         h.n_aborted = 2;
         tcp_client_run_until(&h.loop, reload_was_attempted, &h);
         ck_assert(presents_certificate(&h, second.cert));
@@ -254,8 +241,8 @@ START_TEST(reports_why_certificate_is_missing)
         http_handler_start(&h, (struct http_server_conf){ .tls = &tls });
         expected.s = h.s;
         ck_assert(cert_error_matches(&expected));
-        write_file(dir, "tls.key", "nonsense");
-        write_file(dir, "tls.crt", "nonsense");
+        files_replace_in(dir, "tls.key", "nonsense");
+        files_replace_in(dir, "tls.crt", "nonsense");
         expected.want = "no start line";
         tcp_client_run_until(&h.loop, cert_error_matches, &expected);
         (void)unlink(cert);

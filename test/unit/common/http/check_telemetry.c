@@ -17,6 +17,7 @@
 #include "common/runtime/log.h"
 #include "common/runtime/procstat.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/files.h"
 #include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
@@ -334,18 +335,6 @@ START_TEST(requires_tls_1_3_by_default)
 }
 END_TEST
 
-static void write_file(const char *dir, const char *name, const char *text)
-{
-        char path[300];
-        FILE *f;
-
-        (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-        f = fopen(path, "w");
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-}
-
 START_TEST(uses_a_certificate_directory)
 {
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key;
@@ -357,8 +346,8 @@ START_TEST(uses_a_certificate_directory)
 
         ck_assert_int_eq(tlsctx_self_signed(&cert, &key), 0);
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        write_file(dir, "tls.crt", cert);
-        write_file(dir, "tls.key", key);
+        files_write_in(dir, "tls.crt", cert);
+        files_write_in(dir, "tls.key", key);
         prepare(&fx);
         conf = default_conf(&fx);
         conf.cert_dir = dir;
@@ -462,29 +451,29 @@ START_TEST(reports_certificate_state)
         ck_assert_int_eq(tlsctx_self_signed(&cert, &key), 0);
         make_expired(&old_cert, &old_key);
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        write_file(dir, "tls.crt", cert);
-        write_file(dir, "tls.key", old_key);
+        files_write_in(dir, "tls.crt", cert);
+        files_write_in(dir, "tls.key", old_key);
         prepare(&fx);
         conf = default_conf(&fx);
         conf.cert_dir = dir;
         ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
         expect_probe(&fx, 503, "metrics certificate: private key: ");
         ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") == 0);
-        write_file(dir, "tls.key", key);
+        files_write_in(dir, "tls.key", key);
         expect_probe(&fx, 200, "ok");
         ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(NULL) + 300000000.0);
         ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 1);
-        write_file(dir, "tls.crt", old_cert);
+        files_write_in(dir, "tls.crt", old_cert);
         expect_probe(&fx, 200,
                 "ok, but metrics certificate: the files contain a new certificate that cannot be used: ");
         ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 0);
-        write_file(dir, "tls.key", old_key);
+        files_write_in(dir, "tls.key", old_key);
         expect_probe(&fx, 200, "ok, but metrics certificate: it has expired");
         ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") < (double)time(NULL));
         (void)snprintf(path, sizeof(path), "%s/tls.crt", dir);
         ck_assert_int_eq(unlink(path), 0);
-        write_file(dir, "tls.key", key);
-        write_file(dir, "tls.crt", cert);
+        files_write_in(dir, "tls.key", key);
+        files_write_in(dir, "tls.crt", cert);
         expect_probe(&fx, 200, "ok");
         stop(&fx);
         ck_assert_int_eq(unlink(path), 0);

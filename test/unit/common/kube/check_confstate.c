@@ -11,6 +11,7 @@
 #include "common/kube/confstate.h"
 #include "common/runtime/log.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
@@ -36,15 +37,12 @@ static void on_closed(void *ctx)
 static void fixture_init_with(struct fixture *r, const struct confstate_conf *with)
 {
         struct confstate_conf state = *with;
-        struct kube_conf conf = { 0 };
 
         *r = (struct fixture){ 0 };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
-        conf.server = strdup(fake_kube_url(r->api));
-        ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&conf);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, NULL);
         state.kube = r->kube;
         state.ns = "lb";
         ck_assert_int_eq(confstate_new(&r->state, &r->loop, &state), 0);

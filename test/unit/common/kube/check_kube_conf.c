@@ -15,6 +15,7 @@
 #include "common/kube/kubeconfig.h"
 #include "common/kube/path.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/files.h"
 #include "test/lib/unit.h"
 
 /* ---- base64: test vectors of RFC 4648 section 10, and input found in real files ---- */
@@ -226,18 +227,6 @@ END_TEST
 
 static char dir[64];
 
-static void write_file(const char *name, const char *text)
-{
-        char path[128];
-        FILE *f;
-
-        (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-        f = fopen(path, "w");
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-}
-
 static void setup(void)
 {
         (void)snprintf(dir, sizeof(dir), "/tmp/check_kube_conf.XXXXXX");
@@ -278,7 +267,7 @@ START_TEST(explicit_path_is_read)
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
 
-        write_file("config", OK);
+        files_write_in(dir, "config", OK);
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), 0);
         ck_assert_str_eq(conf.server, "https://10.0.0.1:6443");
         kube_conf_fini(&conf);
@@ -287,7 +276,7 @@ START_TEST(explicit_path_is_read)
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), "b", &e), -ENOENT);
         ck_assert_ptr_nonnull(
                 strstr(e.text, "does not exist")); /* Context "b" refers to an unknown cluster. */
-        write_file("config", "a: [");
+        files_write_in(dir, "config", "a: [");
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), ERR_MALFORMED);
         ck_assert_ptr_nonnull(strstr(e.text, "config"));
 }
@@ -299,8 +288,9 @@ START_TEST(kubeconfig_env_files_are_merged)
         struct err e = { "" };
         char list[512];
 
-        write_file("one", "current-context: a\nclusters: [{name: c, cluster: {server: 'https://first'}}]\n");
-        write_file("two", OK);
+        files_write_in(dir, "one",
+                "current-context: a\nclusters: [{name: c, cluster: {server: 'https://first'}}]\n");
+        files_write_in(dir, "two", OK);
         (void)snprintf(list, sizeof(list), "%s/none::%s/one:%s/two", dir, dir, dir);
         ck_assert_int_eq(setenv("KUBECONFIG", list, 1), 0);
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
@@ -321,12 +311,12 @@ START_TEST(home_kubeconfig_is_last_fallback)
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "no Kubernetes API server is configured"));
         ck_assert_int_eq(mkdir(path_in_dir(".kube"), 0700), 0);
-        write_file(".kube/config", OK);
+        files_write_in(dir, ".kube/config", OK);
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
         /* The specific error must not be replaced by the generic message. */
-        write_file(".kube/config", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"));
+        files_write_in(dir, ".kube/config", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"));
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOTSUP);
         ck_assert_ptr_nonnull(strstr(e.text, "auth-provider gcp"));
 }
@@ -338,8 +328,8 @@ START_TEST(kubeconfig_env_has_a_file_limit)
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
         struct err e = { "" };
 
-        write_file("one", "");
-        write_file("two", OK);
+        files_write_in(dir, "one", "");
+        files_write_in(dir, "two", OK);
         for (int i = 1; i < KUBE_CONF_FILES_MAX; i++)
                 buf_addf(&list, "%s:%s:", path_in_dir("one"), path_in_dir("missing"));
         buf_adds(&list, path_in_dir("two"));
@@ -374,11 +364,11 @@ START_TEST(kubectl_order_applies_in_a_pod)
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
 
-        write_file("token", "secret");
-        write_file("namespace", "tools");
+        files_write_in(dir, "token", "secret");
+        files_write_in(dir, "namespace", "tools");
         ck_assert_int_eq(mkdir(path_in_dir(".kube"), 0700), 0);
         if (in_pod[_i].home_config)
-                write_file(".kube/config", in_pod[_i].home_config);
+                files_write_in(dir, ".kube/config", in_pod[_i].home_config);
         ck_assert_int_eq(
                 setenv("KUBECONFIG", in_pod[_i].env_file ? path_in_dir(in_pod[_i].env_file) : "", 1), 0);
         ck_assert_int_eq(setenv("POD_NAMESPACE", in_pod[_i].pod_ns ? in_pod[_i].pod_ns : "", 1), 0);
@@ -398,7 +388,7 @@ START_TEST(in_cluster_config_is_loaded)
 
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "service account token"));
-        write_file("token", "secret\n");
+        files_write_in(dir, "token", "secret\n");
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), 0);
         ck_assert_str_eq(conf.server, "https://10.96.0.1:443");
         ck_assert_str_eq(conf.token_file, path_in_dir("token"));
@@ -406,7 +396,7 @@ START_TEST(in_cluster_config_is_loaded)
         ck_assert_ptr_null(conf.ns);
         ck_assert_ptr_null(conf.token); /* The token rotates, so only its file name is stored. */
         kube_conf_fini(&conf);
-        write_file("namespace", "metallb-system");
+        files_write_in(dir, "namespace", "metallb-system");
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "fd96::1", "6443", &e), 0);
         ck_assert_str_eq(conf.server, "https://[fd96::1]:6443");
         ck_assert_str_eq(conf.ns, "metallb-system");
@@ -431,17 +421,17 @@ START_TEST(file_read_accepts_only_bounded_text)
 
         ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), -ENOENT);
         ck_assert_int_eq(file_read(&text, dir, &one, &e), -EISDIR);
-        write_file("one", "text\r\n\n");
+        files_write_in(dir, "one", "text\r\n\n");
         ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), 0);
         ck_assert_str_eq(text, "text");
         ck_assert_int_eq(file_stat(&two, path_in_dir("one")), 0);
         ck_assert(file_stamp_equal(&one, &two));
-        write_file("two", "text");
+        files_write_in(dir, "two", "text");
         ck_assert_int_eq(rename(path_in_dir("two"), path_in_dir("one")), 0);
         ck_assert_int_eq(file_stat(&two, path_in_dir("one")), 0);
         ck_assert(!file_stamp_equal(&one, &two));
         free(TAKE(text));
-        write_file("one", "");
+        files_write_in(dir, "one", "");
         ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), 0);
         ck_assert_str_eq(text, "");
         free(TAKE(text));

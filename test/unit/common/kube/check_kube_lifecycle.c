@@ -3,6 +3,7 @@
  * allocation failures. */
 #include "common/kube/kube.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/files.h"
 #include "test/lib/kube/client_fixture.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -96,19 +97,6 @@ END_TEST
 
 /* ---- tokens ---- */
 
-static void put_file(const char *path, const char *text)
-{
-        char tmp[128];
-        FILE *f;
-
-        (void)snprintf(tmp, sizeof(tmp), "%s.new", path);
-        f = fopen(tmp, "w");
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(rename(tmp, path), 0); /* Replace the file atomically, as the kubelet does. */
-}
-
 static void check_token(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct client_fixture *w = ctx;
@@ -125,7 +113,7 @@ static void open_with_token_file(struct client_fixture *w, char *path)
 
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
-        put_file(path, "one\n");
+        files_replace(path, "one\n");
         (void)snprintf(w->want_token, sizeof(w->want_token), "one");
         client_fixture_open_conf(w, check_token, NULL, &conf);
         get(w, 0, "/x");
@@ -139,7 +127,7 @@ START_TEST(unauthorized_reloads_token)
         struct client_fixture w = { .status = 0 };
 
         open_with_token_file(&w, path);
-        put_file(path, "two");
+        files_replace(path, "two");
         (void)snprintf(w.want_token, sizeof(w.want_token), "two");
         for (unsigned i = 1; i < 20; i++)
                 get(&w, i, "/x");
@@ -188,7 +176,7 @@ static void handler_rotate_and_reject(
         char text[16];
 
         (void)snprintf(text, sizeof(text), "token-%u", n++);
-        put_file(changing_file, text);
+        files_replace(changing_file, text);
         fake_reply(c, 401, "", "");
 }
 
@@ -221,12 +209,12 @@ START_TEST(rotated_token_is_loaded_without_401)
 
         ck_assert_int_ge(fd, 0);
         (void)close(fd);
-        put_file(path, "one\n");
+        files_replace(path, "one\n");
         client_fixture_open_conf(&w, handler_reply, NULL, &conf);
         get(&w, 1, "/x");
         wait_done(&w, 1);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer one\r\n"));
-        put_file(path, "two");
+        files_replace(path, "two");
         for (int i = 0; i < 2; i++) {
                 /* The first request after one second triggers a check of the file, and the next request uses
                  * the new token. */

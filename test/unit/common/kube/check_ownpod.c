@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -62,7 +63,6 @@ static void on_closed(void *ctx)
 START_TEST(only_missing_permission_is_logged)
 {
         struct fixture w = { .denials_left = _i == 0 ? 3 : 100000 };
-        struct kube_conf kube = { .server = NULL };
         struct ownpod_conf conf = { .ns = "lb", .pod = "speaker-a", .on_uid = on_uid, .ctx = &w };
         const struct kube_call granted = { .method = "GET",
                 .path = "/api/v1/services?watch=1",
@@ -79,9 +79,7 @@ START_TEST(only_missing_permission_is_logged)
         w.api = fake_cluster_new(&w.loop);
         fake_cluster_set_fault(w.api, inject_fault, &w);
         fake_cluster_put(w.api, "pods", "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-a\"}}");
-        kube.server = strdup(fake_cluster_url(w.api));
-        ck_assert_int_eq(kube_new(&w.k, &w.loop, &kube, NULL, NULL, NULL), 0);
-        kube_conf_fini(&kube);
+        w.k = connect_kube(&w.loop, fake_cluster_url(w.api), NULL, NULL);
         ck_assert_int_eq(kube_send(w.k, NULL, &granted), 0);
         conf.kube = w.k;
         ck_assert_int_eq(ownpod_new(&pod, &conf), 0);

@@ -15,6 +15,7 @@
 #include "controller/leader/elector.h"
 #include "controller/leader/lock.h"
 #include "controller/tasks/memberlist_secret.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -46,16 +47,12 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 
 static void fixture_init(struct fixture *s)
 {
-        struct kube_conf conf = { .server = NULL };
-
         ck_assert_int_eq(log_set_level("none"), 0);
         *s = (struct fixture){ .n_open = 0 };
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
-        conf.server = strdup(fake_cluster_url(s->api));
-        ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&conf);
+        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), NULL, NULL);
 }
 
 static void on_a(void *ctx, bool leading)

@@ -15,6 +15,7 @@
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "common/runtime/log.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -105,7 +106,6 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 
 static void fixture_open(struct fixture *w, unsigned retry_ms)
 {
-        struct kube_conf conf = { .server = NULL };
         const struct writer_conf writer_conf = { .seed = 1 };
         const struct informer_conf pools = { .path = "/apis/metallb.io/v1beta1/namespaces/lb/ipaddresspools",
                 .resource = "ipaddresspools",
@@ -126,9 +126,7 @@ static void fixture_open(struct fixture *w, unsigned retry_ms)
         w->api = fake_cluster_new(&w->loop);
         fake_cluster_set_fault(w->api, inject_fault, w);
         put(w, 0);
-        conf.server = strdup(fake_cluster_url(w->api));
-        ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&conf);
+        w->k = connect_kube(&w->loop, fake_cluster_url(w->api), NULL, NULL);
         ck_assert_int_eq(writer_new(&w->writer, w->k, &writer_conf), 0);
         ck_assert_int_eq(informer_new(&w->pools, w->k, &pools), 0);
         sync_conf.kube = w->k;

@@ -9,6 +9,7 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "controller/status/writer.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -57,7 +58,6 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 
 static void fixture_init(struct fixture *s)
 {
-        struct kube_conf conf = { .server = NULL };
         struct kube_limits limits = { .max_in_flight = 64 };
         struct writer_conf wconf = { .may_send = may_send, .on_capacity = on_capacity, .ctx = s, .seed = 1 };
 
@@ -68,9 +68,7 @@ static void fixture_init(struct fixture *s)
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
         ck_assert_int_eq(metrics_new(&s->m), 0);
-        conf.server = strdup(fake_cluster_url(s->api));
-        ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, &limits, s->m, NULL), 0);
-        kube_conf_fini(&conf);
+        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), &limits, s->m);
         ck_assert_int_eq(writer_new(&s->w, s->k, &wconf), 0);
 }
 

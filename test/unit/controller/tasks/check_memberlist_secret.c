@@ -5,6 +5,7 @@
 
 #include "common/runtime/log.h"
 #include "controller/tasks/memberlist_secret.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
@@ -49,15 +50,12 @@ static void on_kube_closed(void *ctx)
 START_TEST(closes_with_request_in_flight)
 {
         struct fixture f = { .close_at = (unsigned)_i };
-        struct kube_conf kube_conf = { .server = NULL };
         struct memberlist_secret_conf conf = { .ns = "lb", .name = "memberlist", .deployment = "controller" };
 
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
         f.api = fake_http_new(&f.loop, on_request, &f);
-        kube_conf.server = strdup(fake_http_url(f.api));
-        ck_assert_int_eq(kube_new(&f.k, &f.loop, &kube_conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&kube_conf);
+        f.k = connect_kube(&f.loop, fake_http_url(f.api), NULL, NULL);
         conf.kube = f.k;
         ck_assert_int_eq(memberlist_secret_new(&f.task, &conf), 0);
 

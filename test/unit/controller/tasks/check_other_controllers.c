@@ -7,6 +7,7 @@
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
 #include "controller/tasks/other_controllers.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -33,7 +34,6 @@ static int deny_pods(void *ctx, const struct fake_cluster_request *q)
 
 static void setup(struct fixture *r, unsigned denials)
 {
-        struct kube_conf conf = { .server = NULL };
         struct other_controllers_conf task_conf = {
                 .ns = "lb", .pod = "ours", .uid = "", .initial_delay_ms = 10
         };
@@ -47,9 +47,7 @@ static void setup(struct fixture *r, unsigned denials)
                 "{\"metadata\":{\"namespace\":\"theirs\",\"name\":\"c\",\"labels\":{\"app.kubernetes.io/name\":\"metallb\","
                 "\"app.kubernetes.io/component\":\"controller\"}},\"status\":{\"phase\":\"Running\"}}");
         ck_assert_int_eq(metrics_new(&r->m), 0);
-        conf.server = strdup(fake_cluster_url(r->api));
-        ck_assert_int_eq(kube_new(&r->k, &r->loop, &conf, NULL, r->m, NULL), 0);
-        kube_conf_fini(&conf);
+        r->k = connect_kube(&r->loop, fake_cluster_url(r->api), NULL, r->m);
         ck_assert_int_eq(events_new(&r->events, r->k, "metallb-controller", "h", r->m), 0);
         task_conf.kube = r->k;
         task_conf.events = r->events;

@@ -14,6 +14,7 @@
 
 #include "controller/webhook/cert_objects.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/files.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
@@ -35,15 +36,6 @@ static struct cert_result validate_at(const struct cert_set *s, int64_t now_s)
         t.now_s = now_s;
         cert_validate(&v, s, &t);
         return v;
-}
-
-static void write_file(const char *name, const char *text)
-{
-        FILE *f = fopen(name, "w");
-
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
 }
 
 /* Runs a command whose arguments are separated by single spaces, and returns its exit code. */
@@ -74,9 +66,9 @@ START_TEST(openssl_verifies_generated_certs)
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         ck_assert_int_eq(chdir(dir), 0);
-        write_file("ca.crt", initial.ca_crt);
-        write_file("tls.crt", initial.tls_crt);
-        write_file("tls.key", initial.tls_key);
+        files_write("ca.crt", initial.ca_crt);
+        files_write("tls.crt", initial.tls_crt);
+        files_write("tls.key", initial.tls_key);
         (void)snprintf(command, sizeof(command),
                 "openssl verify -x509_strict -purpose sslserver -verify_hostname %s -attime %lld -CAfile ca.crt tls.crt",
                 DNS, (long long)NOW);

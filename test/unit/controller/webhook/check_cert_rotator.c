@@ -12,6 +12,8 @@
 #include "common/runtime/log.h"
 #include "controller/webhook/cert.h"
 #include "controller/webhook/server.h"
+#include "test/lib/files.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
@@ -56,15 +58,12 @@ static void on_closed(void *ctx)
 
 static struct fake_cluster *cluster_open(uv_loop_t *loop, struct fixture *r, struct kube **ret_kube)
 {
-        struct kube_conf conf = { .server = NULL };
         struct fake_cluster *api;
 
         ck_assert_int_eq(uv_loop_init(loop), 0);
         api = fake_cluster_new(loop);
         fake_cluster_set_fault(api, inject_fault, r);
-        conf.server = strdup(fake_cluster_url(api));
-        ck_assert_int_eq(kube_new(ret_kube, loop, &conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&conf);
+        *ret_kube = connect_kube(loop, fake_cluster_url(api), NULL, NULL);
         return api;
 }
 
@@ -110,15 +109,6 @@ START_TEST(only_persistent_denial_is_logged)
 }
 END_TEST
 
-static void write_file(const char *path, const char *text)
-{
-        FILE *f = fopen(path, "w");
-
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-}
-
 /* Certificate files mounted from the Secret are served immediately, before it is known whether the denial is
  * permanent (case 0) or temporary (case 1). Case 2 starts with an API server outage. */
 START_TEST(files_are_served_while_denial_is_unconfirmed)
@@ -148,8 +138,8 @@ START_TEST(files_are_served_while_denial_is_unconfirmed)
         (void)snprintf(crt, sizeof(crt), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
         ck_assert_int_eq(cert_generate(&set, NULL, CERT_RENEW_ALL, &params, 1), 0);
-        write_file(crt, set.tls_crt);
-        write_file(key, set.tls_key);
+        files_write(crt, set.tls_crt);
+        files_write(key, set.tls_key);
         ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_server_new(&w, &conf), 0);

@@ -20,7 +20,9 @@
 #include "common/runtime/log.h"
 #include "controller/tasks/bgp_unsupported.h"
 #include "controller/webhook/cert_objects.h"
+#include "test/lib/files.h"
 #include "test/lib/keys.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/tcp_client.h"
@@ -51,16 +53,12 @@ struct fixture {
 
 static void fixture_init(struct fixture *r)
 {
-        struct kube_conf conf = { 0 };
-
         *r = (struct fixture){ .n_closed = 0 };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         ck_assert_int_eq(metrics_new(&r->reg), 0);
         r->api = fake_cluster_new(&r->loop);
-        conf.server = strdup(fake_cluster_url(r->api));
-        ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, r->reg, NULL), 0);
-        kube_conf_fini(&conf);
+        r->kube = connect_kube(&r->loop, fake_cluster_url(r->api), NULL, r->reg);
         ck_assert_int_eq(tlsopt_parse(&r->tls, "", "", "", NULL), 0);
         fake_cluster_put(r->api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
@@ -528,18 +526,6 @@ static bool reports_missing_file(void *ctx)
         return !webhook_server_is_ready(r->w, &reason) && strstr(buf_str(&reason), "tls.crt: No such file");
 }
 
-static void write_file(const char *dir, const char *name, const char *text)
-{
-        char path[128];
-        FILE *f;
-
-        (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-        f = fopen(path, "w");
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-}
-
 static void remove_files(const char *dir)
 {
         char path[128];
@@ -566,8 +552,8 @@ START_TEST(serves_files)
         for (int i = 0; i < 600 && !reports_missing_file(&r); i++)
                 fake_run_for(&r.loop, 100);
         ck_assert(reports_missing_file(&r));
-        write_file(dir, "tls.key", valid_certs.tls_key);
-        write_file(dir, "tls.crt", valid_certs.tls_crt);
+        files_write_in(dir, "tls.key", valid_certs.tls_key);
+        files_write_in(dir, "tls.crt", valid_certs.tls_crt);
         wait_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 0);
@@ -595,8 +581,8 @@ START_TEST(expired_cert_file_is_logged_and_reloaded)
 
         ck_assert_int_eq(cert_generate(&old, &valid_certs, CERT_RENEW_LEAF, &past, 3), 0);
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        write_file(dir, "tls.key", old.tls_key);
-        write_file(dir, "tls.crt", old.tls_crt);
+        files_write_in(dir, "tls.key", old.tls_key);
+        files_write_in(dir, "tls.crt", old.tls_crt);
         fixture_init(&r);
         log_set_fd(fileno(log));
         open_webhook(&r, (struct webhook_server_conf){ .cert_dir = dir });
@@ -608,8 +594,8 @@ START_TEST(expired_cert_file_is_logged_and_reloaded)
         ck_assert_msg(
                 strstr(logged, "\"level\":\"warn\"") && strstr(logged, "webhook certificate: it has expired"),
                 "%s", logged);
-        write_file(dir, "tls.key", valid_certs.tls_key);
-        write_file(dir, "tls.crt", valid_certs.tls_crt);
+        files_write_in(dir, "tls.key", valid_certs.tls_key);
+        files_write_in(dir, "tls.crt", valid_certs.tls_crt);
         wait_ready(&r);
         fixture_fini(&r);
         log_set_fd(STDOUT_FILENO);

@@ -14,6 +14,7 @@
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
@@ -186,7 +187,6 @@ static int start(struct fixture *r, struct control **ret)
 static void fixture_init(struct fixture *r)
 {
         char path[] = "/tmp/check_control.XXXXXX";
-        struct kube_conf conf = { 0 };
 
         *r = (struct fixture){ 0 };
         r->log_fd = mkstemp(path);
@@ -196,9 +196,7 @@ static void fixture_init(struct fixture *r)
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         ck_assert_int_eq(metrics_new(&r->reg), 0);
         r->api = fake_kube_new(&r->loop);
-        conf.server = strdup(fake_kube_url(r->api));
-        ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, r->reg, NULL), 0);
-        kube_conf_fini(&conf);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, r->reg);
 }
 
 static void fixture_start(struct fixture *r)

@@ -7,6 +7,7 @@
 
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
@@ -33,7 +34,6 @@ struct fixture {
 static void fixture_open(struct fixture *w)
 {
         static const struct members members = { .is_alive = NULL };
-        struct kube_conf kube = { .server = NULL };
 
         *w = (struct fixture){ .log = tmpfile(),
                 .conf = { .ns = "lb",
@@ -47,9 +47,7 @@ static void fixture_open(struct fixture *w)
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         ck_assert_int_eq(metrics_new(&w->conf.reg), 0);
         w->api = fake_kube_new(&w->loop);
-        kube.server = strdup(fake_kube_url(w->api));
-        ck_assert_int_eq(kube_new(&w->conf.kube, &w->loop, &kube, NULL, w->conf.reg, NULL), 0);
-        kube_conf_fini(&kube);
+        w->conf.kube = connect_kube(&w->loop, fake_kube_url(w->api), NULL, w->conf.reg);
         ck_assert_int_eq(control_new(&w->control, &w->conf), 0);
         fake_run_for(&w->loop, 1000);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
@@ -53,16 +54,12 @@ static void put_speaker(struct fixture *r, unsigned i)
 
 static void fixture_init(struct fixture *r)
 {
-        struct kube_conf conf = { .server = NULL };
-
         *r = (struct fixture){ .log = tmpfile() };
         ck_assert_ptr_nonnull(r->log);
         log_set_fd(fileno(r->log));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
-        conf.server = strdup(fake_kube_url(r->api));
-        ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&conf);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, NULL);
         put_speaker(r, 1);
         put_speaker(r, 2);
 }

@@ -7,15 +7,8 @@
 
 #include "speaker/control/state_file.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/literal.h"
 #include "test/lib/unit.h"
-
-static struct ip ip_of(const char *text)
-{
-        struct ip ip;
-
-        ck_assert_int_eq(ip_parse(&ip, text), 0);
-        return ip;
-}
 
 /* Adds one VIP of one Service. @names is a list such as "eth0,eth1", or "" for all interfaces. */
 static void add(
@@ -24,7 +17,7 @@ static void add(
         char text[128], *remaining = text;
         const char *v[8];
         bool paused = alloc_fault_pause();
-        struct ip ip = ip_of(ip_text);
+        struct ip ip = literal_ip(ip_text);
         size_t n = 0;
 
         alloc_fault_resume(paused);
@@ -66,7 +59,7 @@ END_TEST
 START_TEST(parses_written_file)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
-        struct ip four = ip_of("10.4.11.1"), six = ip_of("fd00::1");
+        struct ip four = literal_ip("10.4.11.1"), six = literal_ip("fd00::1");
         struct err e = { "" };
 
         ck_assert_msg(state_file_parse(&s, sample, strlen(sample), &e) == 0, "%s", e.text);
@@ -257,7 +250,7 @@ START_TEST(ten_thousand_vips_round_trip)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
-        struct ip ip = ip_of("10.0.0.0");
+        struct ip ip = literal_ip("10.0.0.0");
         char name[32];
 
         state_file_begin(&w, "n");
@@ -278,7 +271,7 @@ END_TEST
 START_TEST(oversized_file_is_rejected)
 {
         struct state_file_writer w = { .n = 0 };
-        struct ip ip = ip_of("fd00::");
+        struct ip ip = literal_ip("fd00::");
         char name[254], *zeros = calloc(1, STATE_FILE_BYTES_MAX + 1);
         struct state_file *s = NULL;
 

@@ -8,15 +8,8 @@
 #include "common/base/rng.h"
 #include "speaker/failover/desired.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/literal.h"
 #include "test/lib/unit.h"
-
-static struct ip ip_of(const char *text)
-{
-        struct ip ip;
-
-        ck_assert_int_eq(ip_parse(&ip, text), 0);
-        return ip;
-}
 
 /* Adds @ip with the interfaces in @names, such as "eth0,eth1". "" means all interfaces. */
 static int add_ip(struct desired *d, struct ip ip, const char *names)
@@ -33,7 +26,7 @@ static int add_ip(struct desired *d, struct ip ip, const char *names)
 
 static int add(struct desired *d, const char *ip_text, const char *names)
 {
-        return add_ip(d, ip_of(ip_text), names);
+        return add_ip(d, literal_ip(ip_text), names);
 }
 
 static const struct {
@@ -54,7 +47,7 @@ START_TEST(adding_twice_merges_interfaces)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         const struct desired_vip *v;
-        struct ip ip = ip_of("192.0.2.1");
+        struct ip ip = literal_ip("192.0.2.1");
         char got[64] = "";
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
@@ -105,7 +98,7 @@ END_TEST
 START_TEST(empty_set_finds_nothing)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
-        struct ip ip = ip_of("192.0.2.1");
+        struct ip ip = literal_ip("192.0.2.1");
 
         ck_assert_int_eq(desired_new(&d, 0), 0);
         desired_seal(d);
@@ -119,7 +112,7 @@ static uint64_t digest_of(const char *first, const char *second, const char *int
         struct candidate_list_entry entry, bool probe_first)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
-        struct ip ip = ip_of("192.0.2.1");
+        struct ip ip = literal_ip("192.0.2.1");
         struct candidate_list *list;
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
@@ -153,7 +146,7 @@ END_TEST
 START_TEST(digest_covers_flags_and_port)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
-        struct desired_vip v = { .ip = ip_of("192.0.2.1") };
+        struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
         uint64_t before;
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
@@ -172,7 +165,7 @@ START_TEST(names_are_copied)
         CLEANUP(desired_freep) struct desired *d = NULL;
         char name[] = "eth0";
         const char *names[] = { name };
-        struct ip ip = ip_of("192.0.2.1");
+        struct ip ip = literal_ip("192.0.2.1");
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
         ck_assert_int_eq(desired_add(d, &ip, names, 1), 0);

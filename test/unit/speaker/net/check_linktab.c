@@ -12,6 +12,7 @@
 
 #include "speaker/net/linktab.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
 #define UP (IFF_UP | IFF_RUNNING | IFF_BROADCAST | IFF_MULTICAST)
@@ -167,14 +168,6 @@ static struct linktab_result apply(struct linktab *t, struct nl_builder *n)
         linktab_propagate_notify(t);
         n->len = 0;
         return result;
-}
-
-static struct ip ip_of(const char *s)
-{
-        struct ip ip;
-
-        ck_assert_int_eq(ip_parse(&ip, s), 0);
-        return ip;
 }
 
 START_TEST(tracks_added_changed_and_deleted_links)
@@ -398,9 +391,10 @@ START_TEST(tracks_addresses_and_subnets)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
-        struct ip a = ip_of("192.0.2.5"), in = ip_of("192.0.2.200"), out = ip_of("192.0.3.1"),
-                  six = ip_of("fd00::5");
-        struct ip six_in = ip_of("fd00::ffff"), peer = ip_of("10.0.0.9"), own = ip_of("10.0.0.1");
+        struct ip a = literal_ip("192.0.2.5"), in = literal_ip("192.0.2.200"), out = literal_ip("192.0.3.1"),
+                  six = literal_ip("fd00::5");
+        struct ip six_in = literal_ip("fd00::ffff"), peer = literal_ip("10.0.0.9"),
+                  own = literal_ip("10.0.0.1");
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
@@ -474,7 +468,7 @@ START_TEST(addresses_are_stored_only_for_usable_links)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
-        struct ip ip = ip_of("192.0.2.5");
+        struct ip ip = literal_ip("192.0.2.5");
 
         put_link(
                 &n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "kube-ipvs0", .flags = UP | IFF_NOARP });
@@ -519,7 +513,7 @@ START_TEST(sweep_removes_entries_missing_from_dump)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
-        struct ip kept = ip_of("192.0.2.5"), removed = ip_of("192.0.2.6");
+        struct ip kept = literal_ip("192.0.2.5"), removed = literal_ip("192.0.2.6");
 
         for (int i = 2; i < 5; i++)
                 put_link(&n, RTM_NEWLINK, (struct iface){ .index = i, .name = "ethX", .flags = UP });

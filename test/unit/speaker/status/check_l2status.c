@@ -12,6 +12,7 @@
 #include "common/runtime/log.h"
 #include "speaker/status/l2status.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
@@ -66,15 +67,11 @@ static struct l2status_conf conf_of(struct fixture *r)
 
 static void fixture_init(struct fixture *r, const char *node)
 {
-        struct kube_conf conf = { 0 };
-
         *r = (struct fixture){ .node = node };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         r->api = fake_kube_new(&r->loop);
-        conf.server = strdup(fake_kube_url(r->api));
-        ck_assert_int_eq(kube_new(&r->kube, &r->loop, &conf, NULL, NULL, NULL), 0);
-        kube_conf_fini(&conf);
+        r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, NULL);
 }
 
 static void fixture_start(struct fixture *r)

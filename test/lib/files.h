@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* files - reads and writes files for tests. Every error fails the test. */
+#include <cjson/cJSON.h>
+
+void files_write(const char *path, const char *text);
+void files_write_in(const char *dir, const char *name, const char *text);
+/* Replaces the file atomically, as the kubelet does in a mounted Secret. */
+void files_replace(const char *path, const char *text);
+void files_replace_in(const char *dir, const char *name, const char *text);
+/* Returns an array of the objects in manifests/metallb.yaml. The caller deletes the array. */
+cJSON *files_read_manifests(void);
