@@ -8,6 +8,7 @@
 
 #include "common/base/json.h"
 #include "common/runtime/log.h"
+#include "test/lib/kube/connect.h"
 #include "test/lib/unit.h"
 
 static int inject_fault(void *ctx, const struct fake_cluster_request *q)
@@ -36,7 +37,6 @@ void controller_fixture_start(struct controller_fixture *s)
 
 void controller_fixture_init(struct controller_fixture *s)
 {
-        struct kube_conf conf = { .server = NULL };
         struct kube_limits limits = { .max_in_flight = 32 };
 
         ck_assert_int_eq(log_set_level("none"), 0);
@@ -45,14 +45,18 @@ void controller_fixture_init(struct controller_fixture *s)
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
         ck_assert_int_eq(metrics_new(&s->m), 0);
-        conf.server = strdup(fake_cluster_url(s->api));
-        ck_assert_int_eq(kube_new(&s->k, &s->loop, &conf, &limits, s->m, NULL), 0);
-        kube_conf_fini(&conf);
+        s->k = connect_kube(&s->loop, fake_cluster_url(s->api), &limits, s->m);
         ck_assert_int_eq(events_new(&s->events, s->k, "metallb-controller", "h", s->m), 0);
         fake_cluster_put(s->api, "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}");
         fake_cluster_put(s->api, "nodes",
                 "{\"metadata\":{\"name\":\"n1\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":"
                 "\"10.0.0.1\"}]}}");
+}
+
+void controller_fixture_init_with_pool(struct controller_fixture *s, const char *range)
+{
+        controller_fixture_init(s);
+        controller_fixture_put_pool(s, "p", range);
 }
 
 static void on_kube_closed(void *ctx)
@@ -126,6 +130,16 @@ void controller_fixture_put_service(
         fake_cluster_put(s->api, "services", text);
 }
 
+void controller_fixture_put_services(struct controller_fixture *s, unsigned n)
+{
+        for (unsigned i = 0; i < n; i++) {
+                char name[16];
+
+                (void)snprintf(name, sizeof(name), "s%u", i);
+                controller_fixture_put_service(s, name, "LoadBalancer", "{}");
+        }
+}
+
 const char *service_ip(const struct controller_fixture *s, const char *name)
 {
         const cJSON *o = fake_cluster_get(s->api, "services", "d", name);
@@ -142,6 +156,19 @@ const char *condition_field(const cJSON *o, const char *type, const char *field)
                         return json_str_at(c, field, "");
         }
         return "";
+}
+
+const char *controller_fixture_allocation_message(const struct controller_fixture *s, const char *name)
+{
+        return condition_field(
+                fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
+}
+
+bool controller_fixture_has_ip(void *ctx)
+{
+        const struct controller_fixture *s = ctx;
+
+        return service_ip(s, s->want_name)[0] != '\0';
 }
 
 bool controller_fixture_is_idle(void *ctx)

@@ -32,16 +32,9 @@ static bool are_assigned(void *ctx)
                 n_assigned(s) >= s->want;
 }
 
-static bool has_ip(void *ctx)
-{
-        const struct controller_fixture *s = ctx;
-
-        return service_ip(s, s->want_name)[0] != '\0';
-}
-
 static bool has_no_ip(void *ctx)
 {
-        return !has_ip(ctx);
+        return !controller_fixture_has_ip(ctx);
 }
 
 static void wait_for_assigned(struct controller_fixture *s, unsigned n)
@@ -75,15 +68,10 @@ static void assert_metric(const struct controller_fixture *s, const char *line)
 START_TEST(writes_each_service_once)
 {
         struct controller_fixture s;
-        char name[32];
         unsigned pool_writes;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
-        for (int i = 0; i < 200; i++) {
-                (void)snprintf(name, sizeof(name), "s%d", i);
-                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
-        }
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
+        controller_fixture_put_services(&s, 200);
         controller_fixture_put_service(&s, "other", "ClusterIP", "{}");
         controller_fixture_start(&s);
         wait_for_assigned(&s, 200);
@@ -131,8 +119,7 @@ START_TEST(no_writes_before_caches_sync)
         static const char *const resources[] = { "services", "ipaddresspools", "namespaces", "nodes" };
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
         s.faults_left = 1;
@@ -151,8 +138,7 @@ START_TEST(claims_existing_ips_before_allocating)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.12");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.12");
         controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
         controller_fixture_put_service(
@@ -174,7 +160,7 @@ START_TEST(claims_existing_ips_before_allocating)
         /* A released address goes to the waiting Service. */
         fake_cluster_delete(s.api, "services", "d", "s1");
         s.want_name = "s2";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         ck_assert_str_eq(service_ip(&s, "s2"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
@@ -184,8 +170,7 @@ START_TEST(follows_type_and_pool_changes)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, "10.0.0.10/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
         wait_for_assigned(&s, 1);
@@ -200,7 +185,7 @@ START_TEST(follows_type_and_pool_changes)
                 "");
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         s.want_name = "s1";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         fake_cluster_put(s.api, "ipaddresspools",
                 "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":2},\"spec\":{\"addresses\":"
                 "[\"10.0.9.0/30\"]}}");
@@ -240,8 +225,7 @@ START_TEST(released_ip_is_reused_only_after_status_update)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.11");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_put_service(&s, "s2", "LoadBalancer", "{}");
         controller_fixture_start(&s);
@@ -250,7 +234,7 @@ START_TEST(released_ip_is_reused_only_after_status_update)
         controller_fixture_wait_idle(&s);
         fake_cluster_delete(s.api, "services", "d", "s2");
         s.want_name = "s1";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         fake_cluster_delete(s.api, "services", "d", "s1");
         controller_fixture_wait_idle(&s);
         s.fault = _i == 0 ? 500 : FAKE_CLUSTER_RESET;
@@ -295,8 +279,7 @@ START_TEST(ip_lost_before_startup_is_reused_only_after_status_update)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, "10.0.0.10/32");
         put_sharer(&s, "s0", "one", 80, "{\"ip\":\"10.0.0.10\"}");
         put_sharer(&s, "s1", "one", 81, "");
         put_sharer(&s, "s2", "two", 81, "{\"ip\":\"10.0.0.10\"}");
@@ -331,8 +314,7 @@ START_TEST(service_with_write_in_flight_keeps_queue_position)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, "10.0.0.10/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
         wait_for_assigned(&s, 1);
@@ -350,7 +332,7 @@ START_TEST(service_with_write_in_flight_keeps_queue_position)
         fake_run_for(&s.loop, 300);
         fake_cluster_release(s.api);
         s.want_name = "s1";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         ck_assert_str_eq(service_ip(&s, "s2"), "");
         controller_fixture_wait_idle(&s);
         ck_assert_str_eq(service_ip(&s, "s2"), "");
@@ -380,8 +362,7 @@ START_TEST(ip_lost_during_write_is_reused_only_after_status_update)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, "10.0.0.10/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = _i == 0 ? FAKE_CLUSTER_DELAY_RESPONSE : FAKE_CLUSTER_DELAY_REQUEST;
         s.faults_left = 1;
@@ -437,7 +418,7 @@ START_TEST(config_change_unblocks_pending_service)
         ck_assert_str_eq(service_ip(&s, "s0"), "");
         fake_cluster_put(s.api, unblock_cases[_i].resource, unblock_cases[_i].then);
         s.want_name = "s0";
-        ck_assert_msg(fake_run_until(&s.loop, has_ip, &s), "%s", unblock_cases[_i].name);
+        ck_assert_msg(fake_run_until(&s.loop, controller_fixture_has_ip, &s), "%s", unblock_cases[_i].name);
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -458,7 +439,7 @@ START_TEST(released_ip_waits_for_reuse_delay)
         fake_cluster_delete(s.api, "services", "d", "s0");
         freed_ms = uv_now(&s.loop);
         s.want_name = "s1";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         ck_assert_uint_ge(uv_now(&s.loop) - freed_ms, 700);
         controller_fixture_fini(&s);
 }
@@ -503,16 +484,11 @@ static bool do_pools_count_40(void *ctx)
 START_TEST(converges_despite_api_failures)
 {
         struct controller_fixture s;
-        char name[32];
         unsigned writes;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/25");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/25");
         controller_fixture_put_pool(&s, "q", "10.0.1.0/25");
-        for (int i = 0; i < 40; i++) {
-                (void)snprintf(name, sizeof(name), "s%d", i);
-                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
-        }
+        controller_fixture_put_services(&s, 40);
         s.fault = api_failure_cases[_i].fault;
         s.faults_left = api_failure_cases[_i].n;
         s.method = api_failure_cases[_i].method;
@@ -539,8 +515,7 @@ START_TEST(converges_despite_interrupted_watches)
         struct controller_fixture s;
         char name[32];
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         for (int i = 0; i < 60; i++) {
@@ -581,8 +556,7 @@ START_TEST(backs_off_when_status_is_reverted)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_cluster_set_mutator(s.api, wipe, &s);
         controller_fixture_start(&s);
@@ -592,7 +566,7 @@ START_TEST(backs_off_when_status_is_reverted)
         ck_assert_uint_ge(fake_cluster_count(s.api, "events"), 1);
         fake_cluster_set_mutator(s.api, NULL, NULL); /* The other client stops. */
         s.want_name = "s0";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -608,8 +582,7 @@ START_TEST(clear_assignment_event_survives_conflict)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}");
         s.fault = 409;
@@ -642,14 +615,13 @@ START_TEST(conflicts_back_off_then_succeed)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.faults_left = 5;
         fake_cluster_set_fault(s.api, write_concurrently, &s);
         controller_fixture_start(&s);
         s.want_name = "s0";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         controller_fixture_wait_idle(&s);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 6);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
@@ -722,14 +694,9 @@ END_TEST
 START_TEST(rejected_service_does_not_affect_others)
 {
         struct controller_fixture s;
-        char name[32];
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
-        for (int i = 0; i < 20; i++) {
-                (void)snprintf(name, sizeof(name), "s%d", i);
-                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
-        }
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
+        controller_fixture_put_services(&s, 20);
         controller_fixture_put_service(&s, "bad", "LoadBalancer", "{}");
         s.fault = bad_service_faults[_i];
         s.faults_left = 1000;
@@ -743,7 +710,7 @@ START_TEST(rejected_service_does_not_affect_others)
         ck_assert(manager_is_ready(s.r, NULL));
         s.faults_left = 0;
         s.want_name = "bad";
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -777,8 +744,7 @@ START_TEST(legacy_crd_causes_no_write_loop)
         struct controller_fixture s;
         unsigned writes;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_cluster_set_mutator(s.api, prune, &s);
         s.fault = old_crd_faults[_i];
@@ -829,14 +795,9 @@ static bool is_idle(void *ctx)
 START_TEST(stop_completes_writes_in_flight)
 {
         struct controller_fixture s;
-        char name[32];
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
-        for (int i = 0; i < 100; i++) {
-                (void)snprintf(name, sizeof(name), "s%d", i);
-                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
-        }
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
+        controller_fixture_put_services(&s, 100);
         controller_fixture_start(&s);
         wait_for_assigned(&s, 20);
         manager_stop(s.r);

@@ -9,13 +9,6 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static bool has_ip(void *ctx)
-{
-        const struct controller_fixture *s = ctx;
-
-        return service_ip(s, s->want_name)[0] != '\0';
-}
-
 /* 10.0.0.1 belongs to a node, and a temporary denial (case 0) must not cause it to be allocated. If the
  * permission is missing permanently, everything except that protection works (case 1), even if the API server
  * failed at first (case 2). */
@@ -23,8 +16,7 @@ START_TEST(denied_node_list_delays_startup)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
+        controller_fixture_init_with_pool(&s, "10.0.0.1-10.0.0.2");
         controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         s.fault = _i == 2 ? 500 : 403;
         s.method = "GET";
@@ -35,10 +27,10 @@ START_TEST(denied_node_list_delays_startup)
         fake_run_for(&s.loop, 1000);
         s.fault = 403;
         fake_run_for(&s.loop, 24000);
-        ck_assert(!has_ip(&s));
+        ck_assert(!controller_fixture_has_ip(&s));
         if (_i == 0)
                 s.faults_left = 0;
-        ck_assert(fake_run_until(&s.loop, has_ip, &s));
+        ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         ck_assert_str_eq(service_ip(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
         if (_i == 0) {
                 controller_fixture_wait_idle(&s);
@@ -59,8 +51,7 @@ START_TEST(recovers_when_rbac_is_granted_late)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.1-10.0.0.2");
+        controller_fixture_init_with_pool(&s, "10.0.0.1-10.0.0.2");
         controller_fixture_put_service(&s, "a", "LoadBalancer", "{}");
         s.fault = 403;
         s.faults_left = 1000000;

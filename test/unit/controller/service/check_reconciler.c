@@ -47,8 +47,7 @@ START_TEST(no_event_for_unwritten_address)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = 422;
         s.faults_left = 1;
@@ -93,8 +92,7 @@ START_TEST(persistent_rejection_records_event)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = rejection_cases[_i].fault;
         s.want_name = rejection_cases[_i].message;
@@ -132,8 +130,7 @@ START_TEST(service_recreated_during_write_gets_ip_immediately)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.faults_left = 1;
         fake_cluster_set_fault(s.api, delete_before_write, &s);
@@ -165,8 +162,7 @@ START_TEST(write_conflict_does_not_delay_user_edit)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_cluster_set_mutator(s.api, wipe, &s);
         controller_fixture_start(&s);
@@ -202,8 +198,7 @@ START_TEST(write_conflict_event_names_foreign_ip)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.8/29");
+        controller_fixture_init_with_pool(&s, "10.0.0.8/29");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_cluster_set_mutator(s.api, write_node, &s);
         controller_fixture_start(&s);
@@ -302,12 +297,6 @@ static void put_one(struct controller_fixture *s, const char *name, const char *
         fake_cluster_put(s->api, "services", text);
 }
 
-static const char *condition_message_of(const struct controller_fixture *s, const char *name)
-{
-        return condition_field(
-                fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
-}
-
 /* s0 must give up its address, but all updates to its status are rejected, for example by an admission
  * policy. s1 waits for that address, either explicitly or as the only address of the pool. In the end the
  * updates succeed, or s0 is deleted (cases 2 and 3). */
@@ -316,8 +305,7 @@ START_TEST(ip_stuck_in_status_is_not_reused)
         bool moves = _i % 2 == 0, is_deleted = _i > 1;
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", moves ? "10.0.0.10-10.0.0.11" : "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, moves ? "10.0.0.10-10.0.0.11" : "10.0.0.10/32");
         put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.10");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
@@ -332,9 +320,9 @@ START_TEST(ip_stuck_in_status_is_not_reused)
         fake_run_for(&s.loop, 60000);
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         ck_assert_str_eq(service_ip(&s, "s1"), "");
-        ck_assert_msg(strstr(condition_message_of(&s, "s1"),
+        ck_assert_msg(strstr(controller_fixture_allocation_message(&s, "s1"),
                               "10.0.0.10 is still in the status of Service d/s0") != NULL,
-                "s1: %s", condition_message_of(&s, "s1"));
+                "s1: %s", controller_fixture_allocation_message(&s, "s1"));
         s.faults_left = 0;
         if (is_deleted)
                 fake_cluster_delete(s.api, "services", "d", "s0");
@@ -364,8 +352,7 @@ START_TEST(exports_controller_runtime_metrics)
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.0/24");
+        controller_fixture_init_with_pool(&s, "10.0.0.0/24");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = 422;
         s.faults_left = 1;
@@ -392,8 +379,7 @@ static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
 /* Starts the manager with a pool of @range, and with 10.0.0.11 assigned to s0. */
 static void start_with_assigned_s0(struct controller_fixture *s, const char *range)
 {
-        controller_fixture_init(s);
-        controller_fixture_put_pool(s, "p", range);
+        controller_fixture_init_with_pool(s, range);
         put_one(s, "s0", "LoadBalancer", "", "10.0.0.11");
         controller_fixture_start(s);
         fake_run_for(&s->loop, 1000);
@@ -488,8 +474,7 @@ START_TEST(unobserved_write_is_tracked_as_pending_release)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.5.0/32");
+        controller_fixture_init_with_pool(&s, "10.0.5.0/32");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         fake_cluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"e\",\"labels\":{\"team\":\"y\"}}}");
         fake_cluster_put(s.api, "services",
@@ -601,8 +586,7 @@ START_TEST(swap_waits_for_unwritable_member)
         struct controller_fixture s;
         size_t n_events;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.11");
         put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.10");
         put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "10.0.0.11");
         controller_fixture_start(&s);
@@ -643,8 +627,7 @@ START_TEST(externally_swapped_statuses_are_restored)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.11");
         put_one(&s, "s0", "LoadBalancer", "", "10.0.0.10");
         put_one(&s, "s1", "LoadBalancer", "", "10.0.0.11");
         controller_fixture_start(&s);
@@ -677,8 +660,7 @@ START_TEST(external_ip_is_not_allocated_to_others)
         struct controller_fixture s;
         size_t n_events;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.11");
         fake_cluster_put(s.api, "services", EXTERNAL("e0", "10.0.0.10"));
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         controller_fixture_start(&s);
@@ -703,8 +685,7 @@ START_TEST(recreated_pool_restores_previous_ip)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.11");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.11");
         put_one(&s, "s0", "LoadBalancer", "", "10.0.0.11");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
@@ -736,7 +717,7 @@ START_TEST(foreign_status_is_kept_until_a_pool_can_serve)
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 60000);
         ck_assert_str_eq(service_ip(&s, "s0"), "192.0.2.1");
-        ck_assert_str_eq(condition_message_of(&s, "s0"), "");
+        ck_assert_str_eq(controller_fixture_allocation_message(&s, "s0"), "");
         ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 0);
         fake_cluster_put(s.api, "ipaddresspools", POOL_WITH_AUTO_ASSIGN("2", "true"));
         fake_run_for(&s.loop, 1000);
@@ -750,8 +731,7 @@ START_TEST(pending_service_precedes_service_with_foreign_ip)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, "10.0.0.10/32");
         controller_fixture_put_service(
                 &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}");
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
@@ -774,8 +754,7 @@ START_TEST(ip_of_other_class_is_not_allocated)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10/32");
+        controller_fixture_init_with_pool(&s, "10.0.0.10/32");
         fake_cluster_put(s.api, "services", OF_ANOTHER_CLASS("10.0.0.10"));
         controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
         controller_fixture_start(&s);
@@ -783,8 +762,8 @@ START_TEST(ip_of_other_class_is_not_allocated)
                 fake_run_for(&s.loop, 60000);
                 ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
                 ck_assert_str_eq(service_ip(&s, "s1"), "");
-                ck_assert_ptr_nonnull(strstr(
-                        condition_message_of(&s, "s1"), "10.0.0.10 is still in the status of Service d/s0"));
+                ck_assert_ptr_nonnull(strstr(controller_fixture_allocation_message(&s, "s1"),
+                        "10.0.0.10 is still in the status of Service d/s0"));
                 controller_fixture_restart(&s);
         }
         fake_run_for(&s.loop, 1000);

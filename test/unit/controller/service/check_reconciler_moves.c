@@ -11,12 +11,6 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static const char *condition_message_of(const struct controller_fixture *s, const char *name)
-{
-        return condition_field(
-                fake_cluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
-}
-
 /* Updates the Service as a user would, keeping its status. */
 static void put(struct controller_fixture *s, const char *name, const char *annotation, const char *value,
         const char *spec)
@@ -53,8 +47,7 @@ static double n_plans(const struct controller_fixture *s)
 /* s0 requests the address of s1, and then s1 requests the address of s0. */
 static void begin_swap(struct controller_fixture *s, unsigned n_rejected)
 {
-        controller_fixture_init(s);
-        controller_fixture_put_pool(s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init_with_pool(s, "10.0.0.10-10.0.0.20");
         put_requesting_ip(s, "s0", "10.0.0.10");
         put_requesting_ip(s, "s1", "10.0.0.11");
         controller_fixture_start(s);
@@ -114,8 +107,7 @@ START_TEST(service_replaces_another_on_shared_ip)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.20");
         put(&s, "s0", "allow-shared-ip", "k", "\"ports\":[{\"port\":80}]");
         put(&s, "s1", "allow-shared-ip", "k", "\"ports\":[{\"port\":443}]");
         controller_fixture_start(&s);
@@ -135,8 +127,7 @@ START_TEST(duplicate_external_ips_cause_no_loop)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.20");
         put(&s, "s0", "loadBalancerIPs", "10.0.0.11",
                 "\"externalIPs\":[\"10.0.0.10\",\"10.0.0.10\"],\"ports\":[{\"port\":80}]");
         put(&s, "s1", "loadBalancerIPs", "10.0.0.10",
@@ -152,8 +143,7 @@ START_TEST(own_external_ip_is_preferred)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.20");
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         put(&s, "s0", "description", "", "\"externalIPs\":[\"10.0.0.12\"],\"ports\":[{\"port\":80}]");
@@ -203,8 +193,8 @@ START_TEST(pending_release_is_not_reported_as_failure)
         } else {
                 ck_assert_uint_eq(fake_cluster_count(s.api, "events"), n_events);
                 fake_run_for(&s.loop, 2000);
-                ck_assert_ptr_nonnull(
-                        strstr(condition_message_of(&s, "s1"), "is still in the status of Service d/s0"));
+                ck_assert_ptr_nonnull(strstr(controller_fixture_allocation_message(&s, "s1"),
+                        "is still in the status of Service d/s0"));
                 s.faults_left = 0;
                 fake_run_for(&s.loop, 400000);
                 ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
@@ -227,8 +217,7 @@ START_TEST(events_of_rejected_write_are_dropped)
 {
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.20");
         put_requesting_ip(&s, "s0", "10.0.0.10");
         fake_cluster_set_mutator(s.api, count_assigned_11, &s);
         controller_fixture_start(&s);
@@ -298,8 +287,7 @@ START_TEST(put_reuses_watch_event_without_get)
         unsigned reads;
         struct controller_fixture s;
 
-        controller_fixture_init(&s);
-        controller_fixture_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.20");
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         s.fault = 403;
         s.faults_left = 1000;

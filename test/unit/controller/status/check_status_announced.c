@@ -19,18 +19,24 @@ static const cJSON *service(const struct controller_fixture *s)
         return fake_cluster_get(s->api, "services", "d", "s0");
 }
 
+/* Returns @field of the Announced condition of the Service s0. */
+static const char *announced(const struct controller_fixture *s, const char *field)
+{
+        return condition_field(service(s), ANNOUNCED_CONDITION, field);
+}
+
 static bool has_expected_message(void *ctx)
 {
         const struct controller_fixture *s = ctx;
 
-        return strcmp(condition_field(service(s), ANNOUNCED_CONDITION, "message"), s->want_name) == 0;
+        return strcmp(announced(s, "message"), s->want_name) == 0;
 }
 
 static void wait_for(struct controller_fixture *s, const char *message)
 {
         s->want_name = message;
         ck_assert_msg(fake_run_until(&s->loop, has_expected_message, s), "\"%s\" instead of \"%s\"",
-                condition_field(service(s), ANNOUNCED_CONDITION, "message"), message);
+                announced(s, "message"), message);
 }
 
 static void put_l2status(struct controller_fixture *s, const char *name, const char *node)
@@ -59,8 +65,7 @@ static void put_node_report(struct controller_fixture *s, const char *node, cons
 
 static void setup(struct controller_fixture *s)
 {
-        controller_fixture_init(s);
-        controller_fixture_put_pool(s, "p", "10.0.0.10-10.0.0.12");
+        controller_fixture_init_with_pool(s, "10.0.0.10-10.0.0.12");
         controller_fixture_put_service(s, "s0", "LoadBalancer", "{}");
         fake_cluster_put(s->api, "endpointslices",
                 "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s0-x\",\"labels\":{\"kubernetes.io/service-name\":"
@@ -92,11 +97,11 @@ START_TEST(condition_follows_l2statuses)
         put_node_report(&s, "n2", "{\"v\":1}");
         controller_fixture_start(&s);
         wait_for(&s, NO_L2ADV);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
+        ck_assert_str_eq(announced(&s, "status"), "False");
+        ck_assert_str_eq(announced(&s, "reason"), "NoAdvertisement");
         put_l2status(&s, "l2-a", "n1");
         wait_for(&s, "announced by node \"n1\"");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
+        ck_assert_str_eq(announced(&s, "status"), "True");
         ck_assert_str_eq(condition_field(service(&s), "metallb.io/IPAllocated", "status"), "True");
         writes = fake_cluster_requests(s.api, "PATCH", "services/status");
 
@@ -136,7 +141,7 @@ START_TEST(missing_advertisement_is_written_with_the_ip)
         controller_fixture_put_service(&s, "s0", "LoadBalancer", "{}");
         wait_for(&s, NO_L2ADV);
         fake_run_for(&s.loop, 20000);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
+        ck_assert_str_eq(announced(&s, "reason"), "NoAdvertisement");
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 1);
         controller_fixture_fini(&s);
 }
@@ -204,7 +209,7 @@ START_TEST(l2status_of_dead_node_is_ignored)
         put_n2_view_of_n1(&s, "dead");
         fake_run_for(&s.loop, 300000);
         wait_for(&s, N1_IS_DEAD);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(announced(&s, "status"), "False");
         put_node(&s, "n1", "True");
         put_n2_view_of_n1(&s, "alive");
         wait_for(&s, BY_N1);
@@ -267,15 +272,15 @@ START_TEST(selftest_failure_sets_condition_false)
                 "10.0.0.10 is announced by n1, but another host (MAC 02:00:00:00:00:09) uses the IP (IP address conflict, "
                 "detected by n2 on e). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool "
                 "annotation metallb.io/reserved-addresses");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "AnotherAnswers");
+        ck_assert_str_eq(announced(&s, "status"), "False");
+        ck_assert_str_eq(announced(&s, "reason"), "AnotherAnswers");
         writes = fake_cluster_requests(s.api, "PATCH", "services/status");
         put_node(&s, "n3", "True"); /* Triggers a full re-evaluation with the same result. */
         fake_run_for(&s.loop, 60000);
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes);
         put_node_report(&s, "n2", "{\"v\":1}");
         wait_for(&s, BY_N1);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
+        ck_assert_str_eq(announced(&s, "status"), "True");
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -302,7 +307,7 @@ START_TEST(split_brain_is_reported)
         wait_for(&s,
                 "10.0.0.10 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. "
                 "Open TCP and UDP port 7946 between the nodes");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
+        ck_assert_str_eq(announced(&s, "status"), "False");
         put_node_report(&s, "n1", N1_SEES("alive"));
         put_n2_view_of_n1(&s, "alive");
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
@@ -407,8 +412,8 @@ START_TEST(partly_announced_dual_stack_is_reported)
         wait_for(&s,
                 BY_N1
                 ", but not fd00::10: no L2Advertisement of pool \"p6\" selects this Service. Create an L2Advertisement for the pool in namespace lb");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "False");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoAdvertisement");
+        ck_assert_str_eq(announced(&s, "status"), "False");
+        ck_assert_str_eq(announced(&s, "reason"), "NoAdvertisement");
         fake_cluster_put(s.api, "l2advertisements",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"six\",\"generation\":1},\"spec\":{\"ipAddressPools\":[\"p6\"],"
                 "\"nodeSelectors\":[{\"matchLabels\":{\"name\":\"n7\"}}]}}");
@@ -417,7 +422,7 @@ START_TEST(partly_announced_dual_stack_is_reported)
                       "selects a node. Correct its nodeSelectors");
         put_node(&s, "n7", "True");
         wait_for(&s, BY_N1);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "status"), "True");
+        ck_assert_str_eq(announced(&s, "status"), "True");
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -463,7 +468,7 @@ START_TEST(missing_speaker_pods_are_reported)
                 "10.0.0.10 is not announced: no speaker is running: namespace lb has no speaker Pod. See "
                 "`kubectl describe daemonset -n lb`. If Pod Security rejects the Pods, run "
                 "`kubectl label --overwrite namespace lb pod-security.kubernetes.io/enforce=privileged`");
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoSpeaker");
+        ck_assert_str_eq(announced(&s, "reason"), "NoSpeaker");
         put_l2status(&s, "l2-a", "n1");
         wait_for(&s, "announced by node \"n1\"");
         controller_fixture_fini(&s);
@@ -553,7 +558,7 @@ START_TEST(other_load_balancer_class_is_ignored)
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 3000);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "message"), "theirs");
+        ck_assert_str_eq(announced(&s, "message"), "theirs");
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 0);
         controller_fixture_fini(&s);
 }
@@ -580,8 +585,7 @@ START_TEST(endpointslice_outage_keeps_reason)
         for (int i = 0; i < 100; i++) {
                 fake_run_for(&s.loop, 1000);
                 if (_i != 1)
-                        ck_assert_str_eq(
-                                condition_field(service(&s), ANNOUNCED_CONDITION, "message"), no_endpoint);
+                        ck_assert_str_eq(announced(&s, "message"), no_endpoint);
         }
         ck_assert(s.faults_left < (_i == 2 ? 1 : 100000));
         if (_i == 1)
@@ -620,9 +624,9 @@ START_TEST(grace_period_extends_during_mass_takeover)
                 fake_cluster_put(s.api, "servicel2statuses", buf_str(&b));
                 fake_run_for(&s.loop, 500);
                 if (i < 200)
-                        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "message"), BY_N1);
+                        ck_assert_str_eq(announced(&s, "message"), BY_N1);
         }
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "message"),
+        ck_assert_str_eq(announced(&s, "message"),
                 "10.0.0.10: n1 is elected, but no speaker has reported announcing it yet");
         controller_fixture_fini(&s);
 }
@@ -764,7 +768,7 @@ START_TEST(one_event_per_cause)
         start_counting_warnings(&s);
         expect_warnings(&s, 9000, 0);
         expect_warnings(&s, 5000, 1);
-        ck_assert_str_eq(warnings.message, condition_field(service(&s), ANNOUNCED_CONDITION, "message"));
+        ck_assert_str_eq(warnings.message, announced(&s, "message"));
         expect_warnings(&s, 60000, 1);
         controller_fixture_restart(&s);
         expect_warnings(&s, 60000, 1);
@@ -773,7 +777,7 @@ START_TEST(one_event_per_cause)
         put_l2adv(&s, "a", "p");
         expect_warnings(&s, 29000, 1);
         expect_warnings(&s, 10000, 2);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoEndpoints");
+        ck_assert_str_eq(announced(&s, "reason"), "NoEndpoints");
 
         /* The same cause is reported again after the Service was announced in between. */
         put_l2status(&s, "l2-a", "n1");
@@ -794,7 +798,7 @@ START_TEST(no_event_while_pods_start)
         fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
         start_counting_warnings(&s);
         expect_warnings(&s, 25000, 0);
-        ck_assert_str_eq(condition_field(service(&s), ANNOUNCED_CONDITION, "reason"), "NoEndpoints");
+        ck_assert_str_eq(announced(&s, "reason"), "NoEndpoints");
         if (_i == 0)
                 put_l2status(&s, "l2-a", "n1");
         else
