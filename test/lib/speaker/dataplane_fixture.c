@@ -9,6 +9,7 @@
 
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
+#include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
 const uint8_t dataplane_fixture_client_mac[6] = { 2, 0xff, 0, 0, 0, 1 };
@@ -120,6 +121,21 @@ static void on_closed(void *ctx)
         b->n_closed++;
 }
 
+int dataplane_fixture_start_answering(struct dataplane_fixture *b, const char *vip)
+{
+        int b0 = lan_new_with_link();
+
+        dataplane_fixture_start(b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(b, NULL, vip);
+        (void)dataplane_fixture_until_answered(b, b0, vip);
+        return b0;
+}
+
+bool dataplane_fixture_has_conflict(struct dataplane_fixture *b, const void *arg UNUSED)
+{
+        return b->n_conflicts > 0;
+}
+
 void dataplane_fixture_stop(struct dataplane_fixture *b)
 {
         if (b->engine)
@@ -131,14 +147,6 @@ void dataplane_fixture_stop(struct dataplane_fixture *b)
         ck_assert_uint_eq(b->n_closed, 1);
         ck_assert_int_eq(uv_loop_close(&b->loop), 0);
         b->reg = metrics_free(b->reg);
-}
-
-static struct ip ip_of(const char *text)
-{
-        struct ip ip = { .family = IP_NONE };
-
-        ck_assert_msg(ip_parse(&ip, text) == 0, "%s", text);
-        return ip;
 }
 
 struct desired *dataplane_fixture_desired(const char *interface, const char *const *texts)
@@ -153,7 +161,7 @@ struct desired *dataplane_fixture_desired(const char *interface, const char *con
 
                 (void)snprintf(
                         text, sizeof(text), "%.*s", at ? (int)(at - *texts) : (int)strlen(*texts), *texts);
-                ip = ip_of(text);
+                ip = literal_ip(text);
                 ck_assert_int_eq(desired_add(d, &ip, &on, on ? 1 : 0), 0);
         }
         desired_seal(d);
@@ -214,7 +222,7 @@ static size_t build_solicitation(uint8_t *out, const struct ip *vip, const char 
         memcpy(m.eth_dst, (const uint8_t[]){ 0x33, 0x33, 0xff, vip->b[13], vip->b[14], vip->b[15] }, 6);
         memcpy(m.eth_src, dataplane_fixture_client_mac, 6);
         if (sender)
-                memcpy(m.src, ip_of(sender).b, 16);
+                memcpy(m.src, literal_ip(sender).b, 16);
         memcpy(m.dst, group.b, 16);
         memcpy(m.target, vip->b, 16);
         memcpy(m.lladdr, dataplane_fixture_client_mac, 6);
@@ -223,7 +231,7 @@ static size_t build_solicitation(uint8_t *out, const struct ip *vip, const char 
 
 size_t dataplane_fixture_build_request(uint8_t out[static 128], const char *vip_text, const char *sender)
 {
-        struct ip vip = ip_of(vip_text);
+        struct ip vip = literal_ip(vip_text);
         struct arp_msg m = { .op = ARP_REQUEST };
 
         if (vip.family == IP_V6)
@@ -232,7 +240,7 @@ size_t dataplane_fixture_build_request(uint8_t out[static 128], const char *vip_
         memcpy(m.eth_src, dataplane_fixture_client_mac, 6);
         memcpy(m.sha, dataplane_fixture_client_mac, 6);
         if (sender)
-                memcpy(m.spa, ip_of(sender).b, 4);
+                memcpy(m.spa, literal_ip(sender).b, 4);
         memcpy(m.tpa, vip.b, 4);
         arp_build(out, &m);
         return ARP_FRAME_LEN;
@@ -285,7 +293,7 @@ static unsigned classify_frame(const uint8_t *frame, size_t len, const struct ip
 
 bool dataplane_fixture_answered(int fd, const char *vip, uint8_t mac[static 6])
 {
-        struct ip ip = ip_of(vip);
+        struct ip ip = literal_ip(vip);
         uint8_t frame[2048];
         size_t len;
 
@@ -317,7 +325,7 @@ unsigned dataplane_fixture_answers_before(
 {
         /* A separate sender address distinguishes these replies from late replies to earlier requests. */
         const char *sender = strchr(vip, ':') ? "fd00::78" : "192.0.2.78";
-        struct ip ip = ip_of(vip), end_ip = ip_of(sentinel), requester = ip_of(sender);
+        struct ip ip = literal_ip(vip), end_ip = literal_ip(sentinel), requester = literal_ip(sender);
         uint8_t frame[2048], mac[6];
         unsigned n = 0;
         size_t len;
@@ -340,7 +348,7 @@ unsigned dataplane_fixture_answers_before(
 void dataplane_fixture_until_announced(
         struct dataplane_fixture *b, int fd, const char *vip, unsigned mac_suffix)
 {
-        struct ip ip = ip_of(vip);
+        struct ip ip = literal_ip(vip);
         uint8_t frame[2048], mac[6];
         size_t len;
 

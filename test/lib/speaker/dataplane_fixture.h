@@ -38,6 +38,9 @@ void dataplane_fixture_start_with_memberlist(struct dataplane_fixture *b);
  * loop, and its allocations can be made to fail. Returns once the links are known. Periodic announcements are
  * disabled. */
 void dataplane_fixture_start_inline(struct dataplane_fixture *b);
+/* Starts the dataplane thread on lan_new_with_link(), publishes @vip and waits until it is answered. Returns
+ * the socket on b0. */
+int dataplane_fixture_start_answering(struct dataplane_fixture *b, const char *vip);
 /* Closes the dataplane, runs the loop to completion, and checks that no handle is left. */
 void dataplane_fixture_stop(struct dataplane_fixture *b);
 
@@ -58,6 +61,8 @@ void dataplane_fixture_step(
 /* Steps the loop until @done returns true. On timeout, fails the test with a message that includes @what. */
 void dataplane_fixture_until(struct dataplane_fixture *b,
         bool (*done)(struct dataplane_fixture *b, const void *arg), const void *arg, const char *what);
+/* A condition for dataplane_fixture_until(): the dataplane has reported a conflict. */
+bool dataplane_fixture_has_conflict(struct dataplane_fixture *b, const void *arg);
 
 /* Sends a broadcast ARP request or a multicast neighbor solicitation for @vip from IP address @sender. If
  * @sender is NULL, sends a probe with source 0.0.0.0 or ::. */

@@ -39,6 +39,13 @@ bool lan_new(void)
         return true;
 }
 
+int lan_new_with_link(void)
+{
+        lan_new();
+        lan_veth("a0", "b0", 0);
+        return lan_socket("b0", true);
+}
+
 static void run(const char *program, int ns, char *text)
 {
         char *argv[48] = { strdup(program) }, *remaining = text;

@@ -9,6 +9,8 @@
 
 /* Creates the namespaces and returns true. Fails the test if that is not permitted. */
 bool lan_new(void);
+/* Calls lan_new(), and connects the local interface a0 to the remote interface b0. Returns a socket on b0. */
+int lan_new_with_link(void);
 /* These run ip(8) in the local or the remote namespace, and fail the test if the command fails. The token
  * "THERE" stands for the remote namespace, as in "link add a0 type veth peer name b0 netns THERE". */
 void lan_ip(const char *fmt, ...) PRINTF_LIKE(1, 2);

@@ -18,30 +18,18 @@
 #include "speaker/net/arp.h"
 #include "speaker/view/link_health.h"
 #include "test/lib/alloc_fault.h"
+#include "test/lib/files.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
 #define A0 0x000a /* The last two bytes of the MAC addresses of a0 and a1. */
 #define A1 0x010a
 
-/* Creates a LAN with the local interface a0 and the remote interface b0, and opens a socket on b0. Returns
- * false if the LAN cannot be created. */
-static bool setup_lan(int *ret_b0)
-{
-        if (!lan_new())
-                return false;
-        lan_veth("a0", "b0", 0);
-        *ret_b0 = lan_socket("b0", true);
-        return true;
-}
-
 START_TEST(replies_only_for_owned_vips)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
@@ -94,10 +82,8 @@ START_TEST(ignores_invalid_and_unrelated_frames)
         uint8_t frame[128];
         struct dataplane_fixture b;
         char reason[32];
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11", "192.0.2.12");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.12");
@@ -130,21 +116,13 @@ START_TEST(ignores_invalid_and_unrelated_frames)
 }
 END_TEST
 
-static bool conflict_reported(struct dataplane_fixture *b, const void *arg)
-{
-        (void)arg;
-        return b->n_conflicts > 0;
-}
-
 START_TEST(reports_conflict)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
         struct ip want;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
@@ -153,7 +131,7 @@ START_TEST(reports_conflict)
                 frame[21] = _i == 0 ? ARP_REQUEST : ARP_REPLY;
                 lan_send(b0, frame, ARP_FRAME_LEN);
         }
-        dataplane_fixture_until(&b, conflict_reported, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, NULL, "a conflict is told");
         ck_assert_int_eq(ip_parse(&want, "192.0.2.10"), 0);
         ck_assert(ip_equal(&b.conflict.ip, &want));
         ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
@@ -176,13 +154,8 @@ START_TEST(replies_to_probes_and_unicast_requests)
         static const uint8_t a0[6] = { 2, 0, 0, 0, 0, 0x0a };
         struct dataplane_fixture b;
         uint8_t mac[6];
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         while (dataplane_fixture_answered(b0, "192.0.2.10", mac))
                 continue;
         if (_i == 0)
@@ -205,10 +178,8 @@ START_TEST(announces_at_once)
         uint8_t frame[2048];
         struct arp_msg m;
         unsigned seen = 0;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         for (unsigned i = 0; seen < 2; i++) { /* Expect both an ARP request and an ARP reply. */
@@ -237,10 +208,8 @@ START_TEST(ignores_vlan_tagged_but_not_priority_tagged_requests)
         uint8_t frame[160], tagged[160], got[2048];
         struct dataplane_fixture b;
         size_t len;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.11");
@@ -274,8 +243,7 @@ START_TEST(replies_only_on_allowed_interfaces)
         struct dataplane_fixture b;
         int b0, b1;
 
-        if (!setup_lan(&b0))
-                return;
+        b0 = lan_new_with_link();
         lan_veth("a1", "b1", 1);
         b1 = lan_socket("b1", true);
         dataplane_fixture_start(&b, NULL);
@@ -329,10 +297,8 @@ static bool links_reported(struct dataplane_fixture *b, const void *arg)
 START_TEST(socket_is_open_only_while_vips_exist)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         dataplane_fixture_until(&b, links_reported, NULL, "links are told");
         ck_assert_int_eq(packet_sockets(), 0);
@@ -369,10 +335,8 @@ START_TEST(replies_are_rate_limited_per_sender)
         struct dataplane_fixture b;
         bool other = false;
         size_t len;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, &conf);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
@@ -405,10 +369,8 @@ START_TEST(missing_net_raw_is_reported_once)
         struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, 0 };
         struct __user_cap_data_struct caps[2];
         struct dataplane_fixture b;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         lan_veth("a1", "b1", 1);
         ck_assert_int_eq(syscall(SYS_capget, &head, caps), 0);
         caps[0].effective &= ~(1u << CAP_NET_RAW);
@@ -441,8 +403,7 @@ START_TEST(hung_thread_fails_liveness_check)
         int b0, log[2], seen = 0;
         struct dataplane_fixture b;
 
-        if (!setup_lan(&b0))
-                return;
+        b0 = lan_new_with_link();
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .heartbeat_ms = 20 });
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
@@ -480,10 +441,8 @@ START_TEST(link_without_socket_counts_as_down)
         const bool up = true, down = false;
         struct rlimit was, none;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         dataplane_fixture_until(&b, is_up, &up, "the link is up");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
@@ -508,8 +467,7 @@ START_TEST(no_usable_interface_is_reported_once)
 {
         struct dataplane_fixture b;
 
-        if (!lan_new())
-                return;
+        lan_new();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         dataplane_fixture_until(&b, warned, NULL, "it says so");
@@ -532,10 +490,8 @@ static void count_call(void *ctx)
 /* Closes at different moments: while links are read, while sockets are opened, and while frames arrive. */
 START_TEST(close_at_every_step)
 {
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         for (unsigned step = 0; step < 40; step++) {
                 struct dataplane_fixture b;
                 unsigned n = 0;
@@ -566,10 +522,8 @@ END_TEST
 START_TEST(survives_allocation_failure_at_startup)
 {
         uv_loop_t loop;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         for (unsigned n = 0;; n++) {
                 struct dataplane_conf conf = { .exclude_file = "/nowhere/at/all" };
@@ -604,10 +558,8 @@ static bool vip_acquired(struct dataplane_fixture *b, const void *arg)
 START_TEST(set_is_retried_after_allocation_failure)
 {
         bool hit = true;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         for (unsigned n = 0; hit; n++) {
                 struct desired *d =
                         dataplane_fixture_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
@@ -623,15 +575,6 @@ START_TEST(set_is_retried_after_allocation_failure)
 }
 END_TEST
 
-static void write_file(const char *path, const char *text)
-{
-        FILE *f = fopen(path, "w");
-
-        ck_assert_ptr_nonnull(f);
-        ck_assert_int_ge(fputs(text, f), 0);
-        ck_assert_int_eq(fclose(f), 0);
-}
-
 static bool has_n_links(struct dataplane_fixture *b, const void *arg)
 {
         return b->n_links == *(const size_t *)arg;
@@ -643,22 +586,20 @@ START_TEST(exclusion_file_is_reloaded)
         struct dataplane_conf conf = { .exclude_file = path };
         size_t one = 1, two = 2;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
         lan_veth("veth1", "b1", 1);
-        write_file(path, "announcedInterfacesToExclude: ['^veth.*', '^lo$']\n");
+        files_write(path, "announcedInterfacesToExclude: ['^veth.*', '^lo$']\n");
         dataplane_fixture_start(&b, &conf);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
         ck_assert_str_eq(b.links[0].name, "a0");
-        write_file(path, "announcedInterfacesToExclude: []\n");
+        files_write(path, "announcedInterfacesToExclude: []\n");
         dataplane_fixture_until(&b, has_n_links, &two, "the change is seen");
-        write_file(path, "announcedInterfacesToExclude: ['(']\n");
+        files_write(path, "announcedInterfacesToExclude: ['(']\n");
         dataplane_fixture_until(&b, warned, NULL, "a broken file is told");
         ck_assert_msg(
                 strstr(b.last_warning, path) && strstr(b.last_warning, "announcedInterfacesToExclude[0]"),
@@ -677,15 +618,13 @@ START_TEST(unreadable_exclusion_file_uses_default_list)
         struct dataplane_conf conf = { .exclude_file = path };
         size_t one = 1, two = 2;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         ck_assert_ptr_nonnull(mkdtemp(dir));
         ck_assert_int_eq(chmod(dir, 0755), 0);
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
         lan_veth("veth1", "b1", 1);
-        write_file(path, "announcedInterfacesToExclude: []\n");
+        files_write(path, "announcedInterfacesToExclude: []\n");
         ck_assert_int_eq(chmod(path, 0400), 0);
         (void)setfsuid(65534);
         if (setfsuid((uid_t)-1) == 65534) { /* A user namespace may not have a second user. */
@@ -716,7 +655,7 @@ START_TEST(invalid_exclusion_file_aborts_startup)
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
-        write_file(path, "announcedInterfacesToExclude: yes please\n");
+        files_write(path, "announcedInterfacesToExclude: yes please\n");
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         ck_assert_int_eq(dataplane_new(&w, &loop, &conf, &e), ERR_MALFORMED);
         ck_assert_msg(strncmp(e.text, path, strlen(path)) == 0, "%s", e.text);

@@ -28,15 +28,6 @@ static void on_closed(void *ctx)
         *(bool *)ctx = true;
 }
 
-static bool setup_lan(int *ret_b0)
-{
-        if (!lan_new())
-                return false;
-        lan_veth("a0", "b0", 0);
-        *ret_b0 = lan_socket("b0", true);
-        return true;
-}
-
 static const struct link_state_iface *link_of(const struct dataplane_fixture *b, const char *name)
 {
         for (size_t i = 0; i < b->n_links; i++)
@@ -68,13 +59,8 @@ static bool is_down(struct dataplane_fixture *b, const void *name)
 START_TEST(announces_when_carrier_returns)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 /* A veth interface loses its carrier when its peer goes down. */
                 lan_ip_remote("link set b0 down");
@@ -90,31 +76,38 @@ START_TEST(announces_when_carrier_returns)
 }
 END_TEST
 
-static void flap(const char *name)
+/* Runs an interface ioctl. This is much faster than ip(8). */
+static void interface_ioctl(const char *name, unsigned long request, struct ifreq *r)
 {
-        struct ifreq r = { .ifr_flags = 0 };
         int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
         ck_assert_int_ge(fd, 0);
-        (void)snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", name);
-        ck_assert_int_eq(ioctl(fd, SIOCGIFFLAGS, &r), 0);
-        r.ifr_flags = (short)(r.ifr_flags & ~IFF_UP);
-        ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &r), 0);
-        r.ifr_flags = (short)(r.ifr_flags | IFF_UP);
-        ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &r), 0);
+        (void)snprintf(r->ifr_name, sizeof(r->ifr_name), "%s", name);
+        ck_assert_int_eq(ioctl(fd, request, r), 0);
         (void)close(fd);
+}
+
+static short flags_of(const char *name)
+{
+        struct ifreq r = { .ifr_flags = 0 };
+
+        interface_ioctl(name, SIOCGIFFLAGS, &r);
+        return r.ifr_flags;
+}
+
+static void flap(const char *name)
+{
+        short flags = flags_of(name);
+
+        interface_ioctl(name, SIOCSIFFLAGS, &(struct ifreq){ .ifr_flags = (short)(flags & ~IFF_UP) });
+        interface_ioctl(name, SIOCSIFFLAGS, &(struct ifreq){ .ifr_flags = (short)(flags | IFF_UP) });
 }
 
 START_TEST(announces_after_interface_down_and_up)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 lan_ip("link set a0 down");
                 dataplane_fixture_until(&b, is_absent, "a0", "a0 is down");
@@ -133,26 +126,12 @@ START_TEST(announces_after_interface_down_and_up)
 }
 END_TEST
 
-static short flags_of(const char *name)
-{
-        struct ifreq r = { .ifr_flags = 0 };
-        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-        ck_assert_int_ge(fd, 0);
-        (void)snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", name);
-        ck_assert_int_eq(ioctl(fd, SIOCGIFFLAGS, &r), 0);
-        (void)close(fd);
-        return r.ifr_flags;
-}
-
 /* The carrier flaps while the engine is not running, so the link state is the same before and after. */
 START_TEST(announces_after_unobserved_carrier_flap)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start_inline(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         /* Each round sends both an ARP request and an ARP reply. */
@@ -170,13 +149,7 @@ END_TEST
 
 static void set_mtu(const char *name, int mtu)
 {
-        struct ifreq r = { .ifr_mtu = mtu };
-        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-        ck_assert_int_ge(fd, 0);
-        (void)snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", name);
-        ck_assert_int_eq(ioctl(fd, SIOCSIFMTU, &r), 0);
-        (void)close(fd);
+        interface_ioctl(name, SIOCSIFMTU, &(struct ifreq){ .ifr_mtu = mtu });
 }
 
 static void on_links_changed(void *ctx)
@@ -194,8 +167,7 @@ START_TEST(no_link_change_is_missed_during_a_stall)
         bool closed = false;
         uv_loop_t loop;
 
-        if (!lan_new())
-                return;
+        lan_new();
         lan_veth("a0", "b0", 0);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         ck_assert_int_eq(netlink_monitor_new(&l, &loop, on_links_changed, &n_changes, NULL), 0);
@@ -218,13 +190,8 @@ END_TEST
 START_TEST(announces_after_mac_change)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         lan_ip("link set a0 address 02:00:00:00:55:66");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", 0x5566);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), 0x5566);
@@ -235,10 +202,8 @@ END_TEST
 START_TEST(follows_interface_rename)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         lan_veth("a1", "b1", 1);
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "lan", "192.0.2.10");
@@ -264,11 +229,7 @@ START_TEST(follows_added_and_removed_interface)
         struct dataplane_fixture b;
         int b0, b1;
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
                 lan_veth("a1", "b1", 1);
                 b1 = lan_socket("b1", true);
@@ -307,8 +268,7 @@ START_TEST(handles_many_interfaces)
         char name[2][16];
         int last;
 
-        if (!lan_new())
-                return;
+        lan_new();
         for (unsigned i = 0; i < n; i++) {
                 (void)snprintf(name[0], sizeof(name[0]), "a%u", i);
                 (void)snprintf(name[1], sizeof(name[1]), "b%u", i);
@@ -335,8 +295,7 @@ START_TEST(interfaces_with_subnets_are_listed_first)
 {
         struct dataplane_fixture b;
 
-        if (!lan_new())
-                return;
+        lan_new();
         lan_veth("pod1", "b0", 0);
         lan_veth("bond0", "b1", 1);
         for (int i = 1; i <= 5; i++)
@@ -352,10 +311,9 @@ END_TEST
 START_TEST(late_interface_is_announced_on)
 {
         struct dataplane_fixture b;
-        int b0, b1;
+        int b1;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10");
         dataplane_fixture_until(&b, is_up, "a0", "a0 is known");
@@ -372,10 +330,8 @@ END_TEST
 START_TEST(bridge_replies_instead_of_its_port)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         lan_ip("link add br0 address 02:00:00:00:99:99 type bridge");
         lan_ip("link set br0 up");
         dataplane_fixture_start(&b, NULL);
@@ -394,13 +350,8 @@ END_TEST
 START_TEST(noarp_interface_is_unused)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         lan_ip("link set a0 arp off");
         dataplane_fixture_until(&b, is_absent, "a0", "a0 does not speak");
         lan_ip("link set a0 arp on");
@@ -414,10 +365,8 @@ END_TEST
 START_TEST(no_reply_for_address_on_the_interface)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         lan_ip("addr add 192.0.2.10/24 dev a0");
@@ -477,8 +426,7 @@ START_TEST(two_nics_on_one_lan_reply_once)
         struct dataplane_fixture b;
         int br0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         br0 = setup_shared_lan();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
@@ -515,8 +463,7 @@ START_TEST(detects_nic_moved_to_another_lan)
         struct dataplane_fixture b;
         int br0, br1;
 
-        if (!lan_new())
-                return;
+        lan_new();
         br0 = setup_shared_lan();
         dataplane_fixture_start(&b, &often);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -545,8 +492,7 @@ START_TEST(vips_restricted_to_one_nic_keep_lan_shared)
         size_t len;
         int br0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         br0 = setup_shared_lan();
         dataplane_fixture_start(&b, &often);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
@@ -578,8 +524,7 @@ START_TEST(family_restricted_to_one_nic_keeps_lan_shared)
         struct dataplane_fixture b;
         int br0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         br0 = setup_shared_lan();
         dataplane_fixture_start(&b, &once);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
@@ -616,8 +561,7 @@ START_TEST(nics_with_duplicate_macs_all_reply)
         uint8_t mac[6];
         int br0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         br0 = setup_shared_lan();
         lan_veth("a2", "b2", 2);
         lan_veth("a3", "b3", 3);
@@ -649,8 +593,7 @@ START_TEST(only_allowed_nic_replies)
         struct dataplane_fixture b;
         int br0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         br0 = setup_shared_lan();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
@@ -672,10 +615,8 @@ START_TEST(macvlan_and_parent_reply_once)
 {
         unsigned two = 2, none = 0;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         lan_ip("link add mv0 link a0 address 02:00:00:00:77:77 type macvlan mode bridge");
         lan_ip("link set mv0 up");
         dataplane_fixture_start(&b, NULL);
@@ -725,10 +666,8 @@ static bool reopened(struct dataplane_fixture *b, const void *arg)
 START_TEST(dead_socket_is_reopened)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         lan_veth("other", "p1", 1);
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a0", "192.0.2.10");
@@ -747,10 +686,8 @@ END_TEST
 START_TEST(survives_concurrent_changes)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         for (unsigned i = 0; i < 60; i++) {
                 if (i % 2)
@@ -822,10 +759,8 @@ START_TEST(open_failure_on_removed_interface_is_reported_late)
         bool closed = false;
         uint64_t begun;
         uv_loop_t loop;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         conf.ifindex = if_nametoindex("a0");
         bpf_build_fallback(&filter, IP_V4);
         lan_ip("link del a0");

@@ -77,8 +77,7 @@ START_TEST(announces_a_thousand_vips_in_priority_order)
         struct dataplane_fixture b;
         int fd[2];
 
-        if (!lan_new())
-                return;
+        lan_new();
         for (unsigned i = 0; i < nics; i++) {
                 local[1] = remote[1] = (char)('0' + i);
                 lan_veth(local, remote, i);
@@ -128,8 +127,7 @@ START_TEST(announced_vip_is_answered_on_every_interface)
         struct dataplane_fixture b;
         int fd;
 
-        if (!lan_new())
-                return;
+        lan_new();
         for (unsigned i = 0; i < nics[_i]; i++) {
                 (void)snprintf(local, sizeof(local), "a%u", i);
                 (void)snprintf(remote, sizeof(remote), "b%u", i);
@@ -162,8 +160,7 @@ START_TEST(announcements_are_retried_when_tx_queue_is_full)
         struct dataplane_fixture b;
         int b0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         lan_tc("qdisc replace dev a0 root pfifo limit 0");
@@ -204,8 +201,7 @@ START_TEST(applies_partial_sets)
         struct dataplane_fixture b;
         int b0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         lan_veth("a0", "b0", 0);
         b0 = lan_socket("b0", true);
         if (_i == 0)
@@ -241,8 +237,7 @@ START_TEST(partial_set_carries_node_eligibility)
 {
         struct dataplane_fixture b;
 
-        if (!lan_new())
-                return;
+        lan_new();
         dataplane_fixture_start_inline(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0");
         for (int out = 1; out >= 0; out--) {

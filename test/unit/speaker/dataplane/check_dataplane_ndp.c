@@ -20,22 +20,11 @@
 
 static const uint8_t a0_mac[6] = { 2, 0, 0, 0, 0, 0x0a };
 
-static bool setup_lan(int *ret_b0)
-{
-        if (!lan_new())
-                return false;
-        lan_veth("a0", "b0", 0);
-        *ret_b0 = lan_socket("b0", true);
-        return true;
-}
-
 START_TEST(replies_only_for_owned_vips)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11", "192.0.2.10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
@@ -82,13 +71,8 @@ START_TEST(replies_to_unicast_solicitation)
         struct ndp_msg request, m;
         struct dataplane_fixture b;
         size_t len;
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "fd00::10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
-        (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         len = dataplane_fixture_build_request(frame, "fd00::10", "fd00::99");
         ck_assert_int_eq(ndp_parse(&request, frame, len), 0);
         memcpy(request.eth_dst, a0_mac, 6);
@@ -112,10 +96,8 @@ START_TEST(replies_to_dad_probe)
 {
         struct dataplane_fixture b;
         struct ndp_msg m;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, &(struct dataplane_conf){ .refresh_ms = UINT32_MAX });
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
         for (unsigned i = 0; i < 5; i++)
@@ -159,10 +141,8 @@ START_TEST(ignores_invalid_and_unrelated_frames)
         uint8_t frame[128], mac[6];
         struct dataplane_fixture b;
         size_t len;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
@@ -181,28 +161,20 @@ START_TEST(ignores_invalid_and_unrelated_frames)
 }
 END_TEST
 
-static bool conflict_reported(struct dataplane_fixture *b, const void *arg)
-{
-        (void)arg;
-        return b->n_conflicts > 0;
-}
-
 START_TEST(reports_conflict)
 {
         uint8_t frame[NDP_FRAME_LEN];
         struct dataplane_fixture b;
         struct ip ip;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start_with_memberlist(&b);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
         (void)dataplane_fixture_until_answered(&b, b0, "fd00::10");
         ck_assert_int_eq(ip_parse(&ip, "fd00::10"), 0);
         ndp_build_announcement(frame, &ip, dataplane_fixture_client_mac);
         lan_send(b0, frame, sizeof(frame));
-        dataplane_fixture_until(&b, conflict_reported, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, NULL, "a conflict is told");
         ck_assert(ip_equal(&b.conflict.ip, &ip));
         ck_assert_mem_eq(b.conflict.mac, dataplane_fixture_client_mac, 6);
         ck_assert_str_eq(b.conflict.link, "a0");
@@ -244,10 +216,8 @@ static void until_group(struct dataplane_fixture *b, const char *interface, cons
 START_TEST(joins_solicited_node_groups)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         lan_veth("a1", "b1", 1);
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(
@@ -285,10 +255,8 @@ END_TEST
 START_TEST(groups_are_joined_after_allocation_failure)
 {
         bool hit = true;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         for (unsigned n = 0; hit; n++) {
                 struct desired *d =
                         dataplane_fixture_desired(NULL, (const char *const[]){ "fd00::10", NULL });
@@ -312,10 +280,8 @@ START_TEST(removed_interface_causes_no_join_warning)
         const char *texts[ADDRESSES + 1] = { NULL };
         char text[ADDRESSES][24];
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         for (unsigned i = 0; i < ADDRESSES; i++) {
                 (void)snprintf(text[i], sizeof(text[i]), "fd00::20:%x", i * 16);
                 texts[i] = text[i];
@@ -386,8 +352,7 @@ START_TEST(spreads_many_groups_over_sockets)
         int b0;
 
         ck_assert(texts && text);
-        if (!setup_lan(&b0))
-                return;
+        b0 = lan_new_with_link();
         if (many_groups_cases[_i].optmem_max)
                 lan_sysctl(false, "net/core/optmem_max", many_groups_cases[_i].optmem_max);
         for (unsigned i = 0; i < n; i++) {
@@ -425,10 +390,8 @@ END_TEST
 START_TEST(replies_with_ipv6_disabled_on_interface)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         lan_sysctl(false, "net/ipv6/conf/a0/disable_ipv6", "1");
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
@@ -463,8 +426,7 @@ START_TEST(real_client_stays_reachable)
         struct dataplane_fixture b;
         int b0, a0, udp;
 
-        if (!setup_lan(&b0))
-                return;
+        b0 = lan_new_with_link();
         lan_sysctl(true, "net/ipv6/neigh/b0/base_reachable_time_ms", "200");
         lan_sysctl(true, "net/ipv6/neigh/b0/delay_first_probe_time", "0");
         lan_sysctl(true, "net/ipv6/neigh/b0/retrans_time_ms", "300");

@@ -21,15 +21,6 @@
 #define PUBLISH_PROBE_FIRST(b, ...) \
         dataplane_fixture_publish_probe_first((b), NULL, (const char *const[]){ __VA_ARGS__, NULL })
 
-static bool setup_lan(int *ret_b0)
-{
-        if (!lan_new())
-                return false;
-        lan_veth("a0", "b0", 0);
-        *ret_b0 = lan_socket("b0", true);
-        return true;
-}
-
 static bool has_probe_results(struct dataplane_fixture *b, const void *arg)
 {
         return b->n_unanswered + b->n_answered >= *(const unsigned *)arg;
@@ -49,10 +40,8 @@ START_TEST(announces_when_probes_go_unanswered)
 {
         const char *const *ips = family_cases[_i].ips;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         PUBLISH_PROBE_FIRST(&b, ips[0], ips[1]);
         until_probe_results(&b, 2);
@@ -71,10 +60,8 @@ START_TEST(blocks_when_another_host_answers)
 {
         const char *const *ips = family_cases[_i].ips;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         if (_i == 0)
                 lan_ip_remote("addr add %s/24 dev b0", ips[0]);
         else
@@ -95,28 +82,20 @@ START_TEST(blocks_when_another_host_answers)
 }
 END_TEST
 
-static bool conflict_reported(struct dataplane_fixture *b, const void *arg)
-{
-        (void)arg;
-        return b->n_conflicts > 0;
-}
-
 /* A foreign host that claims the VIP later is answered with an announcement, and produces no new probe
  * result. */
 START_TEST(later_conflict_does_not_change_probe_result)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start_with_memberlist(&b);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
         until_probe_results(&b, 1);
         (void)dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.10");
         lan_send(b0, frame, ARP_FRAME_LEN);
-        dataplane_fixture_until(&b, conflict_reported, NULL, "a conflict is told");
+        dataplane_fixture_until(&b, dataplane_fixture_has_conflict, NULL, "a conflict is told");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(b.n_unanswered, 1);
         ck_assert_uint_eq(b.n_answered, 0);
@@ -132,10 +111,8 @@ START_TEST(sends_three_arp_probes)
         unsigned n = 0;
         struct dataplane_fixture b;
         size_t len;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         dataplane_fixture_start(&b, NULL);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.11");
         until_probe_results(&b, 1);
@@ -166,8 +143,7 @@ START_TEST(probing_waits_for_an_interface)
         struct dataplane_fixture b;
         int b0;
 
-        if (!lan_new())
-                return;
+        lan_new();
         dataplane_fixture_start(&b, NULL);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.10");
         dataplane_fixture_step(&b);
@@ -201,13 +177,8 @@ START_TEST(failed_socket_does_not_delay_probes)
 {
         struct rlimit was, none;
         struct dataplane_fixture b;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        (void)dataplane_fixture_start_answering(&b, "192.0.2.10");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
         none = (struct rlimit){ (rlim_t)dup(0), was.rlim_max }; /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
@@ -229,10 +200,8 @@ START_TEST(probe_of_another_host_does_not_block)
         uint8_t frame[ARP_FRAME_LEN], received[2048];
         struct dataplane_fixture b;
         unsigned n_probes = 0;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         memset(m.eth_dst, 0xff, 6);
         /* The client's MAC address is higher than the local address. */
         memcpy(m.eth_src, _i == 0 ? low : dataplane_fixture_client_mac, 6);
@@ -260,10 +229,8 @@ END_TEST
 START_TEST(closes_while_probing)
 {
         struct dataplane_fixture b;
-        int b0;
 
-        if (!setup_lan(&b0))
-                return;
+        (void)lan_new_with_link();
         dataplane_fixture_start(&b, NULL);
         PUBLISH_PROBE_FIRST(&b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
         for (int i = 0; i < 20 * _i; i++)
@@ -311,10 +278,8 @@ START_TEST(probes_after_suspend)
         const struct dataplane_conf conf = { .node = "n1", .gossip = &gossip };
         struct memberlist *other;
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         ck_assert_int_eq(log_set_level("error"), 0);
         lan_ip("link set lo up");
         dataplane_fixture_start(&b, &conf);
@@ -368,8 +333,7 @@ START_TEST(probes_and_drops_stale_requests_after_stall)
         struct dataplane_fixture b;
         int fd0, fd1;
 
-        if (!setup_lan(&fd0))
-                return;
+        fd0 = lan_new_with_link();
         lan_veth("a1", "b1", 1);
         fd1 = lan_socket("b1", true);
         dataplane_fixture_start_inline(&b);
@@ -403,13 +367,8 @@ END_TEST
 START_TEST(probes_after_suspend_without_memberlist)
 {
         struct dataplane_fixture b;
-        int b0;
+        int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
 
-        if (!setup_lan(&b0))
-                return;
-        dataplane_fixture_start(&b, NULL);
-        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         clock_simulate_suspend(60000);
         dataplane_fixture_until(&b, resumed, NULL, "the LAN is asked before it goes on");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
@@ -435,10 +394,8 @@ START_TEST(full_probing_is_not_shortened_for_many_vips)
                 BPF_STMT(BPF_RET | BPF_K, 64), BPF_STMT(BPF_RET | BPF_K, 0) };
         const struct sock_fprog probes_only = { ARRAY_LEN(code), code };
         struct dataplane_fixture b;
-        int b0;
+        int b0 = lan_new_with_link();
 
-        if (!setup_lan(&b0))
-                return;
         ck_assert_int_eq(setsockopt(b0, SOL_SOCKET, SO_ATTACH_FILTER, &probes_only, sizeof(probes_only)), 0);
         for (unsigned i = 0; i < N; i++) {
                 (void)snprintf(texts[i], sizeof(texts[i]), "10.0.%u.%u", i / 200, 1 + i % 200);
