@@ -81,7 +81,8 @@ INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/
 # would pull the whole project into each test.
 HOOKS   := $(patsubst %,$(O)/test/lib/%.o,alloc_fault clock keys)
 FIXTURES := $(filter-out $(HOOKS),$(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c test/lib/*/*.c)))
-WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen
+WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen \
+           -Wl,--wrap=_mark_point
 
 # The Python interpreter for the tests, created by test/deps.
 PY      = $(shell test/deps --python)

@@ -8,11 +8,26 @@
 
 #include "test/lib/clock.h"
 
+static bool forks; /* Set once, before the first test. */
+
+void __real__mark_point(const char *file, int line);
+void __wrap__mark_point(const char *file, int line);
+
+/* libcheck writes the position of every passed assertion to a file, so that it can say where a forked test
+ * crashed. That is most of the work in tests with long loops. Without a fork, a crash also ends the reader of
+ * that file, so the positions are not needed. A failed assertion reports its own position. */
+void __wrap__mark_point(const char *file, int line)
+{
+        if (forks)
+                __real__mark_point(file, line);
+}
+
 int unit_main(Suite *s)
 {
         SRunner *sr = srunner_create(s);
         int failed;
 
+        forks = srunner_fork_status(sr) == CK_FORK;
         srunner_run_all(sr, CK_ENV);
         failed = srunner_ntests_failed(sr);
         srunner_free(sr);
