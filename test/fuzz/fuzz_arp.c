@@ -6,16 +6,11 @@
 #include <string.h>
 
 #include "speaker/net/arp.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const uint8_t local_mac[6] = { 2, 0, 0, 0, 0, 1 };
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void check_reply(const uint8_t *frame, size_t len)
 {

@@ -12,16 +12,11 @@
 
 #include "common/http/tlsctx.h"
 #include "controller/webhook/cert_objects.h"
+#include "test/fuzz/require.h"
 
 #define NOW 1800000000
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static char *input_to_pem(const uint8_t *data, size_t size)
 {

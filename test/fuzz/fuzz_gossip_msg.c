@@ -7,17 +7,12 @@
 #include <string.h>
 
 #include "speaker/memberlist/msg.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* Bounds of the input. Decoded pointers must lie within these bounds. */
 static const uint8_t *input_start, *input_end;
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void require_in_input(struct memberlist_bytes b)
 {

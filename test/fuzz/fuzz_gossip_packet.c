@@ -9,14 +9,9 @@
 #include <string.h>
 
 #include "speaker/memberlist/packet.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 {

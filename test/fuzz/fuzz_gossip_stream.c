@@ -9,14 +9,9 @@
 #include <string.h>
 
 #include "speaker/memberlist/packet.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 /* Passes up to @n bytes to the decoder, @step bytes at a time. */
 static int read_in_pieces(const struct packet_conf *c, bool outbound, const uint8_t *bytes, size_t n,

@@ -6,14 +6,9 @@
 #include <string.h>
 
 #include "common/http/parser.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void check_body(const char *p, size_t len)
 {

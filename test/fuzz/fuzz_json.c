@@ -14,14 +14,9 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static size_t walk_strings(const struct str_list *l)
 {

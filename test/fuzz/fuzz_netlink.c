@@ -8,14 +8,9 @@
 
 #include "speaker/net/eth.h"
 #include "speaker/net/linktab.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void apply_datagram(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *changes)
 {

@@ -8,14 +8,9 @@
 #include <string.h>
 
 #include "common/base/ip.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void check_literal(const char *text)
 {

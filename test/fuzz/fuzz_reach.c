@@ -4,14 +4,9 @@
 #include <stdlib.h>
 
 #include "speaker/net/reach_frame.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static void check_input(const struct reach_input *in, const uint8_t *end)
 {

@@ -14,14 +14,9 @@
 #include "common/api/service.h"
 #include "controller/webhook/convert.h"
 #include "controller/webhook/validate.h"
+#include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
 
 static const char *const paths[] = { "/validate-metallb-io-v1beta1-ipaddresspool",
         "/validate-metallb-io-v1beta1-l2advertisement", "/validate-metallb-io-v1beta1-bgpadvertisement",

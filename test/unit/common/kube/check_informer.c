@@ -18,14 +18,19 @@
 
 /* ---- tests ---- */
 
+static void start_watching_all_objects(struct model *m)
+{
+        open_client(m);
+        create_all_objects(m);
+        start(m);
+        wait_for(m, is_watching);
+}
+
 START_TEST(lists_in_pages_then_watches)
 {
         struct model m = { .rng = { 1 } };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         ck_assert_uint_eq(m.n_changes, NAMES);
         ck_assert_uint_eq(count_in_targets(&m, "limit=3"), 4);
         ck_assert_uint_eq(count_in_targets(&m, "&fieldSelector=metadata.name%21%3Dx\n"), 5);
@@ -64,10 +69,7 @@ START_TEST(recovers_from_any_list_failure)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, (enum fault)_i }, .script_len = 2 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         ck_assert_uint_eq(m.n_changes, NAMES);
         ck_assert_uint_eq(m.n_synced, 1);
         ck_assert(m.state_ok);
@@ -89,10 +91,7 @@ START_TEST(recovers_from_any_watch_failure)
                 .script_len = 6 };
         bool relists = _i == STATUS_410 || _i == ERROR_410 || _i == STATUS_400;
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         change_object(&m, 2, false);
         wait_for(&m, cache_matches_server);
         end_watches(&m, _i % 2);
@@ -109,10 +108,7 @@ START_TEST(stalled_list_is_retried)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STALL }, .script_len = 2 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         ck_assert_uint_eq(m.n_changes, NAMES);
         ck_assert_uint_eq(count_in_targets(&m, "continue=3.112"), 2); /* The same page was requested twice. */
         ck_assert_uint_eq(m.n_states, 2);
@@ -129,10 +125,7 @@ START_TEST(watch_stalled_mid_event_is_reopened)
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, STALL },
                 .script_len = 6 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         end_watches(&m, false);
         change_object(&m, 2, false);
         wait_for(&m, is_watching_again);
@@ -150,10 +143,7 @@ START_TEST(silent_watch_is_reopened)
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, SILENT, SILENT },
                 .script_len = 7 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         end_watches(&m, false);
         change_object(&m, 2, false);
         change_object(&m, 7, true);
@@ -170,10 +160,7 @@ START_TEST(idle_timeout_grows_for_silent_watches)
         struct model m = { .rng = { 1 }, .idle_timeout_ms = 20 };
         unsigned n;
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         fake_run_for(&m.loop, 1000);
         n = count_in_targets(&m, "watch=1");
         ck_assert_uint_ge(n, 2);
@@ -462,10 +449,7 @@ START_TEST(relist_reports_only_changes)
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410 },
                 .script_len = 6 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         end_watches(&m, false);
         change_object(&m, 0, true);
         change_object(&m, 1, false);
@@ -507,10 +491,7 @@ START_TEST(relist_prefers_watch_cache)
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, how },
                 .script_len = 7 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         /* The first list has no resourceVersion to compare with. */
         ck_assert_uint_eq(count_in_targets(&m, "NotOlderThan"), 0);
         ck_assert_uint_eq(count_in_targets(&m, "limit="), 4);
@@ -539,10 +520,7 @@ START_TEST(relist_never_goes_back_in_time)
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, END_IN_MIDDLE },
                 .script_len = 7 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         end_watches(&m, false);
         change_object(&m, 0, false);
         wait_for(&m, has_changed);
@@ -558,10 +536,7 @@ START_TEST(repeated_server_restarts_need_few_requests)
 {
         struct model m = { .rng = { 1 } };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         for (int i = 0; i < 20; i++) {
                 end_watches(&m, true);
                 change_object(&m, i % NAMES, i % 3 == 0);
@@ -581,10 +556,7 @@ START_TEST(bookmark_advances_resource_version)
 {
         struct model m = { .rng = { 1 }, .bookmarks = true };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         m.rv = m.oldest_rv = 500;
         end_watches(&m, false);
         fake_run_for(&m.loop, 20);
@@ -614,10 +586,7 @@ START_TEST(bad_object_keeps_previous_version)
 {
         struct model m = { .rng = { 1 }, .padding = _i ? 2000 : 10 };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         m.broken_name = "n4";
         change_object(&m, 4, false);
         wait_for(&m, has_bad);
@@ -649,10 +618,7 @@ START_TEST(unnamed_bad_object_prevents_deletes)
 {
         struct model m = { .rng = { 1 }, .padding = 2000, .padding_first = true };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         m.broken_name = "n4";
         m.oldest_rv = m.rv + 1;
         end_watches(&m, true);
@@ -686,10 +652,7 @@ START_TEST(unexpected_events_are_ignored)
 {
         struct model m = { .rng = { 1 } };
 
-        open_client(&m);
-        create_all_objects(&m);
-        start(&m);
-        wait_for(&m, is_watching);
+        start_watching_all_objects(&m);
         fake_run_for(&m.loop, 20);
         send_watch_text(&m,
                 "{\"type\":\"SYNC\",\"object\":{\"metadata\":{\"name\":\"n1\",\"resourceVersion\":\"999999\"}}}\n");
