@@ -195,7 +195,7 @@ def test_every_command_accepts_the_kubectl_flags(web: Lab) -> None:
 def test_impersonation(web: Lab) -> None:
     assert 'User "jane" cannot list' in plugin_output(web, "pools", "--as", "jane", code=1)
     assert "lan" in plugin_output(web, "pools", "--as", "jane", "--as-uid", "7", "--as-group", "x", "--as-group", "system:masters")
-    assert "cannot impersonate" in plugin_output(web, "pools", "--as", "jane", user="stranger", code=1)
+    assert "cannot impersonate" in plugin_output(web, "pools", "--as", "jane", user="unprivileged", code=1)
 
 
 def test_kubectl_completes_service_names(web: Lab) -> None:
@@ -403,8 +403,8 @@ def test_output_for_an_empty_cluster(lab: Lab) -> None:
 
 
 def test_forbidden_user_gets_a_one_line_error(web: Lab) -> None:
-    text = plugin_output(web, "status", user="stranger", code=1)
-    assert text.startswith("kubectl metallb: permission denied: ") and text.count("\n") == 1 and "stranger" in text
+    text = plugin_output(web, "status", user="unprivileged", code=1)
+    assert text.startswith("kubectl metallb: permission denied: ") and text.count("\n") == 1 and "unprivileged" in text
 
 
 def test_namespace_tenant_gets_the_service_conditions(web: Lab) -> None:
@@ -414,16 +414,16 @@ def test_namespace_tenant_gets_the_service_conditions(web: Lab) -> None:
         {"apiGroups": [""], "resources": ["services", "events"], "verbs": ["get", "list"]}]})
     web.api.create(f"{path}/rolebindings", {
         "metadata": {"name": "tenant"}, "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "tenant"},
-        "subjects": [{"kind": "ServiceAccount", "name": "stranger", "namespace": NAMESPACE}]})
+        "subjects": [{"kind": "ServiceAccount", "name": "unprivileged", "namespace": NAMESPACE}]})
 
     def shows_condition() -> bool | NotYet:
-        r = run(web, "why", "web", user="stranger")  # the new role takes a moment to apply
+        r = run(web, "why", "web", user="unprivileged")  # the new role takes a moment to apply
         return r.stdout.startswith("default/web: 10.4.8.70: announced by node ") or NotYet(r.stdout + r.stderr)
     try:
         web.wait_for("`why` prints the condition", shows_condition, 30)
-        text = plugin_output(web, "why", "web", user="stranger")
+        text = plugin_output(web, "why", "web", user="unprivileged")
         assert '  Assigned IP ["10.4.8.70"] from pool ' in text and "(not allowed to read nodes, " in text, text
-        assert "there is no Service nobody" in plugin_output(web, "why", "nobody", user="stranger", code=1)
+        assert "there is no Service nobody" in plugin_output(web, "why", "nobody", user="unprivileged", code=1)
     finally:
         web.api.delete(f"{path}/rolebindings/tenant")
         web.api.delete(f"{path}/roles/tenant")

@@ -342,7 +342,7 @@ def test_metrics(lab: Lab, pool: str) -> None:
     lab.api.create(f"{rbac}/clusterrolebindings", {
         "metadata": {"name": "scraper"}, "roleRef": {
             "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "scraper"},
-        "subjects": [{"kind": "ServiceAccount", "name": "stranger", "namespace": NAMESPACE}]})
+        "subjects": [{"kind": "ServiceAccount", "name": "unprivileged", "namespace": NAMESPACE}]})
     lab.service("a", annotations={KEY: "k"})
     ip = lab.wait_address("a")
     lab.service("b", annotations={KEY: "k"}, port=81)
@@ -351,8 +351,8 @@ def test_metrics(lab: Lab, pool: str) -> None:
     wait_service_condition(lab, "c", "does not exist")
     assert scrape(lab, None)[0] == 401
     assert scrape(lab, "speaker")[0] == 403, "known, but not allowed"
-    assert scrape(lab, "stranger", "--tls-max", "1.2")[0] == 0, "the default minimum is TLS 1.3"
-    code, text = scrape(lab, "stranger")
+    assert scrape(lab, "unprivileged", "--tls-max", "1.2")[0] == 0, "the default minimum is TLS 1.3"
+    code, text = scrape(lab, "unprivileged")
     assert code == 200
     rows = dict(line.rsplit(" ", 1) for line in text.split("\n") if line and line[0] != "#")
     for name in PER_POOL:

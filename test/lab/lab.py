@@ -223,7 +223,7 @@ class Lab:
         self.api = self.api_as("admin")
 
     def api_as(self, user: str, address: str = "127.0.0.1", port: int = API_PORT) -> Api:
-        """Returns an API client for "admin", "controller", "speaker", "kube-proxy" or "stranger" (a service account without roles)."""
+        """Returns an API client for "admin", "controller", "speaker", "kube-proxy" or "unprivileged" (a ServiceAccount without roles)."""
         return Api(self.sandbox, self.cp.name, address, port, str(self.ca), self.tokens[user])
 
     def _apiserver_argv(self) -> list[str]:

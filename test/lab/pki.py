@@ -43,7 +43,7 @@ class Tokens:
             "kube-proxy": ("system:kube-proxy", []),
             **(more or {}),
         }
-        for account in ("controller", "speaker", "stranger"):
+        for account in ("controller", "speaker", "unprivileged"):
             self._users[account] = (f"system:serviceaccount:{namespace}:{prefix}{account}", [
                 "system:serviceaccounts", f"system:serviceaccounts:{namespace}", "system:authenticated"])
         self._tokens = {name: secrets.token_hex(16) for name in self._users}
