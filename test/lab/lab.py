@@ -5,6 +5,7 @@ A lab is isolated from the host and leaves nothing behind (see sandbox.py). Ever
 shows the log tails."""
 from __future__ import annotations
 
+import functools
 import ipaddress
 import itertools
 import json
@@ -28,6 +29,7 @@ API_PORT = 6443
 NAMESPACE = "metallb-system"
 
 
+@functools.cache
 def tools_dir() -> Path:
     """Returns the directory of the tools that test/deps built."""
     out = subprocess.run([ROOT / "test/deps", "--dir"], capture_output=True, text=True, check=True)
