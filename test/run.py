@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make test` and `make test-all`: runs the test parts, cheapest first, and prints one summary line.
+"""`make test` and `make test-all`: runs the test parts and prints one summary line.
 
 GATE holds the parts that a change must pass to merge. They must not be flaky and must finish in minutes. Long and timing-sensitive tests
 are in LONG. With CI=true a skipped test is a failure, so that CI cannot omit a test silently.
@@ -12,14 +12,13 @@ import json
 import os
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterable
 
 from test import lint, stages
+from test.background import Part, run_beside
 from test.stages import FAIL, LATE, PASS, SKIP, Result
 
 MAX_RETRIED = 2
-Part = Callable[[], Iterator[Result]]
 
 
 def e2e(*names: str) -> Part:
@@ -32,8 +31,7 @@ GATE: dict[str, Part] = {
     "threads": lambda: stages.unit_stage("tsan", only=stages.THREADS),
     "corpus": stages.corpus_stage,
     "sim-quick": lambda: stages.sim_stage(250, 250),
-    "values": lambda: stages.files_stage(*(f"test/chart/test_{n}.py" for n in (
-        "alerts", "invariants", "metrics_doc", "seccomp", "values"))),
+    "values": lambda: stages.templates_stage("alerts", "invariants", "metrics_doc", "seccomp", "values"),
     "gate-lab": stages.gate_lab_stage,
 }
 LONG: dict[str, Part] = {
@@ -57,7 +55,8 @@ LONG: dict[str, Part] = {
     "helm4": lambda: stages.files_stage(*(f"test/chart/test_{n}.py" for n in ("values", "invariants", "install", "first_steps")),
                                         "test/e2e/test_migrate_helm.py", env=(("TEST_HELM", "helm4"),)),
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
-    "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", variants=("release",)),
+    "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
+                                           variants=("release",)),
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,
     "release-pipeline": stages.release_pipeline_stage,
@@ -66,8 +65,19 @@ LONG: dict[str, Part] = {
 }
 PARTS = {**GATE, **LONG}
 OLD_NAMES = {"rings": "sim-quick", "rights": "rbac", "coming": "migration", "released": "upgrade", "manual": "docs", "boards": "platforms"}
-# The lab tests mostly wait, so these CPU-bound parts run in the background at the same time.
-FOREGROUND, BACKGROUND = "gate-lab", ("values", "sim-quick")
+# The order of the whole gate. The lab tests mostly wait, so all work that only computes runs beside them. The unit tests
+# that have an event loop or threads run afterwards, because load could delay their timers.
+LAB = "gate-lab"
+AFTER_LAB: dict[str, Part] = {
+    "asan, with an event loop": lambda: stages.unit_stage("asan", select=stages.waits),
+    "threads": GATE["threads"],
+}
+BESIDE_LAB: dict[str, Part] = {
+    "asan, without an event loop": lambda: stages.unit_stage("asan", select=lambda path: not stages.waits(path),
+                                                             timeout_s=stages.LOW_PRIORITY_TIMEOUT_S),
+    **{name: part for name, part in GATE.items() if name not in (LAB, "asan", "threads")},
+    "build of threads": lambda: stages.build_units("tsan", only=stages.THREADS),
+}
 
 
 class Totals:
@@ -103,14 +113,6 @@ class Totals:
         return f"{self.counts[PASS]} passed, {self.counts[FAIL]} failed, {self.counts[SKIP]} skipped"
 
 
-def run_at_low_priority(name: str) -> tuple[float, list[Result]]:
-    """Runs a part at nice 19. Call this in a separate thread: on Linux the priority applies to the thread and its child processes."""
-    os.nice(19)
-    started = time.monotonic()
-    results = list(PARTS[name]())
-    return time.monotonic() - started, results
-
-
 def count_part(total: Totals, name: str, results: Iterable[Result], took: float = 0) -> None:
     started, before = time.monotonic() - took, dict(total.counts)
     print(f"== {name}", flush=True)
@@ -120,15 +122,20 @@ def count_part(total: Totals, name: str, results: Iterable[Result], took: float 
     print(f"   {added[PASS]} passed, {added[FAIL]} failed, {added[SKIP]} skipped in {time.monotonic() - started:.0f} s", flush=True)
 
 
+def run_gate(total: Totals) -> None:
+    count_part(total, "build", stages.built("the lab", "release", "asan"))  # before the parts that would build the same files
+    for name, results, took in run_beside(LAB, GATE[LAB], BESIDE_LAB):
+        count_part(total, name if name == LAB else f"{name}, beside {LAB}", results, took)
+    for name, part in AFTER_LAB.items():
+        count_part(total, name, part())
+
+
 def run(total: Totals, names: list[str]) -> None:
-    background = [name for name in BACKGROUND if name in names and FOREGROUND in names]
-    for name in (n for n in names if n not in background):
-        with ThreadPoolExecutor(1) as pool:
-            others = {n: pool.submit(run_at_low_priority, n) for n in background if name == FOREGROUND}
-            count_part(total, name, PARTS[name]())
-            for other, future in others.items():
-                took, results = future.result()
-                count_part(total, f"{other}, beside {name}", results, took)
+    if set(GATE) <= set(names):
+        run_gate(total)
+        names = [name for name in names if name not in GATE]
+    for name in names:
+        count_part(total, name, PARTS[name]())
 
 
 def main() -> int:

@@ -10,7 +10,7 @@ import tempfile
 import threading
 import time
 import xml.etree.ElementTree as ET
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,12 +26,15 @@ MAKE_LOCK = threading.Lock()  # concurrent parts share build/
 ALONE = [ROOT / "test/cluster/test_soak.py"]
 NO_CONTAINER_TOOL = "no container tool found"  # in the error of packaging/images
 UNIT_TIMEOUT_S = 300
-QEMU_TIMEOUT_S = 1800
+QEMU_TIMEOUT_S = LOW_PRIORITY_TIMEOUT_S = 1800
 LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out wait in test/lab/process.py
 # These unit tests depend on the real clock or on threads, so they do not run beside CPU-heavy tests.
 TIMED = re.compile(r"check_(dataplane.*|key_rotation|relist|memtrim|base)$")
 # These unit tests start first, so that no long test runs alone at the end.
-LONGEST = ("check_webhook", "check_control", "check_memberlist_transport", "check_failover")
+LONGEST = ("check_webhook", "check_control", "check_informer", "check_manager_nodes", "check_reconciler", "check_memberlist_transport",
+           "check_dataplane_links", "check_failover_legacy", "check_failover_moves", "check_ipam_model")
+# A program that calls none of these functions only computes, so load can delay it but cannot change its result.
+WAITING_CALLS = re.compile(r" (uv_run|pthread_create|posix_spawnp?|u?sleep|nanosleep)\b")
 # These unit tests use a second thread or libuv's thread pool. The gate runs them under TSan.
 THREADS = ("base", "candidate_list", "dataplane", "dataplane_links", "dataplane_ndp", "dataplane_probe", "http_server_tls",
            "key_rotation", "kube", "metrics", "relist", "telemetry", "warm_start", "webhook")
@@ -84,30 +87,50 @@ def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT
         return rows
 
 
-def run_together(path: Path) -> list[Result]:
+def run_together(path: Path, timeout_s: int) -> list[Result]:
     """Runs all tests of a binary in one process, because under a sanitizer a fork costs more than most tests.
 
     After a failure the tests run again in separate processes, which gives a clearer report. The failure counts even if that run passes.
     """
-    rows = run_unit(path, fork=False)
+    rows = run_unit(path, timeout_s=timeout_s, fork=False)
     if all(r.outcome == PASS for r in rows):
         return rows
-    alone = run_unit(path)
+    alone = run_unit(path, timeout_s=timeout_s)
     return alone if any(r.outcome == FAIL for r in alone) else [r for r in rows if r.outcome == FAIL]
 
 
-def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = ()) -> Iterator[Result]:
+def waits(program: Path) -> bool:
+    """Returns True if a dynamically linked test program has an event loop, threads or child processes, or sleeps."""
+    imports = subprocess.run(["nm", "--dynamic", "--undefined-only", program], capture_output=True, text=True, check=True).stdout
+    return bool(WAITING_CALLS.search(imports))
+
+
+def unit_programs(variant: str, cc: str, only: tuple[str, ...]) -> list[Path]:
     tests = sorted(p.stem for p in (ROOT / "test/unit").rglob("check_*.c") if not only or p.stem.removeprefix("check_") in only)
     where = ROOT / "build" / ("" if variant == "release" else variant) / ("clang/unit" if "clang" in cc else "unit")
-    built = make(f"VARIANT={variant}", f"CC={cc}", "-k", *(str((where / t).relative_to(ROOT)) for t in tests))
-    if built.returncode != 0:
-        yield Result(f"build of unit tests, {variant} {cc}", FAIL, built.stderr[-3000:])
-    available = [t for t in sorted(tests, key=lambda t: t not in LONGEST) if (where / t).exists()]
+    return [where / t for t in sorted(tests, key=lambda t: t not in LONGEST)]
+
+
+def build_units(variant: str, cc: str = "gcc", only: tuple[str, ...] = ()) -> Iterator[Result]:
+    """Yields a Result only if the build fails."""
+    r = make(f"VARIANT={variant}", f"CC={cc}", "-k", *(str(p.relative_to(ROOT)) for p in unit_programs(variant, cc, only)))
+    if r.returncode != 0:
+        yield Result(f"build of unit tests, {variant} {cc}", FAIL, r.stderr[-3000:])
+
+
+def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = (), select: Callable[[Path], bool] = lambda _: True,
+               timeout_s: int = UNIT_TIMEOUT_S) -> Iterator[Result]:
+    """Builds the unit tests named in `only`, or all of them, and runs the programs that `select` accepts."""
+    yield from build_units(variant, cc, only)
+    programs = [p for p in unit_programs(variant, cc, only) if p.exists() and select(p)]
     cpus = os.cpu_count() or 2
-    for some, run, n in (([t for t in available if not TIMED.match(t)], run_together if "san" in variant else run_unit, 2 * cpus),
-                         ([t for t in available if TIMED.match(t)], run_unit, cpus)):
-        with ThreadPoolExecutor(n) as pool:
-            for rows in pool.map(run, [where / t for t in some]):
+
+    def run(p: Path) -> list[Result]:
+        return run_together(p, timeout_s) if "san" in variant and not TIMED.match(p.name) else run_unit(p, timeout_s=timeout_s)
+
+    for timed, workers in ((False, 2 * cpus), (True, cpus)):
+        with ThreadPoolExecutor(workers) as pool:
+            for rows in pool.map(run, [p for p in programs if bool(TIMED.match(p.name)) == timed]):
                 yield from (Result(f"{variant} {cc} {r.name}", r.outcome, r.message) for r in rows)
 
 
@@ -180,12 +203,13 @@ def read_junit(xml: Path, env: tuple[tuple[str, str], ...]) -> Iterator[Result]:
             yield Result(name, PASS)
 
 
-def run_pytest(*what: str, limit_s: int = 1800, env: tuple[tuple[str, str], ...] = ()) -> list[Result]:
+def run_pytest(*what: str, limit_s: int = 1800, env: tuple[tuple[str, str], ...] = (), as_root: bool = True) -> list[Result]:
     """Runs pytest in a new process, so that two labs never share state. limit_s is the timeout of each test."""
     with tempfile.TemporaryDirectory() as d:
         xml = Path(d) / "junit.xml"
         begun = time.monotonic()
-        r = subprocess.run([*root.prefix(), sys.executable, "-m", "pytest", "-q", f"--rootdir={ROOT}", f"--junitxml={xml}",
+        prefix = root.prefix() if as_root else []
+        r = subprocess.run([*prefix, sys.executable, "-m", "pytest", "-q", f"--rootdir={ROOT}", f"--junitxml={xml}",
                             f"--timeout={limit_s}", *what], cwd=ROOT, capture_output=True, text=True, errors="replace",
                            stdin=subprocess.DEVNULL, env={**os.environ, **dict(env)})
         rows = list(read_junit(xml, env))
@@ -223,6 +247,12 @@ def files_stage(*files: str, variants: tuple[str, ...] = ("release", "asan", "ts
         return
     for path in files:
         yield from run_pytest(path, env=env)
+
+
+def templates_stage(*names: str) -> Iterator[Result]:
+    """Runs the chart tests that only render templates. They need neither the programs nor root."""
+    for name in names:
+        yield from run_pytest(f"test/chart/test_{name}.py", as_root=False)
 
 
 def images_stage() -> Iterator[Result]:
