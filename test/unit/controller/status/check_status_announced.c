@@ -73,6 +73,11 @@ static void setup(struct controller_fixture *s)
         put_node_report(s, "n1", "{\"v\":1}");
 }
 
+static void delete_endpoints(struct controller_fixture *s)
+{
+        fake_cluster_delete(s->api, "endpointslices", "d", "s0-x");
+}
+
 static void put_node(struct controller_fixture *s, const char *name, const char *ready)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -134,7 +139,7 @@ START_TEST(missing_advertisement_is_written_with_the_ip)
         setup(&s);
         fake_cluster_delete(s.api, "services", "d", "s0");
         if (_i == 1)
-                fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
+                delete_endpoints(&s);
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);
         fake_run_for(&s.loop, 500);
@@ -573,7 +578,7 @@ START_TEST(endpointslice_outage_keeps_reason)
 
         setup(&s);
         put_l2adv(&s, "a", "p");
-        fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
+        delete_endpoints(&s);
         controller_fixture_start(&s);
         no_endpoint =
                 "10.0.0.10 is not announced: the Service has no endpoints: it has no selector and no EndpointSlice. "
@@ -773,7 +778,7 @@ START_TEST(one_event_per_cause)
         controller_fixture_restart(&s);
         expect_warnings(&s, 60000, 1);
 
-        fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
+        delete_endpoints(&s);
         put_l2adv(&s, "a", "p");
         expect_warnings(&s, 29000, 1);
         expect_warnings(&s, 10000, 2);
@@ -795,7 +800,7 @@ START_TEST(no_event_while_pods_start)
 
         setup(&s);
         put_l2adv(&s, "a", "p");
-        fake_cluster_delete(s.api, "endpointslices", "d", "s0-x");
+        delete_endpoints(&s);
         start_counting_warnings(&s);
         expect_warnings(&s, 25000, 0);
         ck_assert_str_eq(announced(&s, "reason"), "NoEndpoints");

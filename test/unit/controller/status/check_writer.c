@@ -370,14 +370,19 @@ static bool sixteen_in_flight(void *ctx)
         return fake_cluster_requests(s->api, "PATCH", NULL) >= 17;
 }
 
+static void init_with_delayed_responses(struct fixture *s)
+{
+        fixture_init(s);
+        warm_up(s);
+        s->fault = FAKE_CLUSTER_DELAY_RESPONSE;
+        s->faults_left = JOBS;
+}
+
 START_TEST(limits_requests_in_flight)
 {
         struct fixture s;
 
-        fixture_init(&s);
-        warm_up(&s);
-        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
-        s.faults_left = JOBS;
+        init_with_delayed_responses(&s);
         for (int i = 0; i < JOBS; i++) {
                 char name[16];
 
@@ -466,10 +471,7 @@ START_TEST(stop_lets_in_flight_jobs_finish)
 {
         struct fixture s;
 
-        fixture_init(&s);
-        warm_up(&s);
-        s.fault = FAKE_CLUSTER_DELAY_RESPONSE;
-        s.faults_left = JOBS;
+        init_with_delayed_responses(&s);
         for (int i = 0; i < JOBS; i++) {
                 char name[16];
 

@@ -277,15 +277,20 @@ START_TEST(generates_certificates)
 }
 END_TEST
 
+static void start_with_valid_certs(struct fixture *r)
+{
+        fixture_init(r);
+        put_secret(r, &valid_certs);
+        open_webhook(r, (struct webhook_server_conf){ .rotate = true });
+        wait_ready(r);
+}
+
 /* Valid certificates in the Secret are reused, and only the CA bundles are written. */
 START_TEST(reuses_valid_certificates)
 {
         struct fixture r;
 
-        fixture_init(&r);
-        put_secret(&r, &valid_certs);
-        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
-        wait_ready(&r);
+        start_with_valid_certs(&r);
         check_bundles(&r);
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", "secrets"), 0);
         ck_assert_uint_eq(fake_cluster_requests(r.api, "POST", NULL), 0);
@@ -409,10 +414,7 @@ START_TEST(rotates_ca_without_downtime)
         struct fixture r;
 
         ck_assert_int_eq(cert_generate(&next, &valid_certs, CERT_RENEW_ALL, &t, 3), 0);
-        fixture_init(&r);
-        put_secret(&r, &valid_certs);
-        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
-        wait_ready(&r);
+        start_with_valid_certs(&r);
         before = strdup(
                 bundle_of(&r, "validatingwebhookconfigurations", WEBHOOK_CONFIG, "clientConfig.caBundle", 0));
         put_secret(&r, &next);
@@ -438,20 +440,22 @@ static bool bundle_is_set(void *ctx)
                 '\0';
 }
 
+static void remove_bundles_and_expect_them_back(struct fixture *r)
+{
+        fake_cluster_put(r->api, "validatingwebhookconfigurations",
+                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
+                "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
+                "{\"name\":\"b\",\"clientConfig\":{}}]}");
+        tcp_client_run_until(&r->loop, bundle_is_set, r);
+        check_bundles(r);
+}
+
 START_TEST(restores_removed_ca_bundle)
 {
         struct fixture r;
 
-        fixture_init(&r);
-        put_secret(&r, &valid_certs);
-        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
-        wait_ready(&r);
-        fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
-                "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
-                "{\"name\":\"b\",\"clientConfig\":{}}]}");
-        tcp_client_run_until(&r.loop, bundle_is_set, &r);
-        check_bundles(&r);
+        start_with_valid_certs(&r);
+        remove_bundles_and_expect_them_back(&r);
         fixture_fini(&r);
 }
 END_TEST
@@ -464,22 +468,14 @@ START_TEST(transient_denial_does_not_stop_reconciling)
                 "ipaddresspools" };
         struct fixture r;
 
-        fixture_init(&r);
-        put_secret(&r, &valid_certs);
-        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
-        wait_ready(&r);
+        start_with_valid_certs(&r);
         set_fault(&r, "GET", denied[_i], 403, 1);
         for (unsigned s = 0; s < 120; s++) { /* An idle watch is reopened within this time. */
                 fake_run_for(&r.loop, 1000);
                 ck_assert(is_ready(&r));
         }
         ck_assert_int_eq(r.faults, 0);
-        fake_cluster_put(r.api, "validatingwebhookconfigurations",
-                "{\"metadata\":{\"name\":\"" WEBHOOK_CONFIG
-                "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
-                "{\"name\":\"b\",\"clientConfig\":{}}]}");
-        tcp_client_run_until(&r.loop, bundle_is_set, &r);
-        check_bundles(&r);
+        remove_bundles_and_expect_them_back(&r);
         fixture_fini(&r);
 }
 END_TEST

@@ -342,14 +342,20 @@ START_TEST(service_produces_desired_set_logs_events_and_status)
 }
 END_TEST
 
+/* Sets up a cluster with the Service "web", whose IP this node wins. */
+static void init_with_service(struct fixture *r)
+{
+        fixture_init(r);
+        put_basics(r);
+        put_service(r, "web", "192.168.1.200");
+}
+
 START_TEST(no_op_updates_and_restarts_report_nothing)
 {
         struct fixture r;
         char json[512];
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         ck_assert(fake_run_until(&r.loop, has_l2status, &r));
@@ -388,9 +394,7 @@ START_TEST(nothing_is_published_before_all_informers_sync)
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
         struct fixture r;
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         fake_kube_fail(r.api, "GET", "endpointslices", 403, 2);
         fixture_start(&r);
         fake_run_for(&r.loop, 100);
@@ -433,9 +437,7 @@ START_TEST(desired_set_survives_api_outage)
 {
         struct fixture r;
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 200);
@@ -460,9 +462,7 @@ START_TEST(invalid_object_does_not_affect_others)
 {
         struct fixture r;
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         put_pool(&r, "bad", "nonsense");
         put_l2adv(&r, "bad", "{\"ipAddressPools\":[\"p\",\"p\"]}");
         fixture_start(&r);
@@ -573,9 +573,7 @@ START_TEST(carrier_loss_is_reported_after_debounce)
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
         struct fixture r;
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         fixture_start(&r);
         send_link_state(&r, LINK_STATE_UNKNOWN);
         expect_desired(&r, "192.168.1.200");
@@ -647,9 +645,7 @@ START_TEST(delayed_events_are_flushed_at_shutdown)
         const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &failover };
         struct fixture r;
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
         control_on_dataplane_event(r.control, &ev);
@@ -744,9 +740,7 @@ START_TEST(closes_at_any_step)
 {
         struct fixture r;
 
-        fixture_init(&r);
-        put_basics(&r);
-        put_service(&r, "web", "192.168.1.200");
+        init_with_service(&r);
         fixture_start(&r);
         for (int i = 0; i < _i * 4; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
