@@ -262,20 +262,24 @@ static struct view *new_view(struct view_script *w, uint32_t grace_ms)
         return v;
 }
 
+/* Executes at most @n lines, up to the first NULL. A line "> CHANGES" expects these changes. */
+static void run_script(struct view_script *w, const char *const *lines, size_t n, const char *name)
+{
+        for (size_t i = 0; i < n && lines[i]; i++) {
+                if (lines[i][0] == '>')
+                        view_script_expect(w, lines[i][1] ? lines[i] + 2 : "", name);
+                else
+                        view_script_exec(w, lines[i], name);
+        }
+}
+
 START_TEST(reports_changes)
 {
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
         w.view = new_view(&w, 1000);
-        for (size_t i = 0; i < ARRAY_LEN(scripts[0].lines) && scripts[_i].lines[i]; i++) {
-                const char *line = scripts[_i].lines[i];
-
-                if (line[0] == '>')
-                        view_script_expect(&w, line[1] ? line + 2 : "", scripts[_i].name);
-                else
-                        view_script_exec(&w, line, scripts[_i].name);
-        }
+        run_script(&w, scripts[_i].lines, ARRAY_LEN(scripts[0].lines), scripts[_i].name);
         view_script_expect(&w, "", scripts[_i].name);
         view_script_fini(&w);
 }
@@ -297,12 +301,7 @@ START_TEST(node_readiness_decides_without_memberlist)
         ck_assert_int_eq(view_new(&w.view,
                                  &(struct view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
                 0);
-        for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
-                if (lines[i][0] == '>')
-                        view_script_expect(&w, lines[i] + 2, "without a ring");
-                else
-                        view_script_exec(&w, lines[i], "without a ring");
-        }
+        run_script(&w, lines, ARRAY_LEN(lines), "without memberlist");
         view_script_fini(&w);
 }
 END_TEST
@@ -332,15 +331,8 @@ START_TEST(dataplane_decides_announcement_without_memberlist)
 
         w = (struct view_script){ .now_ms = 1000000, .manual_activation = true };
         w.view = new_view(&w, 0);
-        for (size_t i = 0;
-                i < ARRAY_LEN(no_memberlist_scripts[0].lines) && no_memberlist_scripts[_i].lines[i]; i++) {
-                const char *line = no_memberlist_scripts[_i].lines[i];
-
-                if (line[0] == '>')
-                        view_script_expect(&w, line + 2, no_memberlist_scripts[_i].name);
-                else
-                        view_script_exec(&w, line, no_memberlist_scripts[_i].name);
-        }
+        run_script(&w, no_memberlist_scripts[_i].lines, ARRAY_LEN(no_memberlist_scripts[0].lines),
+                no_memberlist_scripts[_i].name);
         view_script_fini(&w);
 }
 END_TEST
@@ -417,15 +409,8 @@ START_TEST(publishes_candidate_lists_and_tracks_active_vips)
                                          .members = &members,
                                          .use_candidate_lists = true }),
                 0);
-        for (size_t i = 0;
-                i < ARRAY_LEN(candidate_list_scripts[0].lines) && candidate_list_scripts[_i].lines[i]; i++) {
-                const char *line = candidate_list_scripts[_i].lines[i];
-
-                if (line[0] == '>')
-                        view_script_expect(&w, line[1] ? line + 2 : "", candidate_list_scripts[_i].name);
-                else
-                        view_script_exec(&w, line, candidate_list_scripts[_i].name);
-        }
+        run_script(&w, candidate_list_scripts[_i].lines, ARRAY_LEN(candidate_list_scripts[0].lines),
+                candidate_list_scripts[_i].name);
         view_script_expect(&w, "", candidate_list_scripts[_i].name);
         ck_assert(view_desired_changed(w.view) && !view_desired_changed(w.view));
         view_script_fini(&w);
