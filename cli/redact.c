@@ -14,9 +14,9 @@ static const char safe_flags[] =
         "deployment disable-cert-rotation exclude-file failback-delay failover-time-ms forwarding-check "
         "gratuitous-arp-interval health-probe-port ignore-exclude-lb kubeconfig lb-class log-level metrics-cert-dir "
         "metrics-plain-http ml-bindaddr ml-bindport ml-key-delay ml-labels ml-secret-key-path ml-secret-name "
-        "ml-wan-config namespace node-name pod-name port refresh-interval require-subnet restart-grace reuse-delay "
-        "self-test-interval tls-cipher-suites tls-curve-preferences tls-min-version webhook-http2 webhook-mode "
-        "webhook-port webhook-secret";
+        "ml-wan-config namespace node-name on-conflict pod-name port refresh-interval require-subnet restart-grace "
+        "reuse-delay self-test-interval tls-cipher-suites tls-curve-preferences tls-min-version webhook-http2 "
+        "webhook-mode webhook-port webhook-secret";
 /* svc_enable tells `check` whether kube-vip handles Services. */
 static const char safe_variables[] =
         "METALLB_BGP_TYPE METALLB_DEPLOYMENT METALLB_HOST METALLB_ML_BIND_ADDR METALLB_ML_BIND_PORT METALLB_ML_LABELS "

@@ -26,6 +26,9 @@ static const struct flag_def defs[] = {
         FLAG_STRING("reuse-delay", struct controller_options, reuse_delay_text, "0", NULL,
                 "Cool-down before a released IP can be assigned to another Service, as a duration such as "
                 "30s or 5m. 0 disables the cool-down."),
+        FLAG_STRING("on-conflict", struct controller_options, on_conflict_text, "next", NULL,
+                "What to do if another host already uses an IP that was just assigned automatically: next assigns "
+                "another IP, and keep leaves the Service with that IP."),
         FLAG_STRING("webhook-mode", struct controller_options, webhook_mode_text, "enabled", NULL,
                 "Whether to serve the webhooks: enabled, disabled, or onlywebhook, which serves them but assigns no IPs."),
         FLAG_BOOL("disable-cert-rotation", struct controller_options, disable_cert_rotation, NULL, NULL,
@@ -120,6 +123,10 @@ int controller_options_check(struct controller_options *o, struct err *e)
                 o->webhook_mode = (enum controller_webhook_mode)i;
                 break;
         }
+        o->keep_on_conflict = strcmp(o->on_conflict_text, "keep") == 0;
+        if (!o->keep_on_conflict && strcmp(o->on_conflict_text, "next") != 0)
+                return err_set(
+                        e, -EINVAL, "--on-conflict must be next or keep, not \"%.40s\"", o->on_conflict_text);
         r = controller_options_parse_duration(&o->reuse_delay_ms, o->reuse_delay_text, e);
         if (r < 0)
                 return err_wrap(e, r, "--reuse-delay");

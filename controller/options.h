@@ -30,12 +30,14 @@ struct controller_options { /* Strings are borrowed from argv and the environmen
         /* Options that only metallb-c has. */
         bool metrics_plain; /* Set by --metrics-plain-http. */
         const char *reuse_delay_text;
+        const char *on_conflict_text;
         int webhook_port;
         const char *cert_life_text;
 
         /* Parsed from the _text fields by controller_options_check(). */
         enum controller_webhook_mode webhook_mode;
         uint64_t reuse_delay_ms, cert_life_ms;
+        bool keep_on_conflict;
 };
 
 extern const struct flag_set controller_options_flags;

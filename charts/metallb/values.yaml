@@ -209,6 +209,8 @@ controller:
   webhookMode: enabled
   # Cool-down before a released IP can be assigned to another Service, such as `5m`.
   reuseDelay: ""
+  # If another host already uses an IP that was just assigned automatically: `next` assigns another IP, and `keep` does not.
+  onConflict: next
   # Additional flags. `/controller --help` lists them.
   extraArgs: []
   image:

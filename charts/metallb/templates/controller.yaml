@@ -108,6 +108,9 @@ spec:
             {{- with dig "reuseDelay" "" .Values.controller }}
             - --reuse-delay={{ . }}
             {{- end }}
+            {{- if eq (dig "onConflict" "next" .Values.controller) "keep" }}
+            - --on-conflict=keep
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "controller") | trim }}
             {{- . | nindent 12 }}
             {{- end }}

@@ -60,6 +60,7 @@ START_TEST(defaults_match_metallb)
         ck_assert_int_eq(controller_options_check(&o, &e), 0);
         ck_assert_int_eq(o.webhook_mode, CONTROLLER_WEBHOOK_ENABLED);
         ck_assert_uint_eq(o.reuse_delay_ms, 0);
+        ck_assert(!o.keep_on_conflict);
         ck_assert_int_eq(o.webhook_port, 9443);
         ck_assert_uint_eq(o.cert_life_ms, 365ULL * 24 * 3600 * 1000);
 }
@@ -123,11 +124,13 @@ static const struct {
         { "c --port=0", 0, 0, "" },
         { "c --webhook-mode=onlywebhook", 0, 0, "" },
         { "c --reuse-delay=30s", 0, 0, "" },
+        { "c --on-conflict=keep", 0, 0, "" },
         { "c --metrics-plain-http", 0, 0, "" },
         /* Values that parse, but fail validation. */
         { "c --webhook-mode=sometimes", 0, -EINVAL, "" },
         { "c --webhook-mode=", 0, -EINVAL, "" },
         { "c --reuse-delay=soon", 0, -EINVAL, "" },
+        { "c --on-conflict=skip", 0, -EINVAL, "" },
         /* Usage errors. */
         { "c --no-such-flag", -EINVAL, 0, "" },
         { "c --port=x", -EINVAL, 0, "" },
