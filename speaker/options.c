@@ -54,6 +54,9 @@ static const struct flag_def defs[] = {
                 "once."),
         FLAG_STRING("forwarding-check", struct speaker_options, forwarding_check, "act", NULL,
                 "What to do if a node stops forwarding traffic for an IP: act (move the IP), warn or off."),
+        FLAG_BOOL("report-dead-nodes", struct speaker_options, report_dead_nodes, NULL, NULL,
+                "Probe other nodes and report those that stop answering, for the controller's "
+                "--mark-dead-pods."),
         FLAG_STRING("conflict-policy", struct speaker_options, conflict_policy, "defend", NULL,
                 "What to do if another host claims an announced IP: defend (announce it again), yield "
                 "(stop announcing) or warn."),

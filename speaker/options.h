@@ -39,6 +39,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         bool no_failback; /* --failback-delay=never; failback_s is then 0. */
         int failover_ms; /* --failover-time-ms */
         int restart_grace_s; /* --restart-grace; 0 hands VIPs over when the speaker stops. */
+        bool report_dead_nodes;
         const char *forwarding_check; /* "act", "warn" or "off" */
         const char *conflict_policy; /* "defend", "yield" or "warn" */
         const char *conflict_probe; /* "quick", "full" or "off" */

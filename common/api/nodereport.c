@@ -25,7 +25,22 @@ const char *nodereport_member_state_name(enum nodereport_member_state state)
         return state_names[state];
 }
 
+const struct nodereport_watched *nodereport_find_watched(const struct nodereport *r, const char *node)
+{
+        for (size_t i = 0; i < r->n_watched; i++)
+                if (strcmp(r->watched[i].name, node) == 0)
+                        return &r->watched[i];
+        return NULL;
+}
+
 /* ---- Encoding ---- */
+
+static int compare_watched(const void *a, const void *b)
+{
+        const struct nodereport_watched *x = a, *y = b;
+
+        return strcmp(x->name, y->name);
+}
 
 static int compare_members(const void *a, const void *b)
 {
@@ -174,6 +189,13 @@ static void put_move(struct buf *b, const struct nodereport *r, size_t i)
         buf_adds(b, "}");
 }
 
+static void put_watched(struct buf *b, const struct nodereport *r, size_t i)
+{
+        buf_adds(b, "{\"n\":");
+        buf_add_json(b, r->watched[i].name);
+        buf_adds(b, r->watched[i].is_silent ? ",\"silent\":true}" : "}");
+}
+
 /* Appends the list @key with as many entries as keep the report within NODEREPORT_MAX - TAIL_RESERVE bytes.
  * Appends nothing for an empty list. */
 static void put_list(struct buf *b, const char *key, struct nodereport *r, size_t n,
@@ -237,6 +259,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
                         compare_prefixes);
         sort_array(r->unfit, r->n_unfit, sizeof(*r->unfit), compare_unfit);
         sort_array(r->unchecked, r->n_unchecked, sizeof(*r->unchecked), compare_ips);
+        sort_array(r->watched, r->n_watched, sizeof(*r->watched), compare_watched);
         r->truncated = false;
         buf_addf(out, "{\"v\":%d", NODEREPORT_FORMAT);
         put_text(out, "ver", r->version);
@@ -245,6 +268,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         if (r->forwarding != NODEREPORT_FORWARDING_ACT)
                 put_text(out, "fwdcheck", forwarding_names[r->forwarding]);
         put_memberlist(out, r);
+        put_list(out, "watched", r, r->n_watched, put_watched);
         put_list(out, "held", r, r->n_blocked, put_blocked);
         put_list(out, "wrong", r, r->n_anomalies, put_anomaly);
         put_list(out, "links", r, r->n_links, put_link);
@@ -449,6 +473,22 @@ static void get_moves(struct nodereport *r, struct arena *a, const cJSON *tree)
         }
 }
 
+static void get_watched(struct nodereport *r, struct arena *a, const cJSON *tree)
+{
+        const cJSON *list, *item;
+
+        r->watched = alloc_for_list(a, tree, "watched", sizeof(*r->watched), &list);
+        if (!r->watched)
+                return;
+        cJSON_ArrayForEach (item, list) {
+                const char *name = json_str_at(item, "n", "");
+
+                if (name[0] != '\0' && r->n_watched < NODEREPORT_WATCHED_MAX)
+                        r->watched[r->n_watched++] =
+                                (struct nodereport_watched){ arena_dup(a, name), get_flag(item, "silent") };
+        }
+}
+
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -479,6 +519,7 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         get_unfit(&r, a, tree);
         get_forwarding(&r, a, tree);
         get_moves(&r, a, tree);
+        get_watched(&r, a, tree);
         if (!arena_ok(a))
                 return -ENOMEM;
         *ret = r;

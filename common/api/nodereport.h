@@ -7,6 +7,7 @@
  *   {"v":2,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off",
  *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
+ *    "watched":[{"n":NODE,"silent":B}],
  *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}],
@@ -22,7 +23,9 @@
  *
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
  * "nofailback", "awaited", "unfit", "unchecked" and "moves"; struct nodereport describes them. Every reader
- * accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys. */
+ * accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
+ *
+ * Only a speaker with --report-dead-nodes writes "watched". */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
@@ -34,6 +37,12 @@
 #define NODEREPORT_MEMBERS_MAX 64
 #define NODEREPORT_LINKS_MAX   64 /* A speaker reports at most this many interfaces. */
 #define NODEREPORT_MOVES_MAX   32 /* A speaker reports at most this many moves. */
+#define NODEREPORT_WATCHED_MAX 32 /* A speaker watches at most this many nodes. */
+
+struct nodereport_watched { /* Another node that this speaker probes, and that has answered before. */
+        const char *name;
+        bool is_silent; /* The node's kernel no longer answers. */
+};
 
 struct nodereport_link { /* An interface on which this node announces or could announce. */
         const char *name;
@@ -134,6 +143,8 @@ struct nodereport {
         size_t n_unchecked;
         struct nodereport_move *moves; /* The last moves since the speaker started, newest first. */
         size_t n_moves;
+        struct nodereport_watched *watched;
+        size_t n_watched;
 };
 
 static inline bool nodereport_in_failback_delay(const struct nodereport *r, int64_t now_s)
@@ -148,6 +159,8 @@ static inline bool nodereport_has_all_links(const struct nodereport *r)
 }
 
 const char *nodereport_member_state_name(enum nodereport_member_state state);
+/* Returns NULL if the speaker does not watch @node. */
+const struct nodereport_watched *nodereport_find_watched(const struct nodereport *r, const char *node);
 
 /* Encodes @r into @out, which must be empty. First sorts the lists of @r except the moves, and computes
  * state_counts, so equal content always gives equal text. Check buf_ok(@out) for failure. */

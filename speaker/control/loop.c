@@ -25,6 +25,7 @@
 #include "speaker/control/api_check.h"
 #include "speaker/control/config_errors.h"
 #include "speaker/control/members.h"
+#include "speaker/control/node_watch.h"
 #include "speaker/control/peers.h"
 #include "speaker/control/warm_start.h"
 #include "speaker/status/failover_events.h"
@@ -75,6 +76,7 @@ struct control {
         struct config_errors_logged *logged_config_errors;
         struct warm_start *warm_start;
         struct api_check *api_check;
+        struct node_watch *node_watch; /* NULL without --report-dead-nodes. */
         struct series *updates, *update_errors, *loaded, *stale;
 
         uv_timer_t timer;
@@ -304,6 +306,8 @@ static void on_object(void *ctx, const struct object *old, const struct object *
                         inf->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
                 c->config_dirty = true;
         }
+        if (inf->resource == NODES)
+                node_watch_mark_dirty(c->node_watch);
         if (inf->resource == ENDPOINTSLICES && now)
                 update_api_server_endpoints(c, endpointslice_of(now)->api_servers);
         if (apply_to_view(c, inf->resource, old, now) < 0) {
@@ -567,6 +571,7 @@ static void on_members(struct control *c, const struct dataplane_member *members
                 return;
         failover_events_add_nodes(&c->failover_events, c->alive.names, c->alive.n);
         view_members_changed(c->view);
+        node_watch_mark_dirty(c->node_watch);
         start_if_synced(c);
         arm_timer(c);
 }
@@ -669,6 +674,8 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
                 warm_start_close(c->warm_start, on_child_closed, c);
         if (c->api_check)
                 api_check_close(c->api_check, on_child_closed, c);
+        if (c->node_watch)
+                node_watch_close(TAKE(c->node_watch), on_child_closed, c);
         if (c->events)
                 events_close(c->events, on_child_closed, c);
         if (c->l2status)
@@ -878,6 +885,27 @@ static int open_api_check(struct control *c, const struct control_conf *conf)
         return r;
 }
 
+static int report_watched(void *ctx, const struct nodereport_watched *v, size_t n)
+{
+        return node_reporter_set_watched(((struct control *)ctx)->node_report, v, n);
+}
+
+static int open_node_watch(struct control *c, const struct control_conf *conf)
+{
+        int r = node_watch_new(&c->node_watch,
+                &(struct node_watch_conf){ .loop = c->loop,
+                        .node = c->node,
+                        .nodes = c->informers[NODES].informer,
+                        .speakers = c->use_memberlist ? &c->members : conf->members,
+                        .failover_ms = conf->failover_ms,
+                        .memberlist_port = conf->memberlist_port,
+                        .on_change = report_watched,
+                        .ctx = c });
+
+        c->n_open += r == 0;
+        return r;
+}
+
 int control_new(struct control **ret, const struct control_conf *conf)
 {
         struct control *c = calloc(1, sizeof(*c));
@@ -926,7 +954,9 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 r = open_peers(c, conf);
         if (r == 0)
                 r = open_writers(c, conf);
-        if (r < 0)
-                return r;
-        return open_informers(c);
+        if (r == 0)
+                r = open_informers(c);
+        if (r == 0 && conf->report_dead_nodes)
+                r = open_node_watch(c, conf);
+        return r;
 }

@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/api/nodereport.h"
 #include "common/base/rng.h"
+#include "common/runtime/timer.h"
 #include "speaker/status/kernel_arp.h"
 
 #define DEBOUNCE_MS 2000
@@ -25,6 +25,7 @@ enum node_reporter_section {
         SECTION_SELF,
         SECTION_KERNEL,
         SECTION_MOVES,
+        SECTION_WATCHED,
         N_SECTIONS
 };
 
@@ -281,6 +282,28 @@ void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dat
         case DATAPLANE_CHECK_API:
         case DATAPLANE_WARNING: break;
         }
+}
+
+int node_reporter_set_watched(struct node_reporter *nr, const struct nodereport_watched *watched, size_t n)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        struct nodereport_watched *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
+        bool is_urgent = false;
+
+        for (size_t i = 0; v && i < n; i++) {
+                const struct nodereport_watched *old = nodereport_find_watched(&nr->report, watched[i].name);
+
+                v[i] = (struct nodereport_watched){ arena_dup(a, watched[i].name), watched[i].is_silent };
+                is_urgent |= watched[i].is_silent != (old && old->is_silent);
+        }
+        if (!a || !arena_ok(a))
+                return -ENOMEM;
+        nr->report.watched = v;
+        nr->report.n_watched = n;
+        section_changed(nr, SECTION_WATCHED, TAKE(a));
+        if (is_urgent)
+                timer_soon(&nr->timer, on_timer);
+        return 0;
 }
 
 /* ---- ARP replies from the kernel ---- */

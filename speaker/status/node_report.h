@@ -11,6 +11,7 @@
  * therefore receives about ten reports a second, regardless of the cluster size. */
 #include <uv.h>
 
+#include "common/api/nodereport.h"
 #include "speaker/dataplane/thread.h"
 
 struct node_reporter;
@@ -39,3 +40,7 @@ void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), vo
 /* Updates the report from a dataplane event about interfaces, members, moves or this node's own state. Other events
  * are ignored. If out of memory, the previous data is kept. */
 void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev);
+/* Replaces the list of watched nodes. If a node has become silent or answers again, the report is written without
+ * delay. Returns 0 or -ENOMEM. */
+int node_reporter_set_watched(
+        struct node_reporter *nr, const struct nodereport_watched *watched, size_t n) MUST_CHECK;

@@ -26,6 +26,7 @@ static const char format1_keys[] =
 static const char format2_report[] =
         "{\"v\":2,\"anysubnet\":true,\"fwdcheck\":\"warn\",\"ring\":{\"joined\":true,\"nofailback\":true,\"left\":1,"
         "\"members\":[{\"n\":\"n1\",\"s\":\"left\",\"ours\":true,\"awaited\":true}]},"
+        "\"watched\":[{\"n\":\"n1\",\"silent\":true},{\"n\":\"n2\"}],"
         "\"unfit\":[{\"ip\":\"192.0.2.1\",\"s\":\"noLink\"},{\"ip\":\"192.0.2.2\",\"s\":\"cutOff\"}],"
         "\"unchecked\":[\"192.0.2.3\",\"2001:db8::3\"],"
         "\"moves\":[{\"ip\":\"192.0.2.5\",\"from\":\"n1\",\"cause\":\"nodeDown\",\"at\":1700000009},"
@@ -126,6 +127,9 @@ START_TEST(format2_keys_round_trip)
         ck_assert(r.format == 2 && r.any_subnet && r.no_failback && r.members[0].is_awaited);
         ck_assert_int_eq(r.forwarding, NODEREPORT_FORWARDING_WARN);
         ck_assert(r.n_unfit == 2 && r.n_unchecked == 2 && r.n_moves == 2);
+        ck_assert(nodereport_find_watched(&r, "n1")->is_silent &&
+                !nodereport_find_watched(&r, "n2")->is_silent);
+        ck_assert_ptr_null(nodereport_find_watched(&r, "n3"));
         ck_assert_str_eq(r.unfit[1].fitness, "cutOff");
         ck_assert(ip_equal(&r.unchecked[1], &unchecked[0]));
         ck_assert_str_eq(r.moves[1].from, "");
