@@ -12,11 +12,11 @@
 static const char safe_flags[] =
         "announce-rate announced-file api-hold-ms cert-dir cert-life cert-service-name conflict-policy conflict-probe "
         "deployment disable-cert-rotation exclude-file failback-delay failover-time-ms forwarding-check "
-        "gratuitous-arp-interval health-probe-port ignore-exclude-lb kubeconfig lb-class log-level metrics-cert-dir "
-        "metrics-plain-http ml-bindaddr ml-bindport ml-key-delay ml-labels ml-secret-key-path ml-secret-name "
-        "ml-wan-config namespace node-name on-conflict pod-name port refresh-interval require-subnet restart-grace "
-        "reuse-delay self-test-interval tls-cipher-suites tls-curve-preferences tls-min-version webhook-http2 "
-        "webhook-mode webhook-port webhook-secret";
+        "gratuitous-arp-interval health-probe-port ignore-exclude-lb kubeconfig lb-class log-level mark-dead-pods "
+        "metrics-cert-dir metrics-plain-http ml-bindaddr ml-bindport ml-key-delay ml-labels ml-secret-key-path "
+        "ml-secret-name ml-wan-config namespace node-name on-conflict pod-name port refresh-interval "
+        "report-dead-nodes require-subnet restart-grace reuse-delay self-test-interval tls-cipher-suites "
+        "tls-curve-preferences tls-min-version webhook-http2 webhook-mode webhook-port webhook-secret";
 /* svc_enable tells `check` whether kube-vip handles Services. */
 static const char safe_variables[] =
         "METALLB_BGP_TYPE METALLB_DEPLOYMENT METALLB_HOST METALLB_ML_BIND_ADDR METALLB_ML_BIND_PORT METALLB_ML_LABELS "

@@ -21,6 +21,7 @@
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
+#include "controller/deadnode/marker.h"
 #include "controller/leader/elector.h"
 #include "controller/leader/lock.h"
 #include "controller/manager.h"
@@ -60,6 +61,8 @@ struct controller {
         struct manager *manager;
         struct bgp_unsupported *bgp_unsupported;
         struct other_controllers *other_controllers;
+        struct dead_marker *dead_marker;
+        struct series *pods_marked;
         struct webhook_server *webhook;
         char webhook_dns_name[512]; /* DNS name of the webhook Service. */
         char pod_uid[64]; /* UID of the controller's Pod; "" while unknown. */
@@ -94,6 +97,9 @@ static void term_end(struct controller *c)
         c->n_term_closing += c->confstate ? 1 : 0;
         c->n_term_closing += c->bgp_unsupported ? 1 : 0;
         c->n_term_closing += c->other_controllers ? 1 : 0;
+        c->n_term_closing += c->dead_marker ? 1 : 0;
+        if (c->dead_marker)
+                dead_marker_close(TAKE(c->dead_marker), on_term_closed, c);
         if (c->manager)
                 manager_close(TAKE(c->manager), on_term_closed, c);
         if (c->confstate)
@@ -149,6 +155,27 @@ static int other_controllers_begin(struct controller *c)
         return other_controllers_new(&c->other_controllers, &conf);
 }
 
+static const struct informer *get_manager_cache(void *ctx, const char *resource)
+{
+        const struct controller *c = ctx;
+
+        return c->manager ? manager_cache(c->manager, resource) : NULL;
+}
+
+static int dead_marker_begin(struct controller *c)
+{
+        const struct dead_marker_conf conf = { .kube = c->kube,
+                .events = c->events,
+                .marked = c->pods_marked,
+                .ns = c->opt.ns,
+                .lb_class = c->opt.lb_class,
+                .cache = get_manager_cache,
+                .may_write = may_write,
+                .ctx = c };
+
+        return dead_marker_new(&c->dead_marker, &conf);
+}
+
 static void term_begin(struct controller *c)
 {
         struct manager_conf conf = { .kube = c->kube,
@@ -174,6 +201,8 @@ static void term_begin(struct controller *c)
                         &c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
         if (r == 0)
                 r = other_controllers_begin(c);
+        if (r == 0 && c->opt.mark_dead_pods)
+                r = dead_marker_begin(c);
         if (r == 0)
                 return;
         log_error("cannot start as the leader, retrying", F_ERR(r));
@@ -451,6 +480,7 @@ static int open_components(struct controller *c, struct err *e)
         if (r < 0)
                 return r;
         elector_conf.kube = ownpod_conf.kube = c->kube;
+        c->pods_marked = dead_marker_counter(c->metrics);
         r = open_telemetry(c, e);
         if (r == 0)
                 r = events_new(&c->events, c->kube, "metallb-controller", c->identity, c->metrics);

@@ -31,6 +31,7 @@ struct controller_options { /* Strings are borrowed from argv and the environmen
         bool metrics_plain; /* Set by --metrics-plain-http. */
         const char *reuse_delay_text;
         const char *on_conflict_text;
+        bool mark_dead_pods;
         int webhook_port;
         const char *cert_life_text;
 

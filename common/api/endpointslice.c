@@ -108,3 +108,41 @@ int endpointslice_decode(struct object **ret, const cJSON *json)
 
         return object_build(ret, &kind, json);
 }
+
+static int fill_pods(struct object *o, const cJSON *json)
+{
+        struct endpointslice_pods *s = (struct endpointslice_pods *)o;
+        const cJSON *list = NULL, *item;
+
+        s->service = object_text(o->arena, json_at(json, "metadata.labels"), SERVICE_NAME_LABEL);
+        s->address_type = object_text(o->arena, json, "addressType");
+        if (json_arr(json, "endpoints", &list) == 0)
+                s->ready = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ready));
+        if (!s->ready)
+                return 0;
+        cJSON_ArrayForEach (item, list) {
+                const cJSON *ref = json_at(item, "targetRef");
+
+                /* With publishNotReadyAddresses, only "serving" shows whether the Pod is ready. */
+                if (!cJSON_IsObject(item) || cJSON_IsFalse(json_at(item, "conditions.ready")) ||
+                        cJSON_IsFalse(json_at(item, "conditions.serving")))
+                        continue;
+                if (strcmp(json_str_at(ref, "kind", ""), "Pod") != 0 ||
+                        strcmp(json_str_at(ref, "namespace", ""),
+                                json_str_at(json, "metadata.namespace", "")) != 0)
+                        ref = NULL;
+                s->ready[s->n_ready].node = object_text(o->arena, item, "nodeName");
+                s->ready[s->n_ready].name = object_text(o->arena, ref, "name");
+                s->ready[s->n_ready++].uid = object_text(o->arena, ref, "uid");
+        }
+        return 0;
+}
+
+int endpointslice_pods_decode(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = {
+                .size = sizeof(struct endpointslice_pods), .minimal_metadata = true, .fill = fill_pods
+        };
+
+        return object_build(ret, &kind, json);
+}

@@ -37,3 +37,25 @@ static inline const struct endpointslice *endpointslice_of(const struct object *
 {
         return (const struct endpointslice *)o;
 }
+
+struct endpointslice_pod { /* A ready endpoint. */
+        const char *node; /* "" if absent. */
+        /* From targetRef. Both are "" unless it names a Pod in the namespace of the EndpointSlice, because a
+         * tenant can write any reference. */
+        const char *name, *uid;
+};
+
+/* A second form of an EndpointSlice, which names the Pods. It is too large for a permanent cache. */
+struct endpointslice_pods {
+        struct object meta;
+        const char *service; /* As in struct endpointslice. */
+        const char *address_type; /* "IPv4", "IPv6" or "FQDN". */
+        struct endpointslice_pod *ready;
+        size_t n_ready;
+};
+
+int endpointslice_pods_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+static inline const struct endpointslice_pods *endpointslice_pods_of(const struct object *o)
+{
+        return (const struct endpointslice_pods *)o;
+}

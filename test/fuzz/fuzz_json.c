@@ -77,6 +77,15 @@ static void walk_endpointslice(const struct object *o)
                 require(s->api_servers->port > 0 && ip_bits(&s->api_servers->ips[i]) > 0);
 }
 
+static void walk_endpointslice_pods(const struct object *o)
+{
+        const struct endpointslice_pods *s = endpointslice_pods_of(o);
+
+        for (size_t i = 0; i < s->n_ready; i++)
+                require(strlen(s->ready[i].node) + strlen(s->ready[i].name) + strlen(s->ready[i].uid) <
+                        SIZE_MAX);
+}
+
 static void walk_node(const struct object *o)
 {
         for (size_t i = 0; i < node_of(o)->n_addresses; i++)
@@ -135,6 +144,7 @@ static const struct {
         { 'b', service_decode_brief, walk_service },
         { 'B', service_decode_announced, walk_service },
         { 'e', endpointslice_decode, walk_endpointslice },
+        { 'e', endpointslice_pods_decode, walk_endpointslice_pods },
         { 'n', node_decode, walk_node },
         { 'p', pool_decode, walk_pool },
         { 'a', l2adv_decode, walk_l2adv },
