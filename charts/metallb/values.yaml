@@ -211,6 +211,9 @@ controller:
   reuseDelay: ""
   # If another host already uses an IP that was just assigned automatically: `next` assigns another IP, and `keep` does not.
   onConflict: next
+  # Mark the Pods of a dead node as not ready, so that they leave their Services in about 2 s instead of 50 s. Lets the controller
+  # patch the status of Pods in all namespaces.
+  markDeadPods: false
   # Additional flags. `/controller --help` lists them.
   extraArgs: []
   image:

@@ -785,3 +785,19 @@ def test_notes_give_next_steps_and_warnings() -> None:
                                (image_values("speaker", repository="harbor.internal/metallb/speaker"), "speaker.image"),
                                (image_values("controller", repository="r/metallb-controller", tag="v0.16.2"), "controller.image")):
         assert f"* {name_value}" in render_notes(values).split("About your values:")[1]
+
+
+def test_on_conflict_is_passed_only_if_it_differs_from_the_default() -> None:
+    assert "--on-conflict" not in str(args(render({}), "Deployment"))
+    assert "--on-conflict=keep" in args(render({"controller": {"onConflict": "keep"}}), "Deployment")
+
+
+@pytest.mark.parametrize("on", [False, True])
+def test_mark_dead_pods_adds_its_flags_and_permissions_only_when_on(on: bool) -> None:
+    found = render({"networkpolicies": {"enabled": True}, **({"controller": {"markDeadPods": True}} if on else {})})
+    assert ("--mark-dead-pods" in args(found, "Deployment")) == ("--report-dead-nodes" in args(found, "DaemonSet")) == on
+    granted = {(o["metadata"]["name"], resource, *r["verbs"]) for o in found.of("ClusterRole") for r in o["rules"]
+               for resource in r["resources"] if resource in ("pods/status", "leases")}
+    assert granted == ({("metallb:controller", "pods/status", "patch"), ("metallb:controller", "leases", "list", "watch")} if on else set())
+    (egress,) = found.get("NetworkPolicy", "controller")["spec"]["egress"]
+    assert [p["port"] for p in egress["ports"]] == ([6443, 9, 7946, 10250] if on else [6443])

@@ -111,6 +111,9 @@ spec:
             {{- if eq (dig "onConflict" "next" .Values.controller) "keep" }}
             - --on-conflict=keep
             {{- end }}
+            {{- if .Values.controller.markDeadPods }}
+            - --mark-dead-pods
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "controller") | trim }}
             {{- . | nindent 12 }}
             {{- end }}

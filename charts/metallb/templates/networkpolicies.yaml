@@ -18,6 +18,13 @@ spec:
     - ports:
         - protocol: TCP
           port: {{ int (default 6443 $policies.apiPort) }}
+        {{- if .Values.controller.markDeadPods }}
+        # To probe a node that the speakers report as silent.
+        {{- range list 9 7946 10250 }}
+        - protocol: TCP
+          port: {{ . }}
+        {{- end }}
+        {{- end }}
   ingress:
     - ports:
         {{- with include "metallb.metricsPortName" . }}

@@ -26,6 +26,15 @@ rules:
     resources: [pods]
     verbs: [list, watch]
   {{- end }}
+  {{- if .Values.controller.markDeadPods }}
+  # To mark the Pods of a dead node, unless the node still renews its Lease.
+  - apiGroups: [""]
+    resources: [pods/status]
+    verbs: [patch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [list, watch]
+  {{- end }}
   # To report why a Service is not announced.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]

@@ -122,6 +122,9 @@ spec:
             {{- if not (kindIs "invalid" $failback) }}
             - --failback-delay={{ kindIs "string" $failback | ternary $failback (int $failback) }}
             {{- end }}
+            {{- if .Values.controller.markDeadPods }}
+            - --report-dead-nodes
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "speaker") | trim }}
             {{- . | nindent 12 }}
             {{- end }}
