@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/internal.h"
+#include "common/base/flags.h"
 #include "common/base/yaml.h"
 #include "common/diagnose/l2adv.h"
 
@@ -19,6 +20,20 @@ static const char *append_name(struct check_report *c, const char *list, const c
 }
 
 /* ---- The installation ---- */
+
+/* True if a controller Pod has the flag --mark-dead-pods. */
+static bool marks_dead_pods(const struct check_report *c)
+{
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
+        {
+                const char *flag = pods_flag_value(pod_of(o), "mark-dead-pods");
+                bool is_on = false;
+
+                if (flag && pods_is_controller(pod_of(o)) && flags_parse_bool(&is_on, flag) && is_on)
+                        return true;
+        }
+        return false;
+}
 
 /* Returns the denied verbs of an RBAC rule, such as "list, watch", or "" if none is denied. */
 static const char *missing_verbs(struct check_report *c, const struct cli_check_probes *probes, size_t rule)
@@ -36,8 +51,9 @@ static const char *missing_verbs(struct check_report *c, const struct cli_check_
 static void check_permissions(struct check_report *c, const struct cli_check_probes *probes)
 {
         size_t n_controller_rules = 0, n_speaker_rules = 0, denied = 0;
+        size_t n_rules = marks_dead_pods(c) ? CHECK_RBAC_N_RULES : CHECK_RBAC_N_DEFAULT_RULES;
 
-        for (size_t i = 0; probes && i < CHECK_RBAC_N_RULES; i++) {
+        for (size_t i = 0; probes && i < n_rules; i++) {
                 const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
 
                 *(check_rbac_rules[i].component[0] == 's' ? &n_speaker_rules : &n_controller_rules) +=
@@ -437,6 +453,44 @@ static void check_memberlist_connectivity(struct check_report *c)
                         c, CHECK_OK, "port 7946", "the %zu reporting speakers can reach each other", reports);
 }
 
+/* Returns the number of live speakers that watch @node. */
+static size_t count_watchers(const struct model *m, const char *node)
+{
+        size_t n = 0;
+
+        for (const struct model_speaker *s = m->speakers; s < m->speakers + m->tables->n_nodes; s++)
+                n += s->alive && s->report && nodereport_find_watched(s->report, node);
+        return n;
+}
+
+/* Reports how long clients are still sent to the Pods of a dead node. */
+static void check_dead_nodes(struct check_report *c)
+{
+        size_t n_nodes = c->model->tables->n_nodes, n_unwatched = 0;
+        const char *names = "";
+
+        if (n_nodes < 2 || !snapshot_knows(c->model->snap, SNAP_POD))
+                return;
+        if (!marks_dead_pods(c)) {
+                check_add_row(c, CHECK_NOTE, "dead nodes",
+                        "their Pods get new connections for about 50 s. Set the chart value controller.markDeadPods=true, or use externalTrafficPolicy: Local");
+                return;
+        }
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_NODE)
+        {
+                if (!node_of(o)->unready && count_watchers(c->model, o->name) < MIN(n_nodes - 1, (size_t)2) &&
+                        n_unwatched++ < 5)
+                        names = append_name(c, names, o->name);
+        }
+        if (n_unwatched == 0)
+                check_add_row(
+                        c, CHECK_OK, "dead nodes", "their Pods are marked as not ready (--mark-dead-pods)");
+        else
+                check_add_row(c, CHECK_WARN, "dead nodes",
+                        "too few speakers watch %zu of %zu nodes (%s). Run all speakers with --report-dead-nodes, and open TCP port 9, 7946 or 10250 between the nodes",
+                        n_unwatched, n_nodes, names);
+}
+
 int cli_cmd_check(
         struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
 {
@@ -459,6 +513,8 @@ int cli_cmd_check(
                 check_fitness(&c);
         }
         check_exclude_label(&c);
+        if (!c.not_installed)
+                check_dead_nodes(&c);
         check_other_load_balancers(&c);
         check_ranges(&c);
         if (!c.not_installed)

@@ -12,6 +12,7 @@
 #define NO_BGP          "BGP objects are ignored without a warning"
 #define NO_WEBHOOK_CERT "the webhook gets no certificate, so pools cannot be changed"
 #define NO_REPORT       "it cannot report its interfaces, members and self-test results"
+#define NO_MARKS        "--mark-dead-pods has no effect"
 #define NO_L2STATUS     "it cannot report which Services it announces"
 
 const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
@@ -68,6 +69,8 @@ const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "speaker", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
         { "speaker", "get list watch", "", "pods", NULL, true,
                 "it discovers other speakers late or not at all" },
+        { "controller", "patch", "", "pods/status", NULL, false, NO_MARKS },
+        { "controller", "list watch", "coordination.k8s.io", "leases", NULL, false, NO_MARKS },
 };
 
 const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t *ret_len)

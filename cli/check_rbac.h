@@ -15,7 +15,9 @@ struct check_rbac_rule {
         const char *impact;
 };
 
-#define CHECK_RBAC_N_RULES 39
+#define CHECK_RBAC_N_RULES 41
+/* Number of rules that always apply. The rules after them apply only with --mark-dead-pods. */
+#define CHECK_RBAC_N_DEFAULT_RULES 39
 extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES];
 
 /* Returns verb number @i of the rule and stores its length in @ret_len. Returns NULL if the rule has fewer

@@ -40,13 +40,23 @@
         "\"" list "\":[{\"ip\":\"192.168.1.240\",\"s\":\"" result "\",\"mac\":\"02:00:00:00:00:" mac "\"}],"
 #define CONFLICT_ROW \
         "FAIL      IP conflicts        192.168.1.240 of Service shop/web: another host (MAC 02:00:00:00:00:99)"
-#define FORWARDING_OK_ROW "ok        forwarding          no speaker reports a failed forwarding check\n"
+#define MARKING_CONTROLLER(value) COMPONENT_POD("c2", "controller", "n2", "True", "--mark-dead-pods" value)
+#define WATCHES(node)             "\"watched\":[{\"n\":\"" node "\"}],"
+#define DEAD_NODES_OFF_ROW        "note      dead nodes          their Pods get new connections for about 50 s. Set"
+#define FORWARDING_OK_ROW         "ok        forwarding          no speaker reports a failed forwarding check\n"
 
 static const struct {
         const char *name, *objects, *row;
         int code;
 } cases[] = {
         { "forwarding is checked", REPORT_WITH("1", JOINED), FORWARDING_OK_ROW, CLI_EXIT_OK },
+        { "dead Pods are not marked", "", DEAD_NODES_OFF_ROW, CLI_EXIT_OK },
+        { "marking is turned off", MARKING_CONTROLLER("=false"), DEAD_NODES_OFF_ROW, CLI_EXIT_OK },
+        { "every node is watched",
+                MARKING_CONTROLLER("") REPORT_WITH("1", WATCHES("n2")) REPORT_WITH("2", WATCHES("n1")),
+                "ok        dead nodes          their Pods are marked as not ready", CLI_EXIT_OK },
+        { "a node is not watched", MARKING_CONTROLLER("") REPORT_WITH("1", WATCHES("n2")),
+                "warning   dead nodes          too few speakers watch 1 of 2 nodes (n1).", CLI_EXIT_OK },
         { "an IP has never answered", REPORT_WITH("1", JOINED UNCHECKED) REPORT_WITH("2", JOINED UNCHECKED),
                 "note      forwarding          not checked for 192.168.1.240: no SYN has ever been answered",
                 CLI_EXIT_OK },
@@ -201,6 +211,11 @@ static const struct {
                 CLI_EXIT_FINDINGS },
         { "nothing tells who the speakers are", "", 403, DENIED, "speaker", NULL,
                 "unknown   RBAC                not checked for speakers: you lack permission to create SubjectAccessReviews, or the ServiceAccount was not found\n",
+                CLI_EXIT_OK },
+        { "a permission for a feature that is off", "", 403, DENIED, "controller", "pods/status",
+                "ok        RBAC                the controller and the speakers have all", CLI_EXIT_OK },
+        { "a permission for a feature that is on", MARKING_CONTROLLER(""), 403, DENIED, "controller",
+                "pods/status", "lacks permission to patch pods/status: --mark-dead-pods has no effect",
                 CLI_EXIT_OK },
         { "one that is less", "", 403, DENIED, "controller", "events",
                 "warning   RBAC                the controller lacks permission to create events: it records no events. Apply the RBAC rules of the chart or manifests\n",

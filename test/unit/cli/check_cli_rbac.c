@@ -27,7 +27,7 @@ static bool has_verb(const struct check_rbac_rule *r, const char *verb)
 
 static bool is_checked(const struct granted *g)
 {
-        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
+        for (size_t i = 0; i < CHECK_RBAC_N_DEFAULT_RULES; i++)
                 if (strcmp(check_rbac_rules[i].component, g->component) == 0 &&
                         strcmp(check_rbac_rules[i].group, g->group) == 0 &&
                         strcmp(check_rbac_rules[i].resource, g->resource) == 0 &&
@@ -87,7 +87,7 @@ START_TEST(rules_match_manifest_permissions)
                 cJSON_ArrayForEach (rule, json_at(doc, "rules"))
                         granted += count_rule_permissions(&g, rule);
         }
-        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
+        for (size_t i = 0; i < CHECK_RBAC_N_DEFAULT_RULES; i++)
                 for (unsigned k = 0; check_rbac_verb(&check_rbac_rules[i], k, &len); k++)
                         checked++;
         ck_assert_uint_eq(checked, granted);
