@@ -199,7 +199,7 @@ static struct ipam_alloc *alloc_new(
         struct ipam_alloc *alloc = &(*cell)->alloc;
 
         *cell = NULL;
-        *alloc = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip };
+        *alloc = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip, .is_new = to->is_first_free };
         if (to->is_first_free)
                 ipam_free_ranges_take_first(to->pool, ipam_family_index(to->ip.family));
         else

@@ -42,6 +42,8 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
         const struct ipam_svc *blocker = NULL;
         enum ipam_reason reason = 0;
 
+        for (size_t i = 0; alloc && i < q->n_current; i++)
+                alloc->is_new &= !ip_equal(&q->current[i], ip);
         *to = (struct ipam_target){ .ip = *ip };
         to->pool = r ? r->pool : ipam_svc_slot_for(s, alloc) ? alloc->pool : invalid_pool_for(m, s, q, ip);
         *rejection = (struct ipam_rejection){ .ip = *ip };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Releases addresses when their reuse delay or their orphan grace period ends. Pure: no I/O, clock or
- * logging. */
+/* Releases addresses when their reuse delay, their orphan grace period or the time for which they are set
+ * aside ends. Pure: no I/O, clock or logging. */
 #include "common/ipam/internal.h"
 
 static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
@@ -44,7 +44,7 @@ uint64_t ipam_deadline(const struct ipam *m)
 
         for (const struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next)
                 due = MIN(due, orphan->until_ms);
-        return due;
+        return MIN(due, m->set_aside_due_ms);
 }
 
 void ipam_tick(struct ipam *m, uint64_t now_ms)
@@ -56,6 +56,8 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
                 ipam_pool_bump_version(m, alloc->pool);
                 ipam_alloc_free(m, alloc);
         }
+        if (m->set_aside_due_ms <= now_ms)
+                ipam_set_aside_expire(m, now_ms);
         if (m->orphan_pools)
                 expire_orphans(m, now_ms);
 }

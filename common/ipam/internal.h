@@ -15,7 +15,7 @@
  *   claim, swap, expiry                       operations that change ownership
  *   select, pool_update                       ipam_allocate() and ipam_set_pools()
  *   ipam                                      creating and freeing the allocator
- * plan, plan_foreign and overlap use only ipam.h. request does not use the allocator.
+ * plan, plan_foreign, conflict and overlap use only ipam.h. request does not use the allocator.
  *
  * Links between the structures:
  *   Service -> 2 slots -> allocation   Each allocation lists its owners' slots. An allocation
@@ -32,6 +32,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "common/base/mac.h"
 #include "common/base/tree.h"
 #include "common/ipam/ipam.h"
 
@@ -222,6 +223,7 @@ struct ipam_alloc {
         /* Hash of the key of the last owner, which may request the address during the reuse delay. */
         uint64_t last_owner_hash;
         struct ip ip;
+        bool is_new; /* See ipam_assignment.is_new. */
 };
 
 struct ipam_reserved_ip { /* One address of a reservation. */
@@ -233,8 +235,13 @@ struct ipam_reserved_ip { /* One address of a reservation. */
         struct ip ip;
 };
 
-/* Set by ipam_set_pending_release(), ipam_set_external_ips() and ipam_set_foreign_ips(), respectively. */
-enum ipam_reservation_kind { IPAM_KIND_PENDING_RELEASE, IPAM_KIND_EXTERNAL_IP, IPAM_KIND_FOREIGN };
+enum ipam_reservation_kind {
+        IPAM_KIND_PENDING_RELEASE, /* Set by ipam_set_pending_release(). */
+        IPAM_KIND_EXTERNAL_IP, /* Set by ipam_set_external_ips(). */
+        IPAM_KIND_FOREIGN, /* Set by ipam_set_foreign_ips(). */
+        /* Set by ipam_set_aside(). It belongs to no Service, and its key is the address as text. */
+        IPAM_KIND_SET_ASIDE,
+};
 
 struct ipam_reservation_key {
         enum ipam_reservation_kind kind;
@@ -250,6 +257,8 @@ struct ipam_reservation {
         bool change_reported; /* Set by ipam_take_external_ips_changed(). */
         /* Unique and not 0; ipam_reserved_hash() sums the serials of the reservations of an address. */
         uint64_t serial;
+        uint64_t until_ms; /* This field and @mac are set only for IPAM_KIND_SET_ASIDE. */
+        char mac[MAC_TEXT_MAX];
         const char *key; /* Service key; stored after @ports in the same block. */
         size_t n_ports;
         uint32_t ports[]; /* The Service's ports; only for IPAM_KIND_EXTERNAL_IP. */
@@ -373,6 +382,7 @@ struct ipam {
         size_t n_nodes;
         /* Reservations by (kind, Service key), and their addresses in ascending order. */
         struct tree reservations, reserved_ips;
+        uint64_t set_aside_due_ms; /* The earliest ipam_reservation.until_ms; UINT64_MAX if there is none. */
         /* Allocations in their reuse delay, oldest first. */
         struct ipam_alloc *reuse_queue, **reuse_queue_tail;
         size_t n_reuse_delayed;
@@ -554,7 +564,7 @@ uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const cha
 const struct ipam_reservation *ipam_reserved_by_other(
         const struct ipam *m, const struct ip *ip, const char *self);
 /* Like ipam_reserved_by_other(), for a Service that requests @ip explicitly. A reservation from
- * spec.externalIPs then counts only if it has one of @ports. */
+ * spec.externalIPs then counts only if it has one of @ports, and one from ipam_set_aside() does not count. */
 const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports);
 enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservation);
@@ -663,6 +673,7 @@ void ipam_svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms);
 
 /* ---- reserved_update.c ---- */
 void ipam_reservations_clear(struct ipam *m);
+void ipam_set_aside_expire(struct ipam *m, uint64_t now_ms);
 
 /* ---- swap.c ---- */
 /* Tries to satisfy the rejected request of @s by swapping addresses with other Services. Returns 1 after a

@@ -15,6 +15,7 @@ int ipam_new(struct ipam **ret, const struct ipam_conf *conf)
         if (!m)
                 return -ENOMEM;
         m->conf = *conf;
+        m->set_aside_due_ms = UINT64_MAX;
         m->reuse_queue_tail = &m->reuse_queue;
         *ret = m;
         return 0;

@@ -27,7 +27,7 @@
  *                                        when a Service uses addresses that are not allocated to it
  *   ipam_release()                       when a Service is deleted
  *   ipam_next_runnable() until NULL      after each call above: the Services to plan again
- *   ipam_tick() at ipam_deadline()       needed only if one of the delays in ipam_conf is set
+ *   ipam_tick() at ipam_deadline()       for the delays in ipam_conf, and for ipam_set_aside()
  *   ipam_reset()                         before claiming again, if another instance led in between
  *
  * Allocation rules (docs/differences.md compares them with MetalLB's):
@@ -134,6 +134,7 @@ enum ipam_reason {
         IPAM_NODE_IP, /* The address belongs to a node. */
         IPAM_RESERVED_BY_POOL, /* The pool lists the address as reserved. */
         IPAM_IN_REUSE_DELAY, /* The address was released recently and is in its reuse delay. */
+        IPAM_SET_ASIDE, /* The host with the MAC address @other uses the address; see ipam_set_aside(). */
         IPAM_EXTERNAL_IP, /* The address is in spec.externalIPs of the Service @other. */
         /* The Service @other has given up the address, and its status is about to be updated. */
         IPAM_PENDING_RELEASE,
@@ -193,6 +194,7 @@ const char *ipam_rejection_fix(const struct ipam_rejection_list *list);
 struct ipam_assignment {
         struct ip ips[2];
         const char *pools[2]; /* Pool of each address. The names are valid until the next ipam_set_pools(). */
+        bool is_new[2]; /* The allocator chose the address, and has not seen it in the status yet. */
         size_t n; /* Number of addresses. Their order is the one set by ipam_claim() or ipam_allocate(). */
 };
 
@@ -226,6 +228,11 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
  * missing part. */
 int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms,
         struct ipam_rejection_list *rejections) MUST_CHECK;
+
+/* Replaces @ip, which only the Service of @q owns, with the next address that automatic selection finds, and
+ * calls ipam_set_aside() for @ip. Returns 1, or 0 if no address is free, or -ENOMEM. */
+int ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
+        uint64_t now_ms, uint64_t until_ms) MUST_CHECK;
 
 #define IPAM_SWAP_MAX 32 /* Maximum number of Services in one swap. */
 
@@ -277,6 +284,14 @@ int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct 
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key);
 /* Reserves the addresses in the status of a Service that another load balancer handles. */
 int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
+/* Excludes @ip from automatic selection until @until_ms, because the host with the MAC address @mac uses it.
+ * A Service may still request the address. Does nothing if @ip is already set aside. Returns 0 or -ENOMEM. */
+int ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms) MUST_CHECK;
+/* Returns the MAC address for which @ip is set aside, or NULL. */
+const char *ipam_set_aside_for(const struct ipam *m, const struct ip *ip);
+/* Advances *@ip, whose family is IP_NONE at first, to the next address of @pool that is set aside and has no
+ * owner. Returns the MAC address for which it is set aside, or NULL if there is no such address. */
+const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct ip *ip);
 /* Returns the key of a Service other than @self that owns @ip, or NULL. */
 const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
@@ -288,8 +303,8 @@ const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const ch
  * until the allocator next changes. */
 const char *ipam_next_runnable(struct ipam *m);
 
-/* ipam_deadline() returns the time at which the next reuse delay or orphan grace period ends, or UINT64_MAX
- * if none is running. ipam_tick() releases the addresses that are due; call ipam_next_runnable() afterwards,
+/* ipam_deadline() returns the time at which the next reuse delay, orphan grace period or ipam_set_aside()
+ * ends, or UINT64_MAX if none is running. ipam_tick() releases the addresses that are due; call ipam_next_runnable() afterwards,
  * as after a pool change. */
 uint64_t ipam_deadline(const struct ipam *m);
 void ipam_tick(struct ipam *m, uint64_t now_ms);

@@ -30,9 +30,11 @@ struct plan_builder {
         struct plan *p;
         struct arena *a;
         struct ipam *m;
+        const struct plan_conf *conf;
         const struct service *s;
         struct request q;
         struct ipam_assignment assigned; /* The addresses of the Service after planning. */
+        struct plan_condition *condition; /* The result of set_condition(). */
         struct ipam_rejection_list lost, rejections;
         bool is_rejected; /* The events added so far describe a rejection. */
 };
@@ -135,7 +137,7 @@ static void set_condition(struct plan_builder *b, bool is_true, const char *reas
         if (typo)
                 message = format_message(b->a, "%s; %s", message, typo);
         *c = (struct plan_condition){ is_true ? "True" : "False", reason, message };
-        b->p->condition = c;
+        b->p->condition = b->condition = c;
 }
 
 /* ---- addresses to claim ---- */
@@ -348,6 +350,41 @@ static void report_assigned(struct plan_builder *b)
         add_event(b, false, "AdditionalAssignFailed",
                 format_message(b->a, "cannot assign additional IP in PreferDualStack: %s", reasons));
         b->is_rejected = true;
+}
+
+void plan_conflict_history(struct conflict_history *ret, const struct service *s)
+{
+        const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
+
+        /* The message of a False condition can quote any text from the user. */
+        conflict_history_parse(ret, c && strcmp(c->status, "True") == 0 ? c->message : "");
+}
+
+/* Replaces the new IPs that another host uses, and reports the resulting assignment. Returns 0 or -ENOMEM. */
+static int resolve_conflicts_and_report(struct plan_builder *b, uint64_t now_ms)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        struct conflict_history h;
+
+        plan_conflict_history(&h, b->s);
+        if (!b->conf->skip_conflicts)
+                h.n = 0;
+        else if (conflict_resolve(&h, b->m, &b->q, b->conf->evidence, now_ms, b->conf->wall_s) < 0)
+                return -ENOMEM;
+        ipam_get_assignment(b->m, b->q.key, &b->assigned);
+        for (const struct conflict_entry *e = h.v; e < h.v + h.n; e++) {
+                if (!e->is_unreported)
+                        continue;
+                add_event(b, true, "AddressInUse", conflict_describe(b->a, &h, e));
+                add_log(b, PLAN_WARN, "addressInUse", "", conflict_describe(b->a, &h, e),
+                        "another host uses a newly assigned IP");
+        }
+        report_assigned(b);
+        if (h.n == 0 || !b->condition)
+                return 0;
+        conflict_history_format(&text, &h);
+        b->condition->message = arena_printf(b->a, "%s%s", b->condition->message, buf_str(&text));
+        return buf_ok(&text) ? 0 : -ENOMEM;
 }
 
 static bool status_has_old_ips(const struct plan_builder *b)
@@ -664,7 +701,8 @@ static int plan_managed(struct plan_builder *b, uint64_t now_ms)
                 report_allocation_failure(b, r);
         } else {
                 log_requested_move(b, before, n);
-                report_assigned(b);
+                if (resolve_conflicts_and_report(b, now_ms) < 0)
+                        return -ENOMEM;
         }
         return finish(b);
 }
@@ -686,9 +724,7 @@ static int plan_foreign(struct plan_builder *b, uint64_t now_ms)
                 return r;
         if (r == 0 && b->q.error == REQUEST_OK) {
                 report_takeover(b);
-                ipam_get_assignment(b->m, b->q.key, &b->assigned);
-                report_assigned(b);
-                return finish(b);
+                return resolve_conflicts_and_report(b, now_ms) < 0 ? -ENOMEM : finish(b);
         }
         p->state = PLAN_FOREIGN;
         p->ingress = b->s->ingress;
@@ -763,7 +799,7 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
         const struct plan_input *in, uint64_t now_ms)
 {
         struct plan p = { .pending_reason = "" };
-        struct plan_builder b = { .p = &p, .a = a, .m = m, .s = in->service };
+        struct plan_builder b = { .p = &p, .a = a, .m = m, .conf = conf, .s = in->service };
         int r = request_init(&b.q, a, in->service, in->ns_labels);
 
         if (r == 0)
@@ -918,6 +954,12 @@ int plan_claim_all(
         for (size_t i = 0; r == 0 && i < n; i++)
                 if (v[i].service->external_ips || is_other_class(conf, v[i].service))
                         r = reserve_for_service(m, conf, &v[i]);
+        for (size_t i = 0; r == 0 && i < n; i++) {
+                struct conflict_history h;
+
+                plan_conflict_history(&h, v[i].service);
+                r = conflict_restore(m, &h, now_ms, conf->wall_s);
+        }
         for (size_t i = 0; r == 0 && i < 2 * n; i++) {
                 const struct plan_input *in = &v[i % n];
 

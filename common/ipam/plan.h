@@ -12,6 +12,7 @@
  *   call plan_deleted().
  * - When pools or nodes change: call ipam_set_pools() or ipam_set_nodes().
  * - After each of these: call plan_service() for every key that ipam_next_runnable() returns. */
+#include "common/ipam/conflict.h"
 #include "common/ipam/ipam.h"
 
 #define PLAN_POOL_ANNOTATION "metallb.io/ip-allocated-from-pool"
@@ -24,8 +25,15 @@
  * unnoticed, because the Service simply gets another address. */
 const char *plan_annotation_typo(struct arena *a, const struct service *s);
 
+/* Reads the history that the PLAN_CONDITION of @s stores; see conflict.h. */
+void plan_conflict_history(struct conflict_history *ret, const struct service *s);
+
 struct plan_conf {
         const char *lb_class; /* Value of --lb-class, or "". */
+        bool skip_conflicts; /* --on-conflict is "next". */
+        int64_t wall_s; /* The current Unix time. */
+        /* For plan_service(): what the speakers say about the Service; NULL if unknown. */
+        const struct conflict_evidence *evidence;
 };
 
 struct plan_input {
@@ -36,7 +44,7 @@ struct plan_input {
 struct plan_condition {
         const char *status; /* "True" or "False". */
         const char *reason; /* A CamelCase identifier. */
-        const char *message; /* At most 1024 bytes, without newlines. */
+        const char *message; /* One line of at most 1024 bytes, followed by the history of conflict.h. */
 };
 
 struct plan_event {
@@ -104,6 +112,7 @@ struct plan {
 /* Claims the addresses in the status of every Service, before any new address is allocated. Sorts @v oldest
  * first (by creation time, then key), so that the older of two Services with the same address keeps it.
  * Services whose addresses differ from their request claim after all others.
+ * Addresses that a Service has recently skipped are set aside again.
  * This produces no status updates. Call plan_service() afterwards for each Service in the resulting order of
  * @v, in which Services with another load balancer's address come last. Returns 0, or -ENOMEM, in which case
  * the call must be repeated. */

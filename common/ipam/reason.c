@@ -138,6 +138,9 @@ static void add_address_reason(struct message_item *item, const struct ipam_reje
         case IPAM_IN_REUSE_DELAY:
                 append(item, "was released recently and is in its cool-down (--reuse-delay)");
                 break;
+        case IPAM_SET_ASIDE:
+                append(item, "is set aside, because another host (MAC %s) uses it", r->other);
+                break;
         case IPAM_EXTERNAL_IP: append(item, "is in spec.externalIPs of Service %s", r->other); break;
         case IPAM_PENDING_RELEASE:
         case IPAM_IN_OTHER_STATUS: append(item, "is still in the status of Service %s", r->other); break;
@@ -265,6 +268,7 @@ const char *ipam_rejection_label(const struct ipam_rejection_list *list)
                 { IPAM_NODE_IP, "withheld" },
                 { IPAM_RESERVED_BY_POOL, "withheld" },
                 { IPAM_IN_REUSE_DELAY, "withheld" },
+                { IPAM_SET_ASIDE, "withheld" },
                 { IPAM_EXTERNAL_IP, "withheld" },
                 { IPAM_PENDING_RELEASE, "withheld" },
                 { IPAM_IN_OTHER_STATUS, "withheld" },

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Looks up reservations, which are addresses that a Service uses although they are not allocated to it. They
  * are in a status that has not been updated yet, in a status that another load balancer writes, or in
- * spec.externalIPs. Pure: no I/O, clock or logging. */
+ * spec.externalIPs. An address that another host uses is also a reservation. Pure: no I/O, clock or
+ * logging. */
 #include <string.h>
 
 #include "common/ipam/internal.h"
@@ -64,7 +65,8 @@ uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const cha
 /* Returns the next reservation of @ip that blocks the Service @self, searching from *@at and advancing *@at
  * past it. Two kinds of reservation are skipped because the sharing rules already cover them: one whose
  * Service also owns the address, and a pending release of an address that has other owners. In the second
- * case, the reconciler delays the status update of @self until the release is complete. */
+ * case, the reconciler delays the status update of @self until the release is complete. An address that is
+ * set aside also follows the sharing rules once a Service has requested it. */
 static const struct ipam_reservation *next_blocking_reservation(
         const struct ipam *m, struct tree_node **at, const struct ip *ip, const char *self)
 {
@@ -75,7 +77,9 @@ static const struct ipam_reservation *next_blocking_reservation(
                 *at = tree_next(*at);
                 if (strcmp(reservation->key, self) != 0 &&
                         !ipam_svc_slot_for(ipam_svc_find(m, reservation->key), alloc) &&
-                        !(reservation->kind == IPAM_KIND_PENDING_RELEASE && alloc && alloc->owners))
+                        !((reservation->kind == IPAM_KIND_PENDING_RELEASE ||
+                                  reservation->kind == IPAM_KIND_SET_ASIDE) &&
+                                alloc && alloc->owners))
                         return reservation;
         }
         return NULL;
@@ -96,7 +100,8 @@ const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam_reservation *reservation;
 
         while ((reservation = next_blocking_reservation(m, &at, ip, self)))
-                if (reservation->kind != IPAM_KIND_EXTERNAL_IP ||
+                if ((reservation->kind != IPAM_KIND_EXTERNAL_IP &&
+                            reservation->kind != IPAM_KIND_SET_ASIDE) ||
                         ipam_common_port(reservation->ports, reservation->n_ports, ports, n_ports))
                         return reservation;
         return NULL;
@@ -106,6 +111,8 @@ enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservat
 {
         if (reservation->kind == IPAM_KIND_EXTERNAL_IP)
                 return IPAM_EXTERNAL_IP;
+        if (reservation->kind == IPAM_KIND_SET_ASIDE)
+                return IPAM_SET_ASIDE;
         return reservation->kind == IPAM_KIND_PENDING_RELEASE && !reservation->is_stuck
                 ? IPAM_PENDING_RELEASE
                 : IPAM_IN_OTHER_STATUS;
@@ -130,7 +137,8 @@ bool ipam_hint_reserved_ip(
                 *ret = (struct ipam_rejection){ .reason = ipam_reservation_reason(reservation),
                         .ip = *ip,
                         .pool = r->pool->spec->name,
-                        .other = reservation->key };
+                        .other = reservation->kind == IPAM_KIND_SET_ASIDE ? reservation->mac
+                                                                          : reservation->key };
                 return true;
         }
         return false;
@@ -143,6 +151,30 @@ struct ipam_reservation *ipam_reservation_find(
                 tree_find(&m->reservations, &(struct ipam_reservation_key){ kind, key }, reservation_key_cmp);
 
         return n ? container_of(n, struct ipam_reservation, by_key) : NULL;
+}
+
+const char *ipam_set_aside_for(const struct ipam *m, const struct ip *ip)
+{
+        char text[IP_TEXT_MAX];
+        const struct ipam_reservation *reservation =
+                ipam_reservation_find(m, IPAM_KIND_SET_ASIDE, ip_format(ip, text));
+
+        return reservation ? reservation->mac : NULL;
+}
+
+const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct ip *ip)
+{
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n; n = tree_next(n)) {
+                const struct ipam_reserved_ip *x = reserved_ip_of(n);
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
+
+                if (x->reservation->kind == IPAM_KIND_SET_ASIDE && !ip_equal(&x->ip, ip) && r &&
+                        strcmp(r->pool->spec->name, pool) == 0 && !ipam_other_owner(m, &x->ip, "")) {
+                        *ip = x->ip;
+                        return x->reservation->mac;
+                }
+        }
+        return NULL;
 }
 
 bool ipam_has_external_ips(const struct ipam *m, const char *key)

@@ -4,6 +4,7 @@
  * Like a node address, a reserved address is removed from the pool's free ranges. The memory that is needed
  * to return it later is allocated when the reservation is made. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -151,6 +152,43 @@ int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct 
 int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
         return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
+}
+
+int ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms)
+{
+        char text[IP_TEXT_MAX];
+        const struct ipam_reservation_key k = { IPAM_KIND_SET_ASIDE, ip_format(ip, text) };
+        struct ipam_reservation *reservation;
+
+        if (ipam_set_aside_for(m, ip))
+                return 0;
+        if (reservation_new(&reservation, &k, ip, 1, NULL) < 0)
+                return -ENOMEM;
+        (void)snprintf(reservation->mac, sizeof(reservation->mac), "%s", mac);
+        reservation->until_ms = until_ms;
+        reservation_link(m, reservation);
+        m->set_aside_due_ms = MIN(m->set_aside_due_ms, until_ms);
+        return 0;
+}
+
+void ipam_set_aside_expire(struct ipam *m, uint64_t now_ms)
+{
+        struct tree_node *next;
+
+        m->set_aside_due_ms = UINT64_MAX;
+        for (struct tree_node *n = tree_first(&m->reservations); n; n = next) {
+                struct ipam_reservation *reservation = container_of(n, struct ipam_reservation, by_key);
+
+                next = tree_next(n);
+                if (reservation->kind != IPAM_KIND_SET_ASIDE)
+                        continue;
+                if (reservation->until_ms > now_ms) {
+                        m->set_aside_due_ms = MIN(m->set_aside_due_ms, reservation->until_ms);
+                        continue;
+                }
+                tree_remove(&m->reservations, n);
+                reservation_unlink(m, reservation);
+        }
 }
 
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key)

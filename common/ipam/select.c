@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements ipam_allocate(): selects the addresses for a Service, or collects the reasons why none is
- * available. Pure: no I/O, clock or logging.
+/* Implements ipam_allocate() and ipam_replace(): selects the addresses for a Service, or collects the reasons
+ * why none is available. Pure: no I/O, clock or logging.
  *
  * During a call, ipam_pool.marked is set on the pools that may serve the request. */
 #include <errno.h>
@@ -573,4 +573,33 @@ int ipam_allocate(
                 rejections->n_omitted = local.n_omitted;
         }
         return r;
+}
+
+int ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
+        uint64_t now_ms, uint64_t until_ms)
+{
+        struct selection sel = { .m = m, .q = q, .svc = ipam_svc_find(m, q->key) };
+        struct ipam_target to[2];
+        struct candidate cand;
+        size_t n = 0, at = 0;
+        int r;
+
+        assert(ipam_is_assigned(m, q->key, ip) && !*q->share_key);
+        for (; n < ARRAY_LEN(to) && sel.svc->slot[n].alloc; n++) {
+                struct ipam_alloc *alloc = sel.svc->slot[n].alloc;
+
+                to[n] = (struct ipam_target){ .ip = alloc->ip, .pool = alloc->pool };
+                if (ip_equal(&alloc->ip, ip))
+                        at = n;
+                else
+                        sel.kept = alloc;
+        }
+        mark_candidate_pools(&sel);
+        if (!choose_one(&sel, ipam_family_index(ip->family), &cand) || ip_equal(&cand.target.ip, ip))
+                return 0;
+        to[at] = cand.target;
+        r = ipam_set_aside(m, ip, mac, until_ms);
+        if (r == 0)
+                r = ipam_svc_assign(&sel.svc, m, q, to, n, now_ms);
+        return r < 0 ? r : 1;
 }

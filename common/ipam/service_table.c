@@ -100,6 +100,7 @@ bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assi
         for (size_t i = 0; s && i < 2 && s->slot[i].alloc; i++) {
                 ret->ips[i] = s->slot[i].alloc->ip;
                 ret->pools[i] = s->slot[i].alloc->pool->spec->name;
+                ret->is_new[i] = s->slot[i].alloc->is_new;
                 ret->n++;
         }
         return s != NULL;

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements conflict.h. Pure: no I/O, clock or logging. */
+#include "common/ipam/conflict.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define SAME_MAC_MAX 3 /* A host that answers for this many addresses in a row probably answers for all. */
+
+static const char *const step_names[] = { "assigned", "skipped", "kept" };
+
+/* ---- the stored history ---- */
+
+static bool parse_entry(struct conflict_entry *e, const char *text)
+{
+        char ip[46], step[9], at[21];
+
+        *e = (struct conflict_entry){ .step = CONFLICT_ASSIGNED };
+        if (sscanf(text, "; %45s %8s at %20s (MAC %17[0-9a-f:]", ip, step, at, e->mac) < 3 ||
+                ip_parse(&e->ip, ip) < 0 || json_time(at, &e->at_s) < 0)
+                return false;
+        while (e->step < CONFLICT_KEPT && strcmp(step, step_names[e->step]) != 0)
+                e->step++;
+        return strcmp(step, step_names[e->step]) == 0 && (e->step == CONFLICT_ASSIGNED) == (*e->mac == '\0');
+}
+
+void conflict_history_parse(struct conflict_history *ret, const char *message)
+{
+        ret->n = 0;
+        for (const char *p = strchr(message, ';'); p && ret->n < ARRAY_LEN(ret->v); p = strchr(p + 1, ';'))
+                ret->n += parse_entry(&ret->v[ret->n], p);
+}
+
+void conflict_history_format(struct buf *out, const struct conflict_history *h)
+{
+        char ip[IP_TEXT_MAX], at[32];
+
+        for (const struct conflict_entry *e = h->v; e < h->v + h->n; e++) {
+                buf_addf(out, "; %s %s at %s", ip_format(&e->ip, ip), step_names[e->step],
+                        json_time_format(e->at_s, at));
+                if (*e->mac)
+                        buf_addf(out, " (MAC %s)", e->mac);
+        }
+}
+
+/* A time far in the future is not recent, so that a wrong clock cannot extend a limit. */
+static bool is_recent(const struct conflict_entry *e, int64_t limit_s, int64_t wall_s)
+{
+        return e->at_s <= wall_s + CONFLICT_SKEW_S && wall_s - e->at_s < limit_s;
+}
+
+bool conflict_is_set_aside(const struct conflict_entry *e, int64_t wall_s)
+{
+        return e->step == CONFLICT_SKIPPED && is_recent(e, CONFLICT_SET_ASIDE_S, wall_s);
+}
+
+int conflict_restore(struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s)
+{
+        int r = 0;
+
+        for (const struct conflict_entry *e = h->v; r == 0 && e < h->v + h->n; e++)
+                if (conflict_is_set_aside(e, wall_s))
+                        r = ipam_set_aside(m, &e->ip, e->mac,
+                                now_ms + (uint64_t)(e->at_s + CONFLICT_SET_ASIDE_S - wall_s) * 1000);
+        return r;
+}
+
+/* ---- the rules ---- */
+
+/* Returns why no further address is tried after the host e->mac has answered for e->ip, or NULL. */
+static const char *reason_to_stop(const struct conflict_history *h, const struct conflict_entry *e)
+{
+        unsigned n_tries = 1, n_same = 1;
+
+        for (const struct conflict_entry *x = h->v; x < e; x++) {
+                if (x->ip.family != e->ip.family || !conflict_is_set_aside(x, e->at_s))
+                        continue;
+                n_tries++;
+                n_same = strcmp(x->mac, e->mac) == 0 ? n_same + 1 : 1;
+        }
+        if (n_same >= SAME_MAC_MAX)
+                return "that host answered for three addresses in a row, so it probably does proxy ARP or is a node of "
+                       "another cluster. Turn off proxy ARP on it, or give each cluster its own range";
+        return n_tries >= CONFLICT_TRIES
+                ? "all 8 addresses that were tried are in use. Move the pool to a range that DHCP and other hosts do not use"
+                : NULL;
+}
+
+const char *conflict_describe(
+        struct arena *a, const struct conflict_history *h, const struct conflict_entry *e)
+{
+        const char *reason = reason_to_stop(h, e);
+        char ip[IP_TEXT_MAX];
+
+        if (e->step == CONFLICT_SKIPPED)
+                return arena_printf(a,
+                        "%s was skipped and set aside for an hour, because another host (MAC %s) uses it. "
+                        "List it in the pool annotation metallb.io/" POOL_RESERVED_ANNOTATION,
+                        ip_format(&e->ip, ip), e->mac);
+        return arena_printf(a, "%s was not replaced, although another host (MAC %s) uses it: %s",
+                ip_format(&e->ip, ip), e->mac,
+                reason ? reason
+                       : "no other address was free. Add a range to the pool, and recreate the Service");
+}
+
+/* Returns the report that allows replacing the IP of the "assigned" entry @e, or NULL. A report from before
+ * the assignment is about an earlier owner of the IP, and may be out of date. */
+static const struct conflict_report *find_report(const struct conflict_entry *e, const struct request *q,
+        const struct conflict_evidence *evidence, int64_t wall_s)
+{
+        if (q->n_ips > 0 || *q->share_key || !is_recent(e, CONFLICT_NEW_S, wall_s))
+                return NULL;
+        for (size_t i = 0; evidence && i < evidence->n_reports; i++)
+                if (ip_equal(&evidence->reports[i].ip, &e->ip) &&
+                        evidence->reports[i].since_s >= e->at_s - CONFLICT_SKEW_S)
+                        return &evidence->reports[i];
+        return NULL;
+}
+
+/* True if the IP of the "assigned" entry @e must count as having been announced. Announcements are reported
+ * per Service. If the Service has two IPs, only one of them may be announced, and the speakers' reports tell
+ * which. The speakers forget that when the announcement ends, so both IPs count as announced from then on. */
+static bool counts_as_announced(const struct conflict_entry *e, size_t n_ips,
+        const struct conflict_evidence *evidence, int64_t wall_s)
+{
+        if (!evidence)
+                return false;
+        if (n_ips == 1)
+                return evidence->is_announced || evidence->was_announced;
+        return evidence->was_announced && !evidence->is_announced && is_recent(e, CONFLICT_NEW_S, wall_s);
+}
+
+static void set_step(struct conflict_entry *e, enum conflict_step step, const char *mac, int64_t wall_s)
+{
+        *e = (struct conflict_entry){ .ip = e->ip, .step = step, .at_s = wall_s, .is_unreported = true };
+        (void)snprintf(e->mac, sizeof(e->mac), "%s", mac);
+}
+
+/* Appends an entry for a new IP. The status is written anyway, so expired entries are dropped now. */
+static void add_assigned(struct conflict_history *h, const struct conflict_entry *e)
+{
+        size_t n = 0;
+
+        for (const struct conflict_entry *x = h->v; x < h->v + h->n; x++)
+                if (!ip_equal(&x->ip, &e->ip) &&
+                        (x->step != CONFLICT_SKIPPED || conflict_is_set_aside(x, e->at_s)))
+                        h->v[n++] = *x;
+        if (n < ARRAY_LEN(h->v))
+                h->v[n++] = *e;
+        h->n = n;
+}
+
+/* Replaces the IP of the "assigned" entry @e if the rules allow it. Returns 0 or -ENOMEM. */
+static int skip_or_keep(const struct conflict_history *h, struct conflict_entry *e, struct ipam *m,
+        const struct request *q, const struct conflict_report *report, uint64_t now_ms, int64_t wall_s)
+{
+        int r = 0;
+
+        set_step(e, CONFLICT_KEPT, report->mac, wall_s);
+        if (!reason_to_stop(h, e))
+                r = ipam_replace(
+                        m, q, &e->ip, e->mac, now_ms, now_ms + CONFLICT_SET_ASIDE_S * UINT64_C(1000));
+        if (r > 0)
+                e->step = CONFLICT_SKIPPED;
+        return MIN(r, 0);
+}
+
+int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
+        const struct conflict_evidence *evidence, uint64_t now_ms, int64_t wall_s)
+{
+        struct ipam_assignment assigned;
+        size_t n = 0;
+
+        (void)ipam_get_assignment(m, q->key, &assigned); /* ipam_allocate() has registered the Service. */
+        for (size_t i = 0; i < h->n; i++) {
+                struct conflict_entry *e = memmove(&h->v[n], &h->v[i], sizeof(*e));
+                bool is_owner = ipam_is_assigned(m, q->key, &e->ip);
+                const struct conflict_report *report;
+                const char *mac;
+
+                if (e->step != CONFLICT_ASSIGNED) {
+                        n += e->step == CONFLICT_SKIPPED || is_owner;
+                } else if (is_owner && !counts_as_announced(e, assigned.n, evidence, wall_s)) {
+                        report = find_report(e, q, evidence, wall_s);
+                        if (report && skip_or_keep(h, e, m, q, report, now_ms, wall_s) < 0)
+                                return -ENOMEM;
+                        n++;
+                } else if (!is_owner && (mac = ipam_set_aside_for(m, &e->ip))) {
+                        /* An earlier plan has replaced the IP, but its write has failed. */
+                        set_step(e, CONFLICT_SKIPPED, mac, wall_s);
+                        n++;
+                }
+        }
+        h->n = n;
+        (void)ipam_get_assignment(m, q->key, &assigned);
+        for (size_t i = 0; i < assigned.n; i++) {
+                const struct conflict_entry e = { .ip = assigned.ips[i], .at_s = wall_s };
+
+                if (assigned.is_new[i] && !*q->share_key &&
+                        !counts_as_announced(&e, assigned.n, evidence, wall_s))
+                        add_assigned(h, &e);
+        }
+        return 0;
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* conflict - replaces a new IP that another host already uses (docs/conflicts.md). Pure: no I/O, clock or
+ * logging.
+ *
+ * The history of a Service is appended to the message of its metallb.io/IPAllocated condition, so it is
+ * written together with the IPs and survives a restart of the controller. This is a stored format:
+ *
+ *   ; 192.0.2.1 skipped at 2026-01-02T03:04:05Z (MAC 02:00:00:00:00:01); 192.0.2.2 assigned at 2026-01-02T03:04:05Z
+ *
+ * Only an IP with an "assigned" entry is ever replaced. An IP gets this entry when the allocator chooses it,
+ * so an IP that was requested or found in the status has none. The entry is removed by the write that reports
+ * the announcement, so an ordinary Service needs no extra write. */
+#include "common/base/buf.h"
+#include "common/base/mac.h"
+#include "common/ipam/ipam.h"
+
+#define CONFLICT_NEW_S       60 /* An IP can be replaced for this long after its assignment. */
+#define CONFLICT_SET_ASIDE_S 3600 /* A skipped address is not assigned automatically for this long. */
+#define CONFLICT_SKEW_S      10 /* Tolerated difference between the clocks of two nodes. */
+#define CONFLICT_TRIES       8 /* Maximum number of addresses of one family that a Service tries. */
+
+struct conflict_report { /* A speaker found that a host outside the cluster uses an IP that no node has owned. */
+        struct ip ip;
+        char mac[MAC_TEXT_MAX];
+        int64_t since_s; /* Unix time of the host's first reply. */
+};
+
+struct conflict_evidence { /* What the speakers say about one Service. */
+        const struct conflict_report *reports; /* May include the IPs of other Services. */
+        size_t n_reports;
+        bool is_announced; /* A node reports that it announces at least one IP of the Service. */
+        bool was_announced; /* The Service's stored Announced condition says so. */
+};
+
+enum conflict_step {
+        CONFLICT_ASSIGNED, /* The allocator chose the IP. */
+        CONFLICT_SKIPPED, /* Another host uses the IP, so it was replaced. */
+        CONFLICT_KEPT, /* Another host uses the IP, but it is not replaced; see conflict_describe(). */
+};
+
+struct conflict_entry {
+        struct ip ip;
+        enum conflict_step step;
+        int64_t at_s;
+        char mac[MAC_TEXT_MAX]; /* The other host; "" for CONFLICT_ASSIGNED. */
+        bool is_unreported; /* conflict_resolve() has just skipped or kept the IP. Not stored. */
+};
+
+struct conflict_history {
+        struct conflict_entry v[2 * CONFLICT_TRIES]; /* In the order of assignment. */
+        size_t n;
+};
+
+/* Reads the entries in @message. Other text, and entries that do not fit, are ignored. */
+void conflict_history_parse(struct conflict_history *ret, const char *message);
+void conflict_history_format(struct buf *out, const struct conflict_history *h);
+/* True if @e is a skipped address that is still set aside. */
+bool conflict_is_set_aside(const struct conflict_entry *e, int64_t wall_s);
+/* Describes a skipped or kept entry of @h, with advice. The string is allocated in @a. */
+const char *conflict_describe(
+        struct arena *a, const struct conflict_history *h, const struct conflict_entry *e);
+
+/* Sets the skipped addresses of @h aside again after a restart. Returns 0 or -ENOMEM. */
+int conflict_restore(
+        struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s) MUST_CHECK;
+
+/* Replaces the IPs of the Service @q that qualify, and brings its history @h up to date. Call it after
+ * ipam_allocate() has succeeded. @evidence is NULL while the speakers' reports are unknown. Returns 0, or
+ * -ENOMEM, after which the call can be repeated with the stored history. */
+int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
+        const struct conflict_evidence *evidence, uint64_t now_ms, int64_t wall_s) MUST_CHECK;

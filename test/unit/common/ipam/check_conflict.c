@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the rules for a new IP that another host uses, through the planner. Commands in addition to those of
+ * test/lib/ipam/fixture.h:
+ *   host IP N [AGE]   a speaker has reported for AGE seconds that the host with MAC number N uses IP
+ *   announced         a node announces the Services
+ *   withdrawn         that announcement has ended
+ *   unknown, known    whether the speakers' reports are available
+ *   keep              set --on-conflict=keep
+ *   wait S            advance both clocks by S seconds
+ *   once KEY          plan a Service
+ *   lost KEY          plan a Service, but the write fails
+ *   plan KEY          plan a Service until it needs no write
+ *   status KEY JSON   another client writes the ingress list
+ *   restart           create a new allocator and claim all IPs */
+#include "common/ipam/conflict.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "test/lib/alloc_fault.h"
+#include "test/lib/ipam/audit.h"
+#include "test/lib/ipam/fixture.h"
+#include "test/lib/unit.h"
+
+#define START_S 1767323045 /* 2026-01-02T03:04:05Z */
+
+static struct ipam_fixture w;
+static struct conflict_report reports[16];
+static struct conflict_evidence evidence;
+
+static void add_host(char *args)
+{
+        struct conflict_report *r = &reports[evidence.n_reports++];
+
+        ck_assert_int_eq(ip_parse(&r->ip, strsep(&args, " ")), 0);
+        (void)snprintf(r->mac, sizeof(r->mac), "02:00:00:00:00:0%c", args[0]);
+        r->since_s = w.conf.wall_s - strtol(args + 1, NULL, 10);
+}
+
+static void plan_until_quiet(const char *key)
+{
+        size_t before;
+
+        do {
+                before = w.n_writes;
+                ck_assert_uint_lt(before, 30);
+                ipam_fixture_plan(&w, key);
+        } while (w.n_writes > before);
+}
+
+static void run_command(char *args)
+{
+        const char *word = ipam_fixture_exec(&w, args) ? "" : strsep(&args, " ");
+
+        if (strcmp(word, "host") == 0) {
+                add_host(args);
+        } else if (strcmp(word, "announced") == 0 || strcmp(word, "withdrawn") == 0) {
+                evidence.is_announced = word[0] == 'a';
+                evidence.was_announced = word[0] == 'w';
+        } else if (strcmp(word, "unknown") == 0 || strcmp(word, "known") == 0) {
+                w.conf.evidence = word[0] == 'k' ? &evidence : NULL;
+        } else if (strcmp(word, "keep") == 0) {
+                w.conf.skip_conflicts = false;
+        } else if (strcmp(word, "wait") == 0) {
+                w.conf.wall_s += strtol(args, NULL, 10);
+                w.now_ms += 1000 * (uint64_t)MAX(strtol(args, NULL, 10), 0L);
+                if (ipam_deadline(w.m) <= w.now_ms)
+                        ipam_tick(w.m, w.now_ms);
+        } else if (strcmp(word, "once") == 0 || strcmp(word, "lost") == 0) {
+                w.stale = word[0] == 'l';
+                ipam_fixture_plan(&w, args);
+                w.stale = false;
+        } else if (strcmp(word, "plan") == 0) {
+                plan_until_quiet(args);
+        } else if (strcmp(word, "status") == 0) {
+                const char *key = strsep(&args, " ");
+
+                ipam_fixture_set_status(&w, key, args);
+        } else if (strcmp(word, "restart") == 0) {
+                ipam_fixture_restart(&w);
+                ipam_fixture_claim_all(&w, 0);
+        } else {
+                ck_assert_str_eq(word, "");
+        }
+        ipam_audit(w.m);
+}
+
+/* Starts with the pool "p" and the Service d/a, which has not been planned. Commands end at ";". */
+static void run_script(const char *script)
+{
+        CLEANUP(freep) char *copy = strdup(script);
+
+        ipam_fixture_init(&w, 0);
+        evidence = (struct conflict_evidence){ .reports = reports };
+        w.conf.skip_conflicts = true;
+        w.conf.wall_s = START_S;
+        w.conf.evidence = &evidence;
+        ck_assert(ipam_fixture_exec(&w, "pool p 10.0.0.1-10.0.0.10 fd00::1-fd00::9"));
+        ck_assert(ipam_fixture_exec(&w, "svc a"));
+        for (char *rest = copy, *line; (line = strsep(&rest, ";"));)
+                run_command(line + strspn(line, " "));
+}
+
+/* Describes d/a as "IPS | HISTORY | N", where N counts the addresses that pool "p" withholds. */
+static void describe(struct buf *out)
+{
+        const struct service *s = ipam_fixture_service(ipam_fixture_find_svc(&w, "d/a"));
+        struct conflict_history h;
+        struct ipam_pool_info info;
+        char ip[IP_TEXT_MAX];
+
+        for (size_t i = 0; i < s->n_ingress; i++)
+                buf_addf(out, "%s ", s->ingress[i].ip);
+        buf_adds(out, "| ");
+        plan_conflict_history(&h, s);
+        for (size_t i = 0; i < h.n; i++) /* "+" is assigned, "-" is skipped and "=" is kept. */
+                buf_addf(out, "%c%s ", "+-="[h.v[i].step],
+                        strrchr(ip_format(&h.v[i].ip, ip), h.v[i].ip.family == IP_V6 ? ':' : '.'));
+        ck_assert(ipam_pool_get(w.m, "p", &info));
+        buf_addf(out, "| %d", (int)(info.counts.reserved[0] + info.counts.reserved[1]));
+}
+
+#define HOST1  "host 10.0.0.1 1; "
+#define HOSTS3 HOST1 "host 10.0.0.2 2; host 10.0.0.3 3; "
+#define SAME3  HOST1 "host 10.0.0.2 1; host 10.0.0.3 1; "
+#define DUAL   "svc a 46 require; "
+#define PLAN   "plan d/a"
+
+static const struct {
+        const char *script, *want;
+        const char *says; /* Text that the events or conditions must contain, or NULL. */
+} rows[] = {
+        /* An ordinary Service. */
+        { PLAN, "10.0.0.1 | +.1 | 0", "from pool \"p\"; 10.0.0.1 assigned at 2026-01-02T03:04:05Z." },
+        { PLAN "; announced; " PLAN, "10.0.0.1 | | 0", NULL },
+        { "host 10.0.0.2 1; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        /* Skipping. */
+        { HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
+                "W:AddressInUse: 10.0.0.1 was skipped and set aside for an hour, because another host (MAC 02:00:00:00:00:01)" },
+        { HOSTS3 PLAN "; announced; " PLAN, "10.0.0.4 | -.1 -.2 -.3 | 3", NULL },
+        { PLAN "; wait 59; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { "svc a pool=q; pool q 10.0.1.1-10.0.1.2 noauto; host 10.0.1.1 1; " PLAN, "10.0.1.2 | -.1 +.2 | 0",
+                NULL },
+        { "pool p 10.0.0.1/32; pool q 10.0.1.5/32; " HOST1 PLAN, "10.0.1.5 | -.1 +.5 | 1", "pool=q" },
+        { "pool p 10.0.0.1/32 noauto; " PLAN "; wait 600; pool p 10.0.0.1-10.0.0.2; " HOST1 PLAN,
+                "10.0.0.2 | -.1 +.2 | 1", NULL },
+        /* Failed writes and restarts. */
+        { "lost d/a; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { PLAN "; " HOST1 "lost d/a; " PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { PLAN "; " HOST1 "lost d/a; restart; " PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { HOSTS3 "once d/a; restart; once d/a; restart; once d/a; restart; " PLAN,
+                "10.0.0.4 | -.1 -.2 -.3 +.4 | 3", NULL },
+        { PLAN "; restart; unknown; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { PLAN "; restart; unknown; " HOST1 PLAN "; known; " PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        /* The hour. */
+        { HOST1 PLAN "; wait 3599", "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { HOST1 PLAN "; wait 3600", "10.0.0.2 | -.1 +.2 | 0", NULL },
+        { HOST1 PLAN "; wait 3000; restart; wait 599", "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { HOST1 PLAN "; wait 3000; restart; wait 600", "10.0.0.2 | -.1 +.2 | 0", NULL },
+        { HOST1 PLAN "; wait 3600; restart", "10.0.0.2 | -.1 +.2 | 0", NULL },
+        { HOST1 PLAN "; nosvc a; " PLAN "; svc a; " PLAN, "10.0.0.2 | +.2 | 1", NULL },
+        { HOST1 PLAN "; svc a ip=10.0.0.1; " PLAN, "10.0.0.1 | -.1 | 0", NULL },
+        { "pool p 10.0.0.1-10.0.0.2; svc b; " HOST1 "plan d/b; " PLAN, "| | 1",
+                "10.0.0.1 is set aside, because another host (MAC 02:00:00:00:00:01) uses it" },
+        /* The search ends. */
+        { SAME3 PLAN, "10.0.0.3 | -.1 -.2 =.3 | 2", "three addresses in a row" },
+        { SAME3 "once d/a; once d/a; restart; " PLAN "; restart; " PLAN, "10.0.0.3 | -.1 -.2 =.3 | 2",
+                "proxy ARP" },
+        { HOST1 "host 10.0.0.2 2; host 10.0.0.3 1; host 10.0.0.4 1; " PLAN,
+                "10.0.0.5 | -.1 -.2 -.3 -.4 +.5 | 4", NULL },
+        { HOSTS3 "host 10.0.0.4 4; host 10.0.0.5 5; host 10.0.0.6 6; host 10.0.0.7 7; host 10.0.0.8 8; " PLAN,
+                "10.0.0.8 | -.1 -.2 -.3 -.4 -.5 -.6 -.7 =.8 | 7", "all 8 addresses" },
+        { "pool p 10.0.0.1/32; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", "no other address was free" },
+        { "svc a pool=p; pool p 10.0.0.1/32; pool q 10.0.1.0/24; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        /* IPs that never change. */
+        { "keep; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; keep; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { "svc a ip=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; svc a lbip=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { "svc a ip=10.0.0.1; " PLAN "; svc a; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { "svc a ext=10.0.0.1; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { "svc a key=k; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; svc a key=k; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { "status d/a [{'ip':'10.0.0.1'}]; restart; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; wait 60; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { PLAN "; wait -11; host 10.0.0.1 1 -11; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { "host 10.0.0.1 1 11; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { PLAN "; announced; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; withdrawn; restart; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
+        { PLAN "; announced; " PLAN "; unknown; status d/a []; " PLAN, "10.0.0.1 | | 0", NULL },
+        /* Dual stack: the other IP may already be announced, and stays. */
+        { DUAL PLAN "; announced; " PLAN "; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
+        { DUAL "host fd00::1 1; " PLAN, "10.0.0.1 fd00::2 | +.1 -:1 +:2 | 1", NULL },
+        { DUAL HOST1 "host fd00::1 1; host 10.0.0.2 1; " PLAN, "10.0.0.3 fd00::2 | -.1 -:1 -.2 +:2 +.3 | 3",
+                NULL },
+        { DUAL PLAN "; withdrawn; " HOST1 PLAN, "10.0.0.1 fd00::1 | | 0", NULL },
+        { DUAL PLAN "; wait 60; withdrawn; " PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
+        { PLAN "; announced; " PLAN "; " DUAL HOST1 "host fd00::1 2; " PLAN, "10.0.0.1 fd00::2 | -:1 +:2 | 1",
+                NULL },
+        { "svc a 46 prefer; pool p 10.0.0.1-10.0.0.2; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
+                "without the second family" },
+};
+
+START_TEST(script_gives_the_expected_ips)
+{
+        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+
+        run_script(rows[_i].script);
+        describe(&got);
+        ck_assert_str_eq(buf_str(&got), rows[_i].want);
+        ck_assert_msg(!rows[_i].says || strstr(buf_str(&w.out), rows[_i].says), "%s", buf_str(&w.out));
+        ipam_fixture_fini(&w);
+}
+END_TEST
+
+START_TEST(skip_survives_a_failed_allocation)
+{
+        bool failed = true;
+
+        for (unsigned n = 0; failed; n++) {
+                CLEANUP(arena_freep) struct arena *a = arena_new(64);
+                CLEANUP(buf_fini) struct buf got = BUF_INIT;
+                struct plan_input in = { .ns_labels = NULL };
+                struct plan p;
+                int r;
+
+                run_script(PLAN "; host 10.0.0.1 1");
+                in.service = ipam_fixture_service(ipam_fixture_find_svc(&w, "d/a"));
+                alloc_fault_arm(n);
+                r = plan_service(&p, a, w.m, &w.conf, &in, w.now_ms);
+                failed = alloc_fault_disarm();
+                ck_assert_int_eq(r, failed ? -ENOMEM : 0);
+                plan_until_quiet("d/a");
+                ipam_audit(w.m);
+                describe(&got);
+                ck_assert_str_eq(buf_str(&got), "10.0.0.2 | -.1 +.2 | 1");
+                ipam_fixture_fini(&w);
+        }
+}
+END_TEST
+
+#define AT " at 2026-01-02T03:04:05Z"
+
+static const struct {
+        const char *message, *entries;
+} messages[] = {
+        /* The stored format. Never reword these. */
+        { "Assigned IP [\"10.0.0.2\"] from pool \"a\"; 10.0.0.1 skipped" AT
+          " (MAC 02:00:00:00:00:0a); 10.0.0.2 assigned" AT,
+                "; 10.0.0.1 skipped" AT " (MAC 02:00:00:00:00:0a); 10.0.0.2 assigned" AT },
+        { "x; y; fd00::1 kept" AT " (MAC 02:00:00:00:00:0a)",
+                "; fd00::1 kept" AT " (MAC 02:00:00:00:00:0a)" },
+        /* Text that only resembles an entry. */
+        { "Assigned IP [\"10.0.0.2\"] from pool \"a\"", "" },
+        { "; 10.0.0.1 skipped" AT "; 10.0.0.1 assigned" AT " (MAC 02:00:00:00:00:0a)", "" },
+        { "; 10.0.0.1 moved" AT " (MAC 02:00:00:00:00:0a); x assigned" AT "; 10.0.0.1 assigned at noon;",
+                "" },
+};
+
+START_TEST(parses_stored_messages)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct conflict_history h;
+
+        conflict_history_parse(&h, messages[_i].message);
+        conflict_history_format(&b, &h);
+        ck_assert_str_eq(buf_str(&b), messages[_i].entries);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("conflict");
+        TCase *tc = tcase_create("conflict");
+
+        tcase_add_loop_test(tc, script_gives_the_expected_ips, 0, (int)ARRAY_LEN(rows));
+        tcase_add_test(tc, skip_survives_a_failed_allocation);
+        tcase_add_loop_test(tc, parses_stored_messages, 0, (int)ARRAY_LEN(messages));
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
