@@ -39,6 +39,28 @@ static void encode_pool_spec(struct encode_doc *d, const struct model *m, const 
         encode_close(d, ']');
 }
 
+/* Lists the addresses of @pool that are set aside because another host uses them: in the document @d, or as
+ * lines of @out if @d is NULL. */
+static void list_set_aside(
+        struct cli_output *out, struct encode_doc *d, struct model *m, const struct object *pool)
+{
+        struct ip ip = { .family = IP_NONE };
+        char text[IP_TEXT_MAX];
+
+        for (const char *mac; (mac = ipam_next_set_aside(m->ipam, pool->name, &ip));) {
+                if (!d) {
+                        cli_print_line(out, CLI_COLOR_WARN,
+                                "pool %s: %s is set aside, because another host (MAC %s) uses it", pool->name,
+                                ip_format(&ip, text), mac);
+                        continue;
+                }
+                encode_open(d, NULL, '{');
+                encode_string(d, "ip", ip_format(&ip, text));
+                encode_string(d, "mac", mac);
+                encode_close(d, '}');
+        }
+}
+
 void cli_encode_pools(struct encode_doc *d, struct model *m)
 {
         static const char *const families[] = { "ipv4", "ipv6" };
@@ -58,6 +80,11 @@ void cli_encode_pools(struct encode_doc *d, struct model *m)
                 encode_int(d, "services", (int64_t)info.n_services);
                 if (o)
                         encode_pool_spec(d, m, o);
+                if (o && ipam_next_set_aside(m->ipam, info.name, &(struct ip){ .family = IP_NONE })) {
+                        encode_open(d, "setAside", '[');
+                        list_set_aside(NULL, d, m, o);
+                        encode_close(d, ']');
+                }
                 for (size_t f = 0; f < 2; f++) {
                         if (info.counts.capacity[f] == 0)
                                 continue;
@@ -130,5 +157,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 if (ipam_pool_at(m->ipam, i, &info) && info.error)
                         cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
         }
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
+        list_set_aside(out, NULL, m, o);
         return 0;
 }
