@@ -775,6 +775,7 @@ static int create_components(struct manager *mgr)
         struct reconciler_conf reconciler_conf = { .kube = mgr->conf.kube,
                 .events = mgr->conf.events,
                 .lb_class = mgr->conf.lb_class,
+                .skip_conflicts = mgr->conf.skip_conflicts,
                 .before_batch = before_batch,
                 .after_batch = after_batch,
                 .announced_condition = desired_announced_condition,

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/fnv.h"
 #include "common/runtime/log.h"
@@ -176,6 +177,13 @@ static int apply_plan(struct reconciler_item *item, const struct service *servic
 
 /* ---- planning ---- */
 
+static struct plan_conf plan_conf_of(const struct reconciler *s)
+{
+        return (struct plan_conf){ .lb_class = s->conf.lb_class,
+                .skip_conflicts = s->conf.skip_conflicts,
+                .wall_s = (int64_t)time(NULL) };
+}
+
 /* Postpones the Service and returns true if its namespace is not cached yet and some pool selects namespaces
  * by label. Without the labels, the Service could permanently get an address from a different pool. */
 static bool wait_for_namespace(struct reconciler_item *item, const struct service *service)
@@ -194,10 +202,11 @@ static void plan_one(struct reconciler_item *item)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         struct reconciler *s = item->reconciler;
-        const struct plan_conf conf = { .lb_class = s->conf.lb_class };
+        struct plan_conf conf = plan_conf_of(s);
         const struct service *service = reconciler_item_service(item);
         const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
         const struct plan_input in = { .service = service, .ns_labels = ns ? &ns->labels : NULL };
+        struct conflict_evidence evidence;
         struct plan p;
         int code = -ENOMEM;
 
@@ -208,6 +217,9 @@ static void plan_one(struct reconciler_item *item)
         if (service && drift_is_late_write(service, item->replaced_ingress_hash, s->conf.ipam, item->key))
                 /* Forget the planned address, so that the status takes precedence, as it does at startup. */
                 (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
+        if (service && s->conf.conflict_evidence &&
+                s->conf.conflict_evidence(s->conf.ctx, service, &evidence))
+                conf.evidence = &evidence;
         if (a && service)
                 code = plan_service(&p, a, s->conf.ipam, &conf, &in, reconciler_now(s));
         else if (a)
@@ -235,7 +247,7 @@ static void plan_one(struct reconciler_item *item)
 static void allocate_only(struct reconciler_item *item)
 {
         struct reconciler *s = item->reconciler;
-        const struct plan_conf conf = { .lb_class = s->conf.lb_class };
+        const struct plan_conf conf = plan_conf_of(s);
         const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
         const struct plan_input in = { .service = reconciler_item_service(item),
                 .ns_labels = ns ? &ns->labels : NULL };
@@ -405,7 +417,7 @@ static int collect_service(void *ctx, const struct object *o)
 
 int reconciler_start(struct reconciler *s)
 {
-        const struct plan_conf conf = { .lb_class = s->conf.lb_class };
+        const struct plan_conf conf = plan_conf_of(s);
         size_t n = informer_count(s->conf.services);
         CLEANUP(freep) struct plan_input *v = calloc(n + 1, sizeof(*v));
         struct collected_services g = { .s = s, .v = v };
