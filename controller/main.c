@@ -183,6 +183,7 @@ static void term_begin(struct controller *c)
                 .ns = c->opt.ns,
                 .lb_class = c->opt.lb_class,
                 .reuse_delay_ms = c->opt.reuse_delay_ms,
+                .skip_conflicts = !c->opt.keep_on_conflict,
                 .may_write = may_write,
                 .on_restore = on_restore,
                 .ctx = c };

@@ -135,7 +135,7 @@ static void put_address(struct buf *b, const struct nodereport_address *a)
         put_text(b, "node", a->node);
         if (a->since_s > 0)
                 buf_addf(b, ",\"since\":%lld", (long long)a->since_s);
-        buf_adds(b, "}");
+        buf_adds(b, a->is_first_use ? ",\"first\":true}" : "}");
 }
 
 static void put_blocked(struct buf *b, const struct nodereport *r, size_t i)
@@ -385,6 +385,7 @@ static struct nodereport_address *get_addresses(
                 entry->iface = arena_dup(a, json_str_at(item, "if", ""));
                 entry->node = arena_dup(a, json_str_at(item, "node", ""));
                 entry->since_s = get_nonnegative(item, "since");
+                entry->is_first_use = get_flag(item, "first");
                 n++;
         }
         *ret_n = n;

@@ -8,7 +8,7 @@
  *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "watched":[{"n":NODE,"silent":B}],
- *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
+ *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME,"first":B}],
  *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}],
  *    "unfit":[{"ip":IP,"s":FITNESS}],"unchecked":[IP],
@@ -22,8 +22,8 @@
  * entries are dropped from the end of each list and "cut" is set.
  *
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
- * "nofailback", "awaited", "unfit", "unchecked" and "moves"; struct nodereport describes them. Every reader
- * accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
+ * "nofailback", "awaited", "first", "unfit", "unchecked" and "moves"; struct nodereport describes them. Every
+ * reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
 #include "common/base/arena.h"
@@ -91,6 +91,7 @@ struct nodereport_address {
         const char *iface; /* Interface on which the MAC address was seen; "" if unknown. */
         const char *node; /* Node that owns the VIP; "" if unknown. */
         int64_t since_s; /* Unix time at which the condition began; 0 if unknown. */
+        bool is_first_use; /* NODEREPORT_CONFLICT: the speaker knows of no node that has owned the VIP. */
 };
 
 struct nodereport_unfit { /* A VIP for which this node is a candidate but is not fit. */

@@ -115,6 +115,7 @@ struct failover_blocked_vip { /* A VIP that this node would own, but for which a
         uint8_t mac[6];
         bool foreign;
         uint64_t since_ms;
+        bool first_use; /* A foreign host answers, and this node knows of no node that has owned the VIP. */
 };
 
 struct failover_fitness_entry { /* A VIP for which this node is a candidate but is not fit. */

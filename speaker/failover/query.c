@@ -139,6 +139,7 @@ size_t failover_get_blocked(const struct failover *d, struct failover_blocked_vi
                 ret[n] = (struct failover_blocked_vip){ .ip = failover_desired(d, v)->ip,
                         .node = v->owner && (cut || !v->foreign) ? v->owner->name : NULL,
                         .foreign = !cut && v->foreign,
+                        .first_use = !cut && v->foreign && !v->last_owner && v->epoch == 0,
                         .since_ms = cut ? v->owner->lan_only_ms : v->blocked_ms };
                 memcpy(ret[n++].mac, cut ? v->owner->route.mac : v->mac, 6);
         }

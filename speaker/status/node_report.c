@@ -14,6 +14,8 @@
 #include "speaker/status/kernel_arp.h"
 
 #define DEBOUNCE_MS 2000
+/* Delay for a conflict at the first use of a VIP, because the Service is down until the controller reads it. */
+#define FIRST_USE_DEBOUNCE_MS 200
 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
 #define KERNEL_CHECK_MS      30000
 #define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
@@ -201,12 +203,21 @@ static struct nodereport_unfit *copy_unfit(struct arena *a, const struct datapla
         return v;
 }
 
+static bool is_reported(const struct nodereport *r, const struct ip *ip)
+{
+        for (size_t i = 0; i < r->n_blocked; i++)
+                if (ip_equal(&r->blocked[i].ip, ip))
+                        return true;
+        return false;
+}
+
 static void update_self(struct node_reporter *nr, const struct dataplane_node_status *self)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *failures;
         struct nodereport_unfit *unfit = a ? copy_unfit(a, self) : NULL;
         struct ip *unchecked = a ? arena_calloc(a, self->n_unchecked + 1, sizeof(*unchecked)) : NULL;
+        bool is_urgent = false;
 
         for (size_t i = 0; v && i < self->n_blocked; i++) {
                 const struct failover_blocked_vip *blocked = &self->blocked[i];
@@ -215,7 +226,9 @@ static void update_self(struct node_reporter *nr, const struct dataplane_node_st
                         .reason = blocked->foreign ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
                         .iface = "",
                         .node = arena_dup(a, blocked->node),
-                        .since_s = to_unix_s(nr, blocked->since_ms) };
+                        .since_s = to_unix_s(nr, blocked->since_ms),
+                        .is_first_use = blocked->first_use };
+                is_urgent |= blocked->first_use && !is_reported(&nr->report, &blocked->ip);
                 memcpy(v[i].mac, blocked->mac, sizeof(v[i].mac));
         }
         failures = a ? arena_calloc(a, self->n_failures + 1, sizeof(*failures)) : NULL;
@@ -238,6 +251,8 @@ static void update_self(struct node_reporter *nr, const struct dataplane_node_st
         nr->report.no_failback = self->failback_until_ms == UINT64_MAX;
         nr->report.failback_until_s = nr->report.no_failback ? 0 : to_unix_s(nr, self->failback_until_ms);
         section_changed(nr, SECTION_SELF, TAKE(a));
+        if (is_urgent && uv_timer_get_due_in(&nr->timer) > FIRST_USE_DEBOUNCE_MS)
+                (void)uv_timer_start(&nr->timer, on_timer, FIRST_USE_DEBOUNCE_MS, 0);
 }
 
 /* If @ev is a move to this node, puts it at the head of the list of moves. A full list loses its oldest entry. */

@@ -84,7 +84,7 @@ static const struct dataplane_member members[] = {
 START_TEST(writes_one_report_per_change)
 {
         const struct failover_blocked_vip blocked = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 },
-                true, uv_hrtime() / 1000000 };
+                true, uv_hrtime() / 1000000, true };
         struct dataplane_node_status self = { .joined = true, .blocked = &blocked, .n_blocked = 1 };
         const struct dataplane_event links = { .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 };
         struct fixture r;
@@ -104,6 +104,7 @@ START_TEST(writes_one_report_per_change)
                 "{\"n\":\"n2\",\"s\":\"suspect\",\"ip\":\"10.0.0.2\"}"));
         ck_assert_ptr_nonnull(strstr(r.text,
                 "\"held\":[{\"ip\":\"192.0.2.9\",\"s\":\"conflict\",\"mac\":\"02:00:00:00:00:09\",\"since\":"));
+        ck_assert_ptr_nonnull(strstr(r.text, ",\"first\":true}]"));
         ck_assert_ptr_nonnull(strstr(r.text,
                 "\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,"
                 "\"nets\":[\"192.0.2.0/24\"]}]}"));
