@@ -471,6 +471,8 @@ static int build_nodes(struct cluster *c, struct cluster_tables *t, struct clust
                         .network_unavailable = list[i]->network_unavailable,
                         .excluded = list[i]->excluded && !c->ignore_exclude,
                         .last_resort = !c->members->is_alive && list[i]->unready,
+                        .control_plane =
+                                kv_get(&list[i]->labels, "node-role.kubernetes.io/control-plane") != NULL,
                 };
                 if (strcmp(list[i]->name, c->self) == 0)
                         t->self_index = i;

@@ -251,6 +251,16 @@ static size_t narrow_candidates(
         return n_candidates;
 }
 
+static int compare_candidates(const struct elect_node_result *x, const struct elect_node_result *y)
+{
+        assert(x->hashed && y->hashed);
+        if (x->score != y->score)
+                return x->score > y->score ? -1 : 1;
+        if (x->spread_priority != y->spread_priority)
+                return x->spread_priority > y->spread_priority ? -1 : 1;
+        return memcmp(x->digest, y->digest, sizeof(x->digest));
+}
+
 int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results)
 {
@@ -263,6 +273,8 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
                 n_active_claims += elect_claim_reason(&in->claims[c]) == ELECT_ANNOUNCED;
         for (size_t i = 0; i < in->n_nodes; i++)
                 node_results[i] = evaluate_node(in, i, n_active_claims);
+        for (size_t i = 0; i < in->spread.n; i++)
+                node_results[in->spread.nodes[i]].spread_priority = (uint8_t)(in->spread.n - i);
         exclude_last_resort_nodes(in, node_results);
         res.n_candidates = narrow_candidates(node_results, in->n_nodes, &score, &n_best);
         for (size_t i = 0; i < in->n_nodes; i++) {
@@ -274,7 +286,7 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
                                 return r;
                 }
                 if (res.chosen == SIZE_MAX ||
-                        memcmp(node_results[i].digest, node_results[res.chosen].digest, 32) < 0)
+                        compare_candidates(&node_results[i], &node_results[res.chosen]) < 0)
                         res.chosen = i;
         }
         assert((res.chosen != SIZE_MAX) == (res.n_candidates > 0));
@@ -289,20 +301,10 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
         return 0;
 }
 
-static int by_score_and_digest(const void *a, const void *b)
+static int by_rank(const void *a, const void *b)
 {
-        const struct elect_node_result *x = *(struct elect_node_result *const *)a,
-                                       *y = *(struct elect_node_result *const *)b;
-
-        assert(x->hashed && y->hashed);
-        if (x->score != y->score)
-                return x->score > y->score ? -1 : 1;
-        return memcmp(x->digest, y->digest, sizeof(x->digest));
-}
-
-static bool ranks_before(struct elect_node_result *a, struct elect_node_result *b)
-{
-        return by_score_and_digest(&a, &b) < 0;
+        return compare_candidates(
+                *(struct elect_node_result *const *)a, *(struct elect_node_result *const *)b);
 }
 
 int elect_candidate_list(struct elect *e, const struct elect_input *in,
@@ -324,7 +326,7 @@ int elect_candidate_list(struct elect *e, const struct elect_input *in,
                 r = hash_node(e, in, i, p);
                 if (r < 0)
                         return r;
-                for (; at > 0 && ranks_before(p, &node_results[ret_list[at - 1]]); at--)
+                for (; at > 0 && compare_candidates(p, &node_results[ret_list[at - 1]]) < 0; at--)
                         if (at < max)
                                 ret_list[at] = ret_list[at - 1];
                 if (at < max)
@@ -352,7 +354,7 @@ int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_
                         return r;
                 order[n++] = &node_results[i];
         }
-        qsort(order, n, sizeof(struct elect_node_result *), by_score_and_digest);
+        qsort(order, n, sizeof(struct elect_node_result *), by_rank);
         for (size_t i = 0; i < n; i++)
                 order[i]->rank = (uint32_t)(i + 1);
         return 0;

@@ -11,6 +11,7 @@
  * the same nodes and give them the same scores, the candidates and the winner are the same as in MetalLB. If
  * the claims differ (for example, Services in different namespaces with externalTrafficPolicy Local and
  * different endpoints), the candidates are the nodes that can serve the most claims.
+ * For a member of a spread group, elect_input.spread takes precedence over the hash.
  *
  * Events, status, metrics, logs and the CLI all use the same result. The result does not depend on the order
  * of nodes, claims or L2Advertisements, and removing a node other than the winner does not move the IP. */
@@ -75,6 +76,7 @@ struct elect_node { /* Node properties that are the same for every IP. Node name
          * --ignore-exclude-lb. */
         bool excluded;
         bool last_resort; /* The node is a candidate only if no other node is eligible. */
+        bool control_plane; /* The node has the label node-role.kubernetes.io/control-plane; see spread.c. */
 };
 
 /* Checks the Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the
@@ -110,6 +112,13 @@ struct elect_claim { /* One Service that has the IP in its status. */
         size_t n_l2advs;
 };
 
+#define ELECT_CANDIDATES_MAX 12
+
+struct elect_order {
+        size_t nodes[ELECT_CANDIDATES_MAX]; /* Indexes of nodes, best first. */
+        size_t n;
+};
+
 struct elect_input {
         /* The text that is hashed with each node name: the first IP in the Service's status, in canonical
          * form. If several Services share the IP, the lowest of their first IPs. */
@@ -118,6 +127,8 @@ struct elect_input {
         size_t n_nodes;
         const struct elect_claim *claims;
         size_t n_claims;
+        /* Among candidates with the same score, these nodes come first, in this order; see spread.h. */
+        struct elect_order spread;
 };
 
 /* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
@@ -128,6 +139,7 @@ struct elect_node_result {
         uint32_t rank;
         int64_t score;
         uint32_t n_served; /* Number of claims that this node could serve. */
+        uint8_t spread_priority; /* Higher for an earlier position in elect_input.spread; 0 for none. */
         bool hashed;
         uint8_t digest[32]; /* Valid only if hashed is set. */
 };
@@ -151,7 +163,6 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
 /* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
 int elect_rank(
         struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
-#define ELECT_CANDIDATES_MAX 12
 /* Writes the node indexes of the first @max candidates to @ret_list, in rank order,
  * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
  * returns 0 or -ENOMEM. */

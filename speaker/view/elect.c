@@ -128,7 +128,7 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
         char text[IP_TEXT_MAX];
         size_t n = 0;
         struct ip key;
-        int r;
+        int r, n_placed = 0;
 
         /* Step 1 (claims.c) is complete, so every claim belongs to a Service that still exists. */
         assert(!v->dirty && vip->claims);
@@ -137,7 +137,9 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
                 if (r < 0)
                         return r;
                 in.key = ip_format(&key, text);
-                r = elect_run(&res, v->elect, &in, v->ranks.p);
+                if (v->use_spread_groups)
+                        n_placed = spread_apply(&in, &key, &v->spread_groups, v->cluster, v->elect);
+                r = n_placed < 0 ? n_placed : elect_run(&res, v->elect, &in, v->ranks.p);
                 if (r < 0)
                         return r;
                 if (self != SIZE_MAX)
@@ -156,5 +158,5 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, vip, &res, interfaces);
         view_set_tcp_port(v, vip, choose_tcp_port(vip, &in));
-        return 0;
+        return n_placed;
 }

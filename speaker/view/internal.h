@@ -19,6 +19,7 @@
 
 #include "common/base/table.h"
 #include "common/election/claim.h"
+#include "common/election/spread.h"
 #include "speaker/failover/ifset.h"
 #include "speaker/view/view.h"
 
@@ -114,6 +115,8 @@ struct view {
         uint32_t grace_ms;
         struct cluster *cluster;
         struct elect *elect;
+        struct spread_groups spread_groups;
+        bool use_spread_groups;
         struct view_service *services;
         struct view_vip *vips;
         /* The same VIPs sorted by IP address. Iterating over this array is faster than following the hash
@@ -200,8 +203,8 @@ void view_free_claims(struct view *v, struct view_claim *c);
 
 /* Returns the pool that the VIP belongs to; see claim_find_pool(). */
 const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *vip);
-/* Runs the election for a VIP, and marks the Services that claim the VIP for reporting. Returns 0 or
- * -ENOMEM. */
+/* Runs the election for a VIP, and marks the Services that claim the VIP for reporting. Returns the
+ * number of extra elections that the VIP's spread group needed, or -ENOMEM. */
 int view_elect_vip(struct view *v, struct view_vip *vip) MUST_CHECK;
 
 /* ---- report.c ---- */

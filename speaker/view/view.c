@@ -73,6 +73,7 @@ struct view *view_free(struct view *v)
                 view_free_vip(v, vip);
         cluster_free(v->cluster);
         elect_free(v->elect);
+        spread_groups_fini(&v->spread_groups);
         link_health_fini(&v->link_health);
         candidate_list_table_fini(&v->candidate_lists);
         free(v->ips.p);
@@ -128,19 +129,42 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
         return s;
 }
 
+/* Marks the VIPs that may have the member's key, which are those of the Services that claim the key. */
+static void mark_member(void *ctx, const struct spread_member *m)
+{
+        struct view *v = ctx;
+        struct view_vip *vip;
+
+        HASH_FIND(hh, v->vips, &m->key, sizeof(m->key), vip);
+        for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
+                for (const struct view_claim *own = c->s->claims; own; own = own->next)
+                        view_mark_vip(v, own->vip);
+}
+
+static void mark_spread_dependents(struct view *v, const struct service *old, const struct service *now)
+{
+        spread_groups_each_dependent(&v->spread_groups, old, mark_member, v);
+        spread_groups_each_dependent(&v->spread_groups, now, mark_member, v);
+}
+
 int view_update_service(struct view *v, const struct object *old, const struct object *now)
 {
         const struct object *any = now ? now : old;
         struct view_service *s;
+        int r;
 
         if (!key_fits(any->ns, any->name))
                 return 0;
         s = get_service(v, any->ns, any->name, now != NULL);
         if (!s)
                 return now ? -ENOMEM : 0;
-        s->o = now ? service_of(now) : NULL;
+        /* Another Service may represent a member after the update, so both states have their dependents. */
+        mark_spread_dependents(v, s->o, service_of(now));
+        r = spread_groups_update(&v->spread_groups, s->o, service_of(now), v->lb_class);
+        mark_spread_dependents(v, s->o, service_of(now));
+        s->o = service_of(now);
         view_mark_service(v, s);
-        return 0;
+        return r;
 }
 
 static struct view_endpointslice_ref **find_endpointslice_ref(struct view_service *s, const struct object *o)
@@ -211,6 +235,13 @@ int view_update_node(struct view *v, const struct object *old, const struct obje
 void view_members_changed(struct view *v)
 {
         cluster_members_changed(v->cluster);
+}
+
+void view_use_spread_groups(struct view *v, bool use)
+{
+        if (use != v->use_spread_groups && v->spread_groups.by_key.n > 0)
+                view_members_changed(v);
+        v->use_spread_groups = use;
 }
 
 /* After a change of link state, marks for reporting the Services of all VIPs for which this node is elected
@@ -297,11 +328,14 @@ static int run_vips(struct view *v, size_t budget)
         size_t cost = cluster_tables(v->cluster)->n_nodes + 1, spent = 0;
 
         for (struct view_vip *vip; (vip = v->dirty_vips) != NULL;) {
+                int n_extra;
+
                 if (spent >= budget)
                         return 1;
-                spent += cost;
-                if (vip->claims && view_elect_vip(v, vip) < 0)
+                n_extra = vip->claims ? view_elect_vip(v, vip) : 0;
+                if (n_extra < 0)
                         return -ENOMEM;
+                spent += cost * (1 + (size_t)n_extra);
                 assert(v->dirty_vips == vip); /* An election adds no VIP to the list of step 2. */
                 v->dirty_vips = vip->next_dirty;
                 vip->dirty = false;

@@ -71,6 +71,8 @@ int view_update_links(
         struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Notifies the view that the results of view_conf.members have changed. */
 void view_members_changed(struct view *v);
+/* Sets whether elections honor spread groups (common/election/spread.h). Initially they do not. */
+void view_use_spread_groups(struct view *v, bool use);
 /* Records that this node now answers for @ip. The call may come before any Service claims the address (has it
  * in its status), and the state persists while the address passes from one Service to another. Returns 0, or
  * -ENOMEM if the state was not recorded. */
