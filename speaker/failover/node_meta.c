@@ -13,7 +13,9 @@ enum {
         FLAG_LEAVING = 2,
         FLAG_TRUNCATED = 4,
         FLAG_INELIGIBLE = 8,
-        FLAG_OWNERSHIP = 16
+        FLAG_OWNERSHIP = 16,
+        FLAG_SPREAD = 32,
+        FLAG_SPREAD_WAITING = 64
 };
 enum { LINK_UP = 1, LINK_DAMPENED = 2 };
 
@@ -76,7 +78,9 @@ size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_met
         }
         out[FLAGS_AT] = (uint8_t)((m->in_failback_delay ? FLAG_FAILBACK_DELAY : 0) |
                 (m->leaving ? FLAG_LEAVING : 0) | (truncated || m->truncated ? FLAG_TRUNCATED : 0) |
-                (m->ineligible ? FLAG_INELIGIBLE : 0) | (m->ownership ? FLAG_OWNERSHIP : 0));
+                (m->ineligible ? FLAG_INELIGIBLE : 0) | (m->ownership ? FLAG_OWNERSHIP : 0) |
+                (m->spread != NODE_META_SPREAD_OFF ? FLAG_SPREAD : 0) |
+                (m->spread == NODE_META_SPREAD_WAITING ? FLAG_SPREAD_WAITING : 0));
         out[COUNT_AT] = (uint8_t)count;
         return n;
 }
@@ -192,6 +196,7 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
         m->ineligible = bytes[FLAGS_AT] & FLAG_INELIGIBLE;
         m->ownership = bytes[FLAGS_AT] & FLAG_OWNERSHIP;
         m->truncated = bytes[FLAGS_AT] & FLAG_TRUNCATED;
+        m->spread = node_meta_get_spread(bytes, n);
         m->links = links;
         m->n_links = n_links;
         return m;
@@ -200,6 +205,13 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
 bool node_meta_is_native(const uint8_t *bytes, size_t n)
 {
         return n >= LINKS_AT && memcmp(bytes, magic, sizeof(magic)) == 0;
+}
+
+enum node_meta_spread node_meta_get_spread(const uint8_t *bytes, size_t n)
+{
+        if (!node_meta_is_native(bytes, n) || !(bytes[FLAGS_AT] & FLAG_SPREAD))
+                return NODE_META_SPREAD_OFF;
+        return bytes[FLAGS_AT] & FLAG_SPREAD_WAITING ? NODE_META_SPREAD_WAITING : NODE_META_SPREAD_ON;
 }
 
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n)

@@ -25,6 +25,12 @@ struct node_meta_link {
         size_t n_subnets;
 };
 
+enum node_meta_spread { /* Whether a speaker uses spread groups; see spread_support.h. */
+        NODE_META_SPREAD_OFF, /* It does not know them, or they are switched off. */
+        NODE_META_SPREAD_WAITING, /* It would, but another speaker does not. */
+        NODE_META_SPREAD_ON,
+};
+
 struct node_meta {
         bool native;
         bool ownership; /* The speaker uses ownership messages (message.h). */
@@ -36,6 +42,7 @@ struct node_meta {
         /* Not all links with a carrier fit in NODE_META_MAX bytes, so the node may have links that are not
          * listed. */
         bool truncated;
+        enum node_meta_spread spread;
         const struct node_meta_link *links;
         size_t n_links;
 };
@@ -49,6 +56,8 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n) MUST_CHECK;
 
 /* True if the bytes start with metallb-c's header. */
 bool node_meta_is_native(const uint8_t *bytes, size_t n);
+/* Returns node_meta.spread without decoding the links. */
+enum node_meta_spread node_meta_get_spread(const uint8_t *bytes, size_t n);
 /* Returns a hash that changes when the encoded links change. */
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n);
 
