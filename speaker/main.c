@@ -261,6 +261,7 @@ static int open_dataplane(struct speaker *s, struct err *e)
                 .node = s->opt.node_name,
                 .gossip = s->use_memberlist ? &s->memberlist : NULL,
                 .require_subnet = strcmp(s->opt.require_subnet, "off") != 0,
+                .spread_groups = s->opt.spread_groups,
                 .policy = strcmp(s->opt.conflict_policy, "yield") == 0 ? FAILOVER_POLICY_YIELD
                         : strcmp(s->opt.conflict_policy, "warn") == 0  ? FAILOVER_POLICY_WARN
                                                                        : FAILOVER_POLICY_DEFEND,

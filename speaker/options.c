@@ -57,6 +57,8 @@ static const struct flag_def defs[] = {
         FLAG_BOOL("report-dead-nodes", struct speaker_options, report_dead_nodes, NULL, NULL,
                 "Probe other nodes and report those that stop answering, for the controller's "
                 "--mark-dead-pods."),
+        FLAG_BOOL("spread-groups", struct speaker_options, spread_groups, "true", NULL,
+                "Announce the Services of a metallb.io/spread-group from different nodes. If false on any speaker, all speakers ignore the annotation."),
         FLAG_STRING("conflict-policy", struct speaker_options, conflict_policy, "defend", NULL,
                 "What to do if another host claims an announced IP: defend (announce it again), yield "
                 "(stop announcing) or warn."),

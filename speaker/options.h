@@ -36,6 +36,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         int selftest_s; /* Self-test interval in seconds; 0 disables the self-test. */
         /* Failback delay in seconds (see failover_conf); 0 fails back at once, as MetalLB does. */
         int failback_s;
+        bool spread_groups;
         bool no_failback; /* --failback-delay=never; failback_s is then 0. */
         int failover_ms; /* --failover-time-ms */
         int restart_grace_s; /* --restart-grace; 0 hands VIPs over when the speaker stops. */

@@ -311,6 +311,8 @@ speaker:
   # Seconds that a new or recovered node waits before it takes IPs from other nodes, up to 3600. With `never`, it takes no IP
   # back. Null means 30.
   failbackDelay: null
+  # Announce the Services of a `metallb.io/spread-group` from different nodes. With false, the annotation is ignored.
+  spreadGroups: true
   # Additional flags. `/speaker --help` lists them.
   extraArgs: []
   # Run as user 0 instead of 65534, for container runtimes or registries that drop file capabilities. The only capability is

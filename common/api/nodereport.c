@@ -267,6 +267,8 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         buf_adds(out, r->any_subnet ? ",\"anysubnet\":true" : "");
         if (r->forwarding != NODEREPORT_FORWARDING_ACT)
                 put_text(out, "fwdcheck", forwarding_names[r->forwarding]);
+        if (r->spread != NODEREPORT_SPREAD_OFF)
+                put_text(out, "spread", r->spread == NODEREPORT_SPREAD_ON ? "on" : "waiting");
         put_memberlist(out, r);
         put_list(out, "watched", r, r->n_watched, put_watched);
         put_list(out, "held", r, r->n_blocked, put_blocked);
@@ -510,6 +512,9 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         r.truncated = get_flag(tree, "cut");
         r.ignore_exclude_lb = get_flag(tree, "allnodes");
         r.any_subnet = get_flag(tree, "anysubnet");
+        if (json_at(tree, "spread"))
+                r.spread = strcmp(json_str_at(tree, "spread", ""), "on") == 0 ? NODEREPORT_SPREAD_ON
+                                                                              : NODEREPORT_SPREAD_WAITING;
         if (json_obj(tree, "ring", &memberlist) == 0)
                 get_memberlist(&r, a, memberlist);
         r.blocked = get_addresses(

@@ -4,7 +4,7 @@
  * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
  * logging.
  *
- *   {"v":2,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off",
+ *   {"v":2,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
  *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "watched":[{"n":NODE,"silent":B}],
@@ -22,8 +22,8 @@
  * entries are dropped from the end of each list and "cut" is set.
  *
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
- * "nofailback", "awaited", "first", "unfit", "unchecked" and "moves"; struct nodereport describes them. Every
- * reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
+ * "nofailback", "awaited", "first", "unfit", "unchecked", "moves" and "spread"; struct nodereport describes them.
+ * Every reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
 #include "common/base/arena.h"
@@ -113,6 +113,12 @@ enum nodereport_forwarding { /* The values of --forwarding-check. */
         NODEREPORT_N_FORWARDING_MODES
 };
 
+enum nodereport_spread { /* Whether the speaker uses spread groups. */
+        NODEREPORT_SPREAD_OFF, /* It does not know them, or they are switched off. */
+        NODEREPORT_SPREAD_WAITING, /* It would, but another speaker does not. */
+        NODEREPORT_SPREAD_ON,
+};
+
 struct nodereport {
         int64_t format; /* The "v" of a decoded report. The encoder ignores this field. */
         const char *version;
@@ -121,6 +127,7 @@ struct nodereport {
         bool ignore_exclude_lb;
         bool any_subnet; /* --require-subnet=off */
         enum nodereport_forwarding forwarding; /* A speaker that writes format 1 has no forwarding check. */
+        enum nodereport_spread spread;
         /* Memberlist is in use. If false, the fields that are encoded under "ring" are zero. */
         bool has_memberlist;
         bool joined; /* The speaker has reached another speaker, or has tried every known speaker. */

@@ -567,8 +567,11 @@ static void on_members(struct control *c, const struct dataplane_member *members
         /* In a small cluster every eligible node fits in the candidate list, so a change in the links that a
          * member advertises concerns only the dataplane thread and needs no new election. */
         changed |= c->alive.links_hash != links && c->alive.n > CANDIDATE_LIST_MAX;
-        if (!changed)
+        view_use_spread_groups(c->view, dataplane_members_spread(members, n) == NODE_META_SPREAD_ON);
+        if (!changed) {
+                arm_timer(c);
                 return;
+        }
         failover_events_add_nodes(&c->failover_events, c->alive.names, c->alive.n);
         view_members_changed(c->view);
         node_watch_mark_dirty(c->node_watch);

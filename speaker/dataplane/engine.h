@@ -41,6 +41,7 @@ struct engine_conf { /* Copied by engine_new(). */
         enum failover_forwarding_mode forwarding;
         uint32_t selftest_ms; /* Interval of the self-test (failover/selftest.h); 0 disables the self-test. */
         bool require_subnet;
+        bool spread_groups; /* --spread-groups */
         /* Memberlist settings, which are copied; NULL disables memberlist. */
         const struct memberlist_conf *gossip;
         void (*on_members)(void *ctx); /* Called when the result of engine_get_members() has changed. */

@@ -10,6 +10,7 @@
 #include "common/base/fnv.h"
 #include "common/runtime/closer.h"
 #include "speaker/dataplane/legacy_peer.h"
+#include "speaker/failover/spread_support.h"
 
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
@@ -36,6 +37,8 @@ struct membership {
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
         struct failover_flags flags; /* As last published. */
+        enum node_meta_spread spread; /* As last published. */
+        struct spread_support spread_support;
         uint64_t list_hashes[FAILOVER_N_LISTS]; /* See list_changed(). */
         uint64_t leave_ms; /* Deadline for sending the leave message; 0 if no leave is pending. */
         bool joined, members_reported, members_changed;
@@ -158,6 +161,7 @@ static void publish_meta(struct membership *ms)
 {
         struct node_meta m = { .native = true,
                 .ownership = true,
+                .spread = ms->spread,
                 .in_failback_delay = ms->flags.in_failback_delay,
                 .leaving = ms->flags.leaving,
                 .ineligible = ms->flags.ineligible,
@@ -172,6 +176,41 @@ static void publish_meta(struct membership *ms)
         /* Speakers of earlier releases take over according to the metadata, so they get it at once. */
         memberlist_send_alive_to(ms->gossip, mute,
                 failover_get_peers(ms->conf.failover, FAILOVER_LIST_MUTE, mute, PEER_LIST_MAX));
+}
+
+struct membership_cursor {
+        const struct swim *swim;
+        size_t at;
+};
+
+static const char *next_live_peer(void *ctx, enum node_meta_spread *ret)
+{
+        struct membership_cursor *c = ctx;
+        struct swim_member m;
+
+        while (c->at < swim_member_count(c->swim))
+                if (swim_member_at(c->swim, c->at++, &m) && !m.self &&
+                        status_of(m.status) == FAILOVER_PEER_ALIVE) {
+                        *ret = node_meta_get_spread(m.meta, m.n_meta);
+                        return m.name;
+                }
+        return NULL;
+}
+
+static void update_spread(struct membership *ms)
+{
+        struct membership_cursor peers = { memberlist_swim(ms->gossip), 0 };
+        enum node_meta_spread was = ms->spread;
+
+        if (!ms->conf.spread_groups)
+                return;
+        ms->spread = spread_support_update(&ms->spread_support, next_live_peer, &peers, uv_now(ms->loop));
+        if (ms->spread_support.forget_ms != 0)
+                schedule(ms, ms->spread_support.forget_ms - uv_now(ms->loop));
+        if (ms->spread != was) {
+                publish_meta(ms);
+                ms->members_changed = true;
+        }
 }
 
 void membership_set_links(struct membership *ms, const struct link_state_iface *links, size_t n)
@@ -426,6 +465,7 @@ static void on_timer(uv_timer_t *t)
                         schedule(ms, 20);
         }
         poll_suspects(ms);
+        update_spread(ms);
         if (ms->joined && (ms->members_changed || !ms->members_reported)) {
                 ms->members_reported = true;
                 ms->members_changed = false;
@@ -497,6 +537,7 @@ int membership_new(
                 return err_set(e, -ENOMEM, "out of memory");
         ms->loop = loop;
         ms->conf = *conf;
+        ms->spread = conf->spread_groups ? NODE_META_SPREAD_ON : NODE_META_SPREAD_OFF;
         gossip.event = on_swim;
         gossip.user = on_user_message;
         gossip.warning = on_gossip_warning;

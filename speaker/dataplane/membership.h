@@ -15,6 +15,7 @@ struct membership;
 struct membership_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
         struct memberlist_conf gossip;
         struct failover *failover; /* Borrowed. */
+        bool spread_groups; /* --spread-groups */
         /* Called after input was passed to the failover state machine. */
         void (*on_failover_input)(void *ctx);
         void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */

@@ -44,6 +44,7 @@ int engine_membership_new(struct engine *e, const struct memberlist_conf *gossip
         const struct membership_conf conf = {
                 .gossip = *gossip,
                 .failover = e->failover,
+                .spread_groups = e->conf.spread_groups,
                 .on_failover_input = on_failover_input,
                 .on_members = on_members,
                 .on_message = on_message,

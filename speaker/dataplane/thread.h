@@ -16,6 +16,7 @@
 #include "common/runtime/metrics.h"
 #include "speaker/failover/failover.h"
 #include "speaker/failover/link_state.h"
+#include "speaker/failover/node_meta.h"
 #include "speaker/failover/selftest.h"
 #include "speaker/memberlist/transport.h"
 
@@ -60,6 +61,20 @@ struct dataplane_member { /* One member of the memberlist cluster. */
         const uint8_t *meta; /* Encoded metadata; see node_meta_decode(). */
         size_t n_meta;
 };
+
+/* Returns whether this speaker uses spread groups, which it does if all live members state that they do. */
+static inline enum node_meta_spread dataplane_members_spread(const struct dataplane_member *members, size_t n)
+{
+        enum node_meta_spread own = NODE_META_SPREAD_OFF, limit = NODE_META_SPREAD_ON;
+
+        for (const struct dataplane_member *m = members; n > 0; m++, n--) {
+                if (m->self)
+                        own = node_meta_get_spread(m->meta, m->n_meta);
+                else if (m->alive && node_meta_get_spread(m->meta, m->n_meta) != NODE_META_SPREAD_ON)
+                        limit = NODE_META_SPREAD_WAITING;
+        }
+        return MIN(own, limit);
+}
 
 #define DATAPLANE_STATUS_MAX 64 /* Longer lists in the node status are truncated. */
 
@@ -114,6 +129,7 @@ struct dataplane_conf {
          * alive. */
         const struct memberlist_conf *gossip;
         bool require_subnet;
+        bool spread_groups; /* --spread-groups */
         enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */

@@ -269,6 +269,7 @@ int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
                 .node = dp->conf.node,
                 .gossip = dp->conf.gossip,
                 .require_subnet = dp->conf.require_subnet,
+                .spread_groups = dp->conf.spread_groups,
                 .policy = dp->conf.policy,
                 .probes = dp->conf.probes,
                 .probe_gap_ms = dp->conf.probe_gap_ms,

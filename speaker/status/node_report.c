@@ -162,6 +162,9 @@ static enum nodereport_member_state member_state(const struct dataplane_member *
 
 static void update_members(struct node_reporter *nr, const struct dataplane_member *members, size_t n)
 {
+        static const enum nodereport_spread spread[] = { [NODE_META_SPREAD_OFF] = NODEREPORT_SPREAD_OFF,
+                [NODE_META_SPREAD_WAITING] = NODEREPORT_SPREAD_WAITING,
+                [NODE_META_SPREAD_ON] = NODEREPORT_SPREAD_ON };
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_member *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
 
@@ -176,6 +179,7 @@ static void update_members(struct node_reporter *nr, const struct dataplane_memb
                 return;
         nr->report.members = v;
         nr->report.n_members = n;
+        nr->report.spread = spread[dataplane_members_spread(members, n)];
         section_changed(nr, SECTION_MEMBERS, TAKE(a));
 }
 

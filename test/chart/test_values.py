@@ -635,6 +635,7 @@ def test_intervals_of_announcements(refresh: int | None, gratuitous: int | None,
     ("forwardingCheck", False, "--forwarding-check=off"),  # YAML reads an unquoted off as false
     ("failbackDelay", 0, "--failback-delay=0"),
     ("failbackDelay", "never", "--failback-delay=never"),
+    ("spreadGroups", False, "--spread-groups=false"),
 ])
 def test_failover_values(key: str, value: Any, flag: str) -> None:
     """The defaults render none of these flags, because older images reject flags that they do not know."""

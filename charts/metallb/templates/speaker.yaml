@@ -125,6 +125,9 @@ spec:
             {{- if .Values.controller.markDeadPods }}
             - --report-dead-nodes
             {{- end }}
+            {{- if eq (dig "spreadGroups" true .Values.speaker | toString) "false" }}
+            - --spread-groups=false
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "speaker") | trim }}
             {{- . | nindent 12 }}
             {{- end }}
