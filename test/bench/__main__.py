@@ -17,6 +17,7 @@ from test.bench import (
     cli,
     cluster,
     controller,
+    dead_pods,
     failover,
     images,
     links,
@@ -59,6 +60,7 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "images": images.bench,
     "boards": platforms.bench,
     "cluster": cluster.bench,
+    "dead-pods": dead_pods.bench,
     "migrate": migrate.bench,
     "soak": soak.bench,
 }
