@@ -6,6 +6,8 @@
 #include <string.h>
 
 #define SAME_MAC_MAX 3 /* A host that answers for this many addresses in a row probably answers for all. */
+/* The speakers probe both IPs of a Service within this time of each other. */
+#define SAME_PROBE_S 3
 
 static const char *const step_names[] = { "assigned", "skipped", "kept" };
 
@@ -104,15 +106,21 @@ const char *conflict_describe(
 }
 
 /* Returns the report that allows replacing the IP of the "assigned" entry @e, or NULL. A report from before
- * the assignment is about an earlier owner of the IP, and may be out of date. */
+ * the assignment is about an earlier owner of the IP, and may be out of date. A conflict that began well
+ * after the Service was announced comes from a restarted speaker, which does not know that the IP worked. */
 static const struct conflict_report *find_report(const struct conflict_entry *e, const struct request *q,
         const struct conflict_evidence *evidence, int64_t wall_s)
 {
-        if (q->n_ips > 0 || *q->share_key || !is_recent(e, CONFLICT_NEW_S, wall_s))
+        int64_t latest_s = INT64_MAX;
+
+        if (!evidence || q->n_ips > 0 || *q->share_key || !is_recent(e, CONFLICT_NEW_S, wall_s))
                 return NULL;
-        for (size_t i = 0; evidence && i < evidence->n_reports; i++)
+        if (evidence->is_announced)
+                latest_s = MAX(evidence->announced_s, e->at_s) + SAME_PROBE_S;
+        for (size_t i = 0; i < evidence->n_reports; i++)
                 if (ip_equal(&evidence->reports[i].ip, &e->ip) &&
-                        evidence->reports[i].since_s >= e->at_s - CONFLICT_SKEW_S)
+                        evidence->reports[i].since_s >= e->at_s - CONFLICT_SKEW_S &&
+                        evidence->reports[i].since_s <= latest_s)
                         return &evidence->reports[i];
         return NULL;
 }

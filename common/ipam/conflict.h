@@ -30,6 +30,7 @@ struct conflict_evidence { /* What the speakers say about one Service. */
         const struct conflict_report *reports; /* May include the IPs of other Services. */
         size_t n_reports;
         bool is_announced; /* A node reports that it announces at least one IP of the Service. */
+        int64_t announced_s; /* If is_announced is set: the Unix time of the oldest such report. */
         bool was_announced; /* The Service's stored Announced condition says so. */
 };
 

@@ -57,6 +57,7 @@ static void run_command(char *args)
                 add_host(args);
         } else if (strcmp(word, "announced") == 0 || strcmp(word, "withdrawn") == 0) {
                 evidence.is_announced = word[0] == 'a';
+                evidence.announced_s = w.conf.wall_s;
                 evidence.was_announced = word[0] == 'w';
         } else if (strcmp(word, "unknown") == 0 || strcmp(word, "known") == 0) {
                 w.conf.evidence = word[0] == 'k' ? &evidence : NULL;
@@ -194,6 +195,10 @@ static const struct {
         { DUAL "host fd00::1 1; " PLAN, "10.0.0.1 fd00::2 | +.1 -:1 +:2 | 1", NULL },
         { DUAL HOST1 "host fd00::1 1; host 10.0.0.2 1; " PLAN, "10.0.0.3 fd00::2 | -.1 -:1 -.2 +:2 +.3 | 3",
                 NULL },
+        { DUAL PLAN "; wait 30; announced; wait 3; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
+        { DUAL PLAN "; announced; wait 4; " HOST1 PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
+        { DUAL PLAN "; announced; " HOST1 "wait 9; " PLAN "; host 10.0.0.2 2; " PLAN,
+                "10.0.0.3 fd00::1 | -.1 +:1 -.2 +.3 | 2", NULL },
         { DUAL PLAN "; withdrawn; " HOST1 PLAN, "10.0.0.1 fd00::1 | | 0", NULL },
         { DUAL PLAN "; wait 60; withdrawn; " PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
         { PLAN "; announced; " PLAN "; " DUAL HOST1 "host fd00::1 2; " PLAN, "10.0.0.1 fd00::2 | -:1 +:2 | 1",
