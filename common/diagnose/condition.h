@@ -8,6 +8,7 @@
  * common/diagnose/service.h. */
 #include "common/api/nodereport.h"
 #include "common/api/service.h"
+#include "common/ipam/conflict.h"
 
 #define ANNOUNCED_CONDITION "metallb.io/Announced"
 #define ANNOUNCED_TEXT_MAX  1024
@@ -108,6 +109,9 @@ struct announced_speakers {
         /* Sorted by IP. For each IP, replies from the wrong host come first and missing replies last. */
         struct announced_selftest_failure *failures;
         size_t n_failures;
+        /* The conflicts that allow the controller to replace a new IP. */
+        struct conflict_report *conflicts;
+        size_t n_conflicts;
 };
 /* Fills @ret from the nodes, ConfigurationStates and Pods in @l. Returns 0 or -ENOMEM. */
 int announced_collect_speakers(struct announced_speakers *ret, const struct announced_lists *l) MUST_CHECK;

@@ -122,7 +122,7 @@ static int simulate_service(struct model *m, struct model_service *s)
 int model_load_ipam(struct model *m)
 {
         const struct ipam_conf none = { .reuse_delay_ms = 0 };
-        const struct plan_conf conf = { .lb_class = m->snap->lb_class };
+        const struct plan_conf conf = { .lb_class = m->snap->lb_class, .wall_s = m->snap->now_s };
         const struct snapshot_list *l = &m->snap->lists[SNAP_SERVICE];
         struct plan_input *v = arena_calloc(m->arena, l->n + 1, sizeof(*v));
         int r = v ? 0 : -ENOMEM;

@@ -1024,6 +1024,29 @@ static const char *first_invalid_ip(const struct service *s)
         return text;
 }
 
+/* Adds notes about the addresses that the controller has skipped in the last hour, and about a conflict that
+ * it has not resolved. */
+static void note_conflict_history(struct diagnose_context *ctx)
+{
+        struct model *m = ctx->model;
+        struct conflict_history h;
+        const char *skipped = "";
+        char ip[IP_TEXT_MAX];
+
+        plan_conflict_history(&h, ctx->service);
+        for (const struct conflict_entry *e = h.v; e < h.v + h.n; e++) {
+                if (e->step == CONFLICT_KEPT && describe_conflict(m, &e->ip, ""))
+                        add_finding(ctx, DIAGNOSE_NOTE, conflict_describe(m->arena, &h, e));
+                if (conflict_is_set_aside(e, m->snap->now_s))
+                        skipped = arena_printf(m->arena, "%s%s%s (MAC %s)", skipped, *skipped ? ", " : "",
+                                ip_format(&e->ip, ip), e->mac);
+        }
+        if (*skipped)
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        arena_printf(
+                                m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
+}
+
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s)
 {
         struct diagnose_context ctx = {
@@ -1070,6 +1093,7 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
                 add_finding(&ctx, DIAGNOSE_NOTE,
                         arena_printf(m->arena, "no IP of the second family: %s", describe_rejections(&ctx)));
+        note_conflict_history(&ctx);
         assert(r < 0 || ret->n_findings > 0);
         return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;
 }

@@ -125,6 +125,34 @@ static int collect_selftest_failures(struct announced_speakers *to, struct model
         return 0;
 }
 
+/* Collects nothing while a speaker of MetalLB runs or a speaker is isolated. Such a speaker may announce an IP
+ * without the others knowing, and they may take its node for another host. */
+static int collect_conflicts(struct announced_speakers *to, const struct model *m)
+{
+        const struct model_speaker *end = m->speakers + m->tables->n_nodes;
+        size_t capacity = 1;
+
+        for (const struct model_speaker *s = m->speakers; s < end; s++) {
+                if (s->alive && (!s->report || s->is_legacy || s->is_isolated))
+                        return 0;
+                capacity += s->alive ? s->report->n_blocked : 0;
+        }
+        to->conflicts = arena_calloc(to->arena, capacity, sizeof(*to->conflicts));
+        if (!to->conflicts)
+                return -ENOMEM;
+        for (const struct model_speaker *s = m->speakers; s < end; s++)
+                for (size_t k = 0; s->alive && k < s->report->n_blocked; k++) {
+                        const struct nodereport_address *x = &s->report->blocked[k];
+
+                        if (!x->is_first_use || !diagnose_is_ip_conflict(m, x))
+                                continue;
+                        to->conflicts[to->n_conflicts] =
+                                (struct conflict_report){ .ip = x->ip, .since_s = x->since_s };
+                        mac_format(x->mac, to->conflicts[to->n_conflicts++].mac);
+                }
+        return 0;
+}
+
 int announced_collect_speakers_from_model(struct announced_speakers *ret, struct model *m)
 {
         struct announced_speakers s = { .any_reported = !snapshot_knows(m->snap, SNAP_CONFSTATE),
@@ -139,6 +167,8 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
                 r = collect_nodes(&s, m);
         if (r == 0)
                 r = collect_selftest_failures(&s, m);
+        if (r == 0)
+                r = collect_conflicts(&s, m);
         if (r < 0)
                 announced_speakers_fini(&s);
         else

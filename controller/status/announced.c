@@ -394,6 +394,22 @@ static bool detect_lan_mismatch(struct announced_status *a, const struct announc
                         collect_announcing_nodes(entry, nodes));
 }
 
+static bool has_conflict(const struct announced_status *a, const struct announced_speakers *summary,
+        const struct announced_entry *entry)
+{
+        const struct object *o =
+                summary->n_conflicts > 0 ? informer_get(a->conf.services, entry->ns, entry->name) : NULL;
+        struct conflict_history h = { .n = 0 };
+
+        if (o)
+                plan_conflict_history(&h, service_of(o));
+        for (size_t i = 0; i < h.n; i++)
+                for (size_t k = 0; h.v[i].step == CONFLICT_ASSIGNED && k < summary->n_conflicts; k++)
+                        if (ip_equal(&h.v[i].ip, &summary->conflicts[k].ip))
+                                return true;
+        return false;
+}
+
 /* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
  * result, or an interface was added or removed. */
 static void on_speakers_changed(void *ctx)
@@ -413,7 +429,7 @@ static void on_speakers_changed(void *ctx)
                         entry_refresh(
                                 a, entry); /* Does not free the entry, because the entry still has refs. */
                 if (ref || !a->liveness_known || entry->has_lan_mismatch ||
-                        detect_lan_mismatch(a, summary, entry))
+                        detect_lan_mismatch(a, summary, entry) || has_conflict(a, summary, entry))
                         notify_changed(a, entry);
         }
         a->liveness_known = true;
@@ -986,6 +1002,28 @@ const struct announced_speakers *announced_status_speakers(struct announced_stat
 {
         start_speaker_health(a);
         return speaker_summary(a);
+}
+
+bool announced_status_evidence(
+        struct announced_status *a, const struct service *s, struct conflict_evidence *ret)
+{
+        const struct announced_speakers *summary = speaker_summary(a);
+        const struct announced_entry *entry = entry_find(a, s->meta.ns, s->meta.name);
+        const struct condition *c = condition_get(&s->conditions, ANNOUNCED_CONDITION);
+
+        if (!summary)
+                return false;
+        *ret = (struct conflict_evidence){ .reports = summary->conflicts,
+                .n_reports = summary->n_conflicts,
+                .is_announced = entry && entry->refs,
+                .was_announced = c &&
+                        (strcmp(c->status, "True") == 0 ||
+                                strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
+                                strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0) };
+        for (const struct announced_ref *ref = entry ? entry->refs : NULL; ref; ref = ref->next)
+                if (ref == entry->refs || ref->o->created_s < ret->announced_s)
+                        ret->announced_s = ref->o->created_s;
+        return true;
 }
 
 bool announced_status_speakers_pending(const struct announced_status *a)

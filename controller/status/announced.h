@@ -59,6 +59,10 @@ struct patch_announced announced_status_initial(struct announced_status *a, cons
  * failures. It is built from those Nodes, speaker Pods and node reports that RBAC allows reading. Returns
  * NULL if no summary is available. */
 const struct announced_speakers *announced_status_speakers(struct announced_status *a);
+/* Fills in what the speakers say about @s. Returns false if that is not known yet. @ret is valid until the
+ * caller returns to the event loop. on_service_changed() is called when a speaker reports a conflict. */
+bool announced_status_evidence(
+        struct announced_status *a, const struct service *s, struct conflict_evidence *ret);
 /* True if the speaker summary is not available yet but is expected. on_ifaces_changed() is called when the
  * wait ends. */
 bool announced_status_speakers_pending(const struct announced_status *a);
