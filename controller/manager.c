@@ -636,6 +636,11 @@ static struct patch_announced initial_announced_condition(void *ctx, const struc
         return announced_status_initial(((struct manager *)ctx)->announced_status, s);
 }
 
+static bool conflict_evidence(void *ctx, const struct service *s, struct conflict_evidence *ret)
+{
+        return announced_status_evidence(((struct manager *)ctx)->announced_status, s, ret);
+}
+
 static bool may_send(void *ctx, unsigned for_ms)
 {
         const struct manager *mgr = ctx;
@@ -776,6 +781,7 @@ static int create_components(struct manager *mgr)
                 .events = mgr->conf.events,
                 .lb_class = mgr->conf.lb_class,
                 .skip_conflicts = mgr->conf.skip_conflicts,
+                .conflict_evidence = conflict_evidence,
                 .before_batch = before_batch,
                 .after_batch = after_batch,
                 .announced_condition = desired_announced_condition,
