@@ -70,14 +70,19 @@ def put_on_bridge(s: Scenario, node: Node) -> None:
         *configure]), undo="ip link delete lan0; ip link delete veth-vm; ip link delete eth0")
 
 
-def add_host(s: Scenario, spoofs: bool = False) -> network.Host:
-    """Connects a host that is not a node. If it `spoofs` other hosts' MACs, the switch does not learn MACs on its port."""
-    host = network.Host("other", 200)
+def add_host(s: Scenario, spoofs: bool = False, index: int = 0) -> network.Host:
+    """Connects a host that is not a node. If it `spoofs` other hosts' MACs, the switch does not learn MACs on its port.
+    Several hosts need different values of `index`."""
+    host = network.Host(f"other{index or ''}", 200 + index)
     s.lab.sandbox.run(["sh", "-es"], input="\n".join(network.host_commands(host, [], False)) + "\n")
     s.undo.callback(s.lab.sandbox.run, ["sh", "-ec", f"ip -n {host.name} link delete eth0; ip netns delete {host.name}"])
     if spoofs:
         s.lab.switch("bridge", "link", "set", "dev", host.name, "learning", "off")
     return host
+
+
+def add_addresses(s: Scenario, host: network.Host, *ips: str) -> None:
+    s.shell(host.name, "\n".join(f"ip addr add {ip}/64 dev eth0 nodad" if ":" in ip else f"ip addr add {ip}/20 dev eth0" for ip in ips))
 
 
 def run_device(s: Scenario, host: network.Host, handler: Handler, interval: float = 0.05) -> None:

@@ -360,7 +360,7 @@ def proxy_arp_host(s: Scenario) -> None:
 def real_host(s: Scenario) -> network.Host:
     """Adds a host that has the scenario's IPs."""
     host = lan.add_host(s)
-    s.shell(host.name, "\n".join(f"ip addr add {ip}/64 dev eth0 nodad" if ":" in ip else f"ip addr add {ip}/20 dev eth0" for ip in s.ips))
+    lan.add_addresses(s, host, *s.ips)
     return host
 
 
