@@ -27,7 +27,7 @@ def test_demo_runs_all_steps_and_keeps_the_cluster() -> None:
         for expected in ("<pending>", "assigned the external IP 10.4.11.0", "Exactly one node replies", "announcing",
                          "web-", "Received 0 response(s)", "1279", "http://[fd00:10:4:0:cafe", "lladdr 02:00:0a:04:00:0",
                          "detected the new interface", "measured on the client", "Its new speaker", "over its second interface",
-                         "Both connections survived"):
+                         "Both connections survived", "then assigned 10.4.11.1", "10.4.11.0 was skipped"):
             assert expected in result.stdout, expected
         assert len(re.findall(r"node\d: Pod \S+ has replaced", result.stdout)) == 3
         power_loss = re.search(r"measured on the client:\n.* was (\d+) ms\n.* was (\d+) ms", result.stdout)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`make demo`: narrates the life of a Service, from <pending> through allocation, announcement, an upgrade and failover to deletion.
+A second Service then skips an IP that another host uses.
 
 Nothing is simulated: the demo uses a real API server, nodes (network namespaces) with a real kube-proxy, the controller and speakers as
 manifests/metallb.yaml installs them, and a client outside the cluster."""
@@ -293,6 +294,24 @@ def step_delete(narrator: Narrator, lab: Lab, ip: str) -> None:
     kubectl(narrator, lab, "get", "ipaddresspools", "-n", NAMESPACE)
 
 
+def step_conflict(narrator: Narrator, lab: Lab, taken: str) -> None:
+    narrator.heading("11. A printer now uses the first IP of the pool")
+    printer = network.Host("printer", 200)
+    lab.sandbox.run(["sh", "-es"], input="\n".join(network.host_commands(printer, [], False)) + "\n")
+    lab.sandbox.run(["ip", "addr", "add", f"{taken}/20", "dev", "eth0"], netns=printer.name)
+    narrator.show(f"arping -c 2 -I eth0 {taken}        (on the client)", lab.client.arping(taken, 2))
+    started = time.monotonic()
+    lab.service("shop", lab.pods)
+    ip = lab.wait_for("the Service has another IP", lambda: [a for a in lab.addresses("shop") if a != taken])[0]
+    lab.client.wait_owner(ip, tails=lab.tails)
+    narrator.report(f"The new Service shop got {taken} first. A speaker probed that IP before announcing it, and the printer replied.\n"
+                    f"The controller then assigned {ip}, which is announced {took(started)} after the Service was created:")
+    kubectl(narrator, lab, "get", "service", "shop")
+    lab.wait_for("the Service has the event", lambda: any(e["reason"] == "AddressInUse" for e in lab.events("shop")))
+    kubectl(narrator, lab, "get", "events", "--field-selector", "reason=AddressInUse")
+    lab.delete_service("shop")
+
+
 def keep(narrator: Narrator, lab: Lab) -> None:
     lab.service("web", lab.pods)
     ip = lab.wait_address("web")
@@ -316,6 +335,7 @@ def run_demo(keep_running: bool) -> None:
         for step in (step_upgrade, step_power_loss, step_link_down, step_nic_removed):
             step(narrator, lab, ips, node)
         step_delete(narrator, lab, ip)
+        step_conflict(narrator, lab, ip)
         if keep_running:
             keep(narrator, lab)
             return
