@@ -68,8 +68,8 @@ START_TEST(ranks_match_known_vectors)
         size_t want_digest = vectors[_i].digests ? strlen(vectors[_i].digests) : 0;
 
         for (; vectors[_i].nodes[in.n_nodes]; in.n_nodes++)
-                nodes[in.n_nodes] =
-                        (struct elect_node){ vectors[_i].nodes[in.n_nodes], true, false, false, false };
+                nodes[in.n_nodes] = (struct elect_node){ vectors[_i].nodes[in.n_nodes], true, false, false,
+                        false, false };
         ck_assert_int_eq(elect_new(&e), 0);
         ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
         ck_assert_int_eq(elect_rank(e, &in, node_results), 0);
@@ -226,7 +226,7 @@ static void build_case(size_t row, struct test_claims *b, struct elect_node *nod
                 char c = cases[row].nodes[i];
 
                 nodes[i] = (struct elect_node){ five_nodes[i], c != 's' && c != 'S', c == 'u',
-                        c == 'x' || c == 'S', c == 'n' };
+                        c == 'x' || c == 'S', c == 'n', false };
         }
         for (; in->n_claims < 4 && cases[row].claims[in->n_claims]; in->n_claims++)
                 build_claim(b, in->n_claims, cases[row].claims[in->n_claims]);
@@ -299,7 +299,7 @@ static void make_random_input(struct random_input *w, struct rng *rng)
         for (size_t i = 0; i < w->in.n_nodes; i++) {
                 (void)snprintf(w->names[i], sizeof(w->names[i]), "node-%zu", i);
                 w->nodes[i] = (struct elect_node){ w->names[i], rng_below(rng, 5) > 0, rng_below(rng, 9) == 0,
-                        rng_below(rng, 9) == 0, rng_below(rng, 9) == 0 };
+                        rng_below(rng, 9) == 0, rng_below(rng, 9) == 0, false };
                 for (size_t a = 0; a < 3; a++) {
                         if (rng_below(rng, 3) > 0)
                                 elect_set_bit(w->covers[a], i);

@@ -20,7 +20,8 @@ static const struct node_meta_link links[] = {
         { "eth1", { 2, 0, 0, 0, 0, 2 }, false, false, subnets + 2, 1 },
         { "bond0.4094", { 2, 0, 0, 0, 0, 3 }, true, false, NULL, 0 },
 };
-static const struct node_meta sample = { true, false, true, false, false, false, links, ARRAY_LEN(links) };
+static const struct node_meta sample = { true, false, true, false, false, false, .links = links,
+        ARRAY_LEN(links) };
 
 START_TEST(encode_decode_round_trip)
 {
@@ -51,7 +52,7 @@ START_TEST(encoding_is_stable)
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
                 'h', '0', 1, 4, 24, 192, 0, 2 };
         struct node_meta_link link = links[0];
-        struct node_meta m = { true, false, true, false, false, false, &link, 1 };
+        struct node_meta m = { true, false, true, false, false, false, .links = &link, 1 };
         uint8_t bytes[NODE_META_MAX];
 
         link.n_subnets = 1;
@@ -94,7 +95,7 @@ START_TEST(excess_links_are_omitted)
 {
         static struct node_meta_link many[40];
         uint8_t bytes[NODE_META_MAX];
-        struct node_meta m = { true, false, false, true, false, false, many, ARRAY_LEN(many) }, *got;
+        struct node_meta m = { true, false, false, true, false, false, .links = many, ARRAY_LEN(many) }, *got;
 
         for (size_t i = 0; i < ARRAY_LEN(many); i++) {
                 many[i] = links[0];
