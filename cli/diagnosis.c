@@ -119,6 +119,7 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
         encode_open(d, "addresses", '[');
         for (size_t k = 0; k < result->n_addresses; k++) {
                 const struct diagnose_address_result *a = &result->addresses[k];
+                struct spread_group group;
 
                 encode_open(d, NULL, '{');
                 encode_string(d, "ip", a->text);
@@ -126,6 +127,9 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
                 encode_string(d, "elected", a->elected[0] ? a->elected : NULL);
                 encode_string(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
                 encode_string(d, "reason", elect_reason_name(a->reason));
+                if (!m->spread_off && a->election.pool &&
+                        spread_groups_find(m->groups, &a->election.key, &group))
+                        encode_string(d, "spreadGroup", group.name);
                 encode_candidates(d, m, a);
                 encode_moves(d, m, a->claim);
                 encode_close(d, '}');

@@ -88,6 +88,27 @@ static void print_endpoints(struct cli_output *out, const struct diagnose_result
                 result->service->object->local_policy ? "; externalTrafficPolicy is Local" : "");
 }
 
+/* Prints the node that each member of the Service's spread group has while all nodes are usable. */
+static int print_spread_group(struct cli_output *out, struct model *m, const struct diagnose_result *result)
+{
+        struct elect_order orders[SPREAD_MEMBERS_MAX];
+        struct spread_group group;
+
+        if (m->spread_off || result->n_addresses == 0 || !result->addresses[0].election.pool ||
+                !spread_groups_find(m->groups, &result->addresses[0].election.key, &group))
+                return 0;
+        if (spread_place(orders, group.n, &group, m->cluster, m->elect) < 0)
+                return -ENOMEM;
+        cli_print(out, CLI_COLOR_DIM, "spread      ");
+        cli_print(out, CLI_COLOR_NONE, "group %s places", group.name);
+        for (size_t i = 0; i < group.n; i++)
+                cli_print(out, CLI_COLOR_NONE, "%s %s on %s", i ? "," : "",
+                        group.members[i].service->meta.name,
+                        orders[i].n > 0 ? m->tables->nodes[orders[i].nodes[0]].name : "no node");
+        buf_addc(out->buf, '\n');
+        return 0;
+}
+
 /* Returns true if the pool's status shows no free IP for the request. The status is used only when the other
  * Services were not fetched. */
 static bool is_full_by_status(const struct model *m, const struct request *q, const struct pool *pool)
@@ -313,7 +334,8 @@ static int print_diagnosis(struct cli_output *out, struct model *m, const struct
         print_address(out, result, &q);
         if (snapshot_knows(m->snap, SNAP_ENDPOINTSLICE))
                 print_endpoints(out, result);
-        if (q.error == REQUEST_OK)
+        r = print_spread_group(out, m, result);
+        if (r == 0 && q.error == REQUEST_OK)
                 r = print_pools(out, m, result, &q);
         for (size_t i = 0; i < result->n_addresses && r == 0; i++)
                 r = cli_print_candidates(out, m, &result->addresses[i]);

@@ -53,6 +53,8 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
                 r = model_init(&a->model, &a->snap);
         if (r < 0)
                 return r;
+        if (l->spread_groups)
+                a->model.groups = l->spread_groups;
         *ret = TAKE(a);
         return 0;
 }

@@ -27,6 +27,8 @@ struct announced_list {
         bool known;
 };
 
+struct spread_groups;
+
 struct announced_lists { /* The input objects. They are borrowed until announced_free(). */
         struct announced_list services; /* The Services that will be diagnosed. */
         /* The EndpointSlices of those Services. Additional EndpointSlices are ignored. */
@@ -37,6 +39,8 @@ struct announced_lists { /* The input objects. They are borrowed until announced
         const char *ns; /* The install namespace. */
         const char *lb_class; /* Value of --lb-class; "" if not set. */
         int64_t now_s; /* Wall-clock time in seconds. */
+        /* The spread groups of all Services; NULL to use those of `services`. */
+        const struct spread_groups *spread_groups;
 };
 
 struct announced_result {

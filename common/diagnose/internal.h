@@ -6,7 +6,7 @@
  *   1. condition.c, l2adv.c, speaker_summary.c: the conditions of Services, pools and L2Advertisements.
  *   2. service.c, foreign_lb.c: the diagnosis of one Service.
  *   3. model_elect.c, link_rank.c, model_ipam.c: the election and the allocator, run on the model.
- *   4. model.c, model_speakers.c: the model, which indexes a snapshot.
+ *   4. model.c, model_speakers.c, model_spread.c: the model, which indexes a snapshot.
  *   5. completeness.c, namespace.c, pods.c: checks and filters on a snapshot.
  *   6. snapshot.c, snapshot_summary.c: the decoded objects. */
 #include "common/diagnose/model.h"
@@ -16,6 +16,11 @@
 /* Fills m->speakers and m->reachable, which must be allocated, and stores each node's liveness in
  * m->tables->nodes for the election. Returns 0 or -ENOMEM. */
 int model_read_speakers(struct model *m) MUST_CHECK;
+
+/* ---- model_spread.c ---- */
+
+/* Returns the value of model.spread_off. Speakers whose reports cannot be read are assumed to use spread groups. */
+const char *model_why_spread_is_off(struct model *m);
 
 /* ---- snapshot_summary.c ---- */
 

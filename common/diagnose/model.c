@@ -153,7 +153,8 @@ static int add_services(struct model *m)
                 if (!s)
                         return -ENOMEM;
                 s->object = service_of(o);
-                if (add_claims(m, s) < 0)
+                if (add_claims(m, s) < 0 ||
+                        spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class) < 0)
                         return -ENOMEM;
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_ENDPOINTSLICE)
@@ -227,6 +228,8 @@ static int build(struct model *m)
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
         if (!m->speakers || !m->reachable || model_read_speakers(m) < 0)
                 return -ENOMEM;
+        m->groups = &m->own_groups;
+        m->spread_off = model_why_spread_is_off(m);
         return add_services(m);
 }
 
@@ -248,6 +251,7 @@ void model_fini(struct model *m)
         HASH_CLEAR(hh, m->services);
         HASH_CLEAR(hh, m->addresses);
         pool_lint_subnets_fini(&m->subnets);
+        spread_groups_fini(&m->own_groups);
         m->ipam = ipam_free(m->ipam);
         m->cluster = cluster_free(m->cluster);
         m->elect = elect_free(m->elect);

@@ -13,6 +13,7 @@
 #include "common/base/table.h"
 #include "common/diagnose/pods.h"
 #include "common/election/claim.h"
+#include "common/election/spread.h"
 #include "common/ipam/plan.h"
 
 struct model_claim { /* One IP of one Service. */
@@ -95,6 +96,12 @@ struct model {
         struct pool_lint_subnets subnets; /* The subnets of the nodes that have a speaker. */
         struct model_service *services; /* Hash table. Iteration follows the snapshot order. */
         struct model_address *addresses; /* Hash table, keyed by IP. */
+        /* The spread groups of the snapshot's Services. A caller that knows more Services may point `groups` to
+         * its own index. */
+        struct spread_groups own_groups;
+        const struct spread_groups *groups;
+        const char
+                *spread_off; /* Why the speakers ignore spread groups, with advice; NULL if they use them. */
         struct ipam *ipam; /* Set by model_load_ipam(). */
         bool is_simulated; /* model_simulate_allocation() has completed. */
         /* If not NULL, allocation is simulated for this Service only. */
@@ -121,6 +128,7 @@ struct model_election {
         size_t owner;
         const struct elect_claim *claims; /* In the same order as model_address.claims. */
         size_t n_claims;
+        struct ip key; /* See elect_input.key. Set only if pool is set. */
 };
 
 /* Runs the speaker's election for @address and orders the candidates by fitness (link_rank.h). The node that

@@ -73,6 +73,9 @@ int model_elect(struct model *m, const struct model_address *address, const stru
                 return -ENOMEM;
         in.key = ip_format(&key, text);
         in.claims = claims;
+        ret->key = key;
+        if (!m->spread_off && spread_apply(&in, &key, m->groups, m->cluster, m->elect) < 0)
+                return -ENOMEM;
         r = elect_run(&ret->result, m->elect, &in, node_results);
         if (r == 0)
                 r = elect_rank(m->elect, &in, node_results);

@@ -1047,6 +1047,24 @@ static void note_conflict_history(struct diagnose_context *ctx)
                                 m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
 }
 
+static void diagnose_spread_group(struct diagnose_context *ctx)
+{
+        struct model *m = ctx->model;
+        const char *problem = spread_groups_problem(m->groups, ctx->service);
+
+        /* The controller, which brings its own index, reports these problems as events instead. */
+        if (ctx->result->n_addresses == 0 || !spread_group_name(ctx->service) || m->groups != &m->own_groups)
+                return;
+        if (problem)
+                add_finding(ctx, DIAGNOSE_WARNING, problem);
+        else if (m->spread_off)
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        arena_printf(m->arena, "spread groups are off: %s", m->spread_off));
+        else if (m->snap->lists[SNAP_SERVICE].partial)
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        "the other Services of its spread group cannot be listed, so the real order of the nodes may differ");
+}
+
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s)
 {
         struct diagnose_context ctx = {
@@ -1090,6 +1108,7 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
                 add_finding(&ctx, DIAGNOSE_WARNING, describe_pending_reassignment(&ctx));
         if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
                 add_finding(&ctx, DIAGNOSE_WARNING, plan_annotation_typo(m->arena, s->object));
+        diagnose_spread_group(&ctx);
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
                 add_finding(&ctx, DIAGNOSE_NOTE,
                         arena_printf(m->arena, "no IP of the second family: %s", describe_rejections(&ctx)));
