@@ -24,6 +24,7 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/status/announced_event.h"
+#include "controller/status/announced_spread.h"
 #include "controller/status/speaker_health.h"
 
 /* How long a Service must be unannounced before the cause is diagnosed. */
@@ -94,6 +95,7 @@ struct announced_status {
         struct tree entries;
         struct announced_entry_list unannounced, handovers; /* Both lists are ordered oldest first. */
         struct announced_event_queue events;
+        struct announced_spread spread;
         /* When to call on_service_changed() for all Services with several addresses; UINT64_MAX if not
          * scheduled. */
         uint64_t multi_ip_due_ms;
@@ -563,9 +565,10 @@ static int diagnose_from_caches(struct announced_status *a)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         CLEANUP(announced_freep) struct announced_context *model = NULL;
-        struct announced_lists l = {
-                .ns = a->conf.ns, .lb_class = a->conf.lb_class, .now_s = (int64_t)time(NULL)
-        };
+        struct announced_lists l = { .ns = a->conf.ns,
+                .lb_class = a->conf.lb_class,
+                .now_s = (int64_t)time(NULL),
+                .spread_groups = &a->spread.groups };
         int r = arena ? collect_unannounced(a, &l.services, arena) : -ENOMEM;
 
         assert(a->speakers && a->eps_list);
@@ -794,6 +797,7 @@ static void on_child_closed(void *ctx)
         while ((n = tree_pop_any(&a->entries)))
                 entry_free(a, container_of(n, struct announced_entry, node));
         assert(TAILQ_EMPTY(&a->unannounced) && TAILQ_EMPTY(&a->handovers));
+        announced_spread_fini(&a->spread);
         free(a);
         if (closed)
                 closed(closed_ctx);
@@ -964,6 +968,14 @@ static void record_due_events(struct announced_status *a)
         }
 }
 
+static void warn_about_spread_group(void *ctx, const struct object *o, const char *message)
+{
+        const struct announced_status *a = ctx;
+
+        events_record(a->conf.events, &(struct event_object){ "v1", "Service", o->ns, o->name, o->uid },
+                EVENT_WARNING, ANNOUNCED_SPREAD_REASON, "%s", message);
+}
+
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s)
 {
@@ -971,6 +983,8 @@ struct patch_announced announced_status_desired(
         struct patch_announced desired = { .action = s ? PATCH_KEEP : PATCH_REMOVE };
         uint64_t hash = s ? hash_service(s) : 0;
 
+        announced_spread_update(
+                &a->spread, ns, name, spread_group_name(s) ? informer_get(a->conf.services, ns, name) : NULL);
         if (!entry)
                 return desired;
         entry->has_address = s != NULL;
@@ -1049,6 +1063,9 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         if (!a)
                 return -ENOMEM;
         a->conf = *conf;
+        a->spread = (struct announced_spread){
+                .lb_class = conf->lb_class, .warn = warn_about_spread_group, .ctx = a
+        };
         a->resync_interval_ms = RESYNC_MIN_MS;
         a->resync_due_ms = a->stale_due_ms = a->multi_ip_due_ms = UINT64_MAX;
         TAILQ_INIT(&a->unannounced);

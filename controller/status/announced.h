@@ -18,7 +18,8 @@
  * minute to start. If RBAC forbids listing ServiceL2Status objects or their CRD is not installed, one warning
  * is logged and no Service gets the condition.
  *
- * A condition that stays False is also recorded as a Warning event; see announced_event.h. */
+ * A condition that stays False is also recorded as a Warning event; see announced_event.h. So is a spread
+ * group annotation that has no effect; see announced_spread.h. */
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "controller/status/patch.h"
