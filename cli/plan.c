@@ -128,7 +128,7 @@ static int replan_all(struct cli_plan *c)
 /* Fills the proposed snapshot with copies of the Services that have their predicted IPs. */
 static int build_proposed_services(struct cli_plan *c)
 {
-        const struct snapshot_list *current = &c->current->lists[SNAP_SERVICE];
+        const struct snapshot_list applied = c->proposed.lists[SNAP_SERVICE], *current = &applied;
         struct snapshot_list *l = &c->proposed.lists[SNAP_SERVICE];
         struct service *copies = arena_calloc(c->arena, current->n + 1, sizeof(*copies));
         char text[IP_TEXT_MAX];
@@ -390,6 +390,26 @@ static void warn_about_ranges(struct cli_plan *c)
         }
 }
 
+/* Adds a warning for each spread group annotation that the change adds or alters and that would have no effect. */
+static void warn_about_spread_groups(struct cli_plan *c)
+{
+        bool changed = false;
+
+        for (size_t i = 0; i < c->proposed.lists[SNAP_SERVICE].n; i++) {
+                const struct service *old = service_of(c->current->lists[SNAP_SERVICE].v[i]),
+                                     *now = service_of(c->proposed.lists[SNAP_SERVICE].v[i]);
+                const char *problem = spread_groups_problem(c->new_model.groups, now);
+
+                changed |= spread_group_name(now) && spread_group_name(now) != spread_group_name(old);
+                if (problem && problem != spread_groups_problem(c->old_model.groups, old))
+                        plan_apply_add_warning(&c->files, "warning: Service %s/%s: %s", now->meta.ns,
+                                now->meta.name, problem);
+        }
+        if (changed && c->new_model.spread_off)
+                plan_apply_add_warning(
+                        &c->files, "warning: spread groups are off: %s", c->new_model.spread_off);
+}
+
 static int compare_all(struct cli_plan *c)
 {
         const struct snapshot_list *l = &c->current->lists[SNAP_SERVICE];
@@ -541,6 +561,7 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
         if (r < 0)
                 return r;
         warn_about_ranges(c);
+        warn_about_spread_groups(c);
         if (!arena_ok(c->old_model.arena) || !arena_ok(c->arena))
                 return -ENOMEM;
         qsort(c->changes, c->n, sizeof(*c->changes), by_kind_and_key);

@@ -11,6 +11,7 @@
 #include "common/api/l2adv.h"
 #include "common/diagnose/l2adv.h"
 #include "common/diagnose/namespace.h"
+#include "common/election/spread_group.h"
 #include "common/ipam/overlap.h"
 
 #define NOTE_MAX 1280
@@ -372,6 +373,77 @@ static int apply_kind(
         return r;
 }
 
+/* ---- Spread groups ---- */
+
+/* Returns the position of the Service @o in @l, or SIZE_MAX. A manifest without a namespace matches if only one
+ * namespace has a Service of that name. */
+static size_t find_service(const struct snapshot_list *l, const struct object *o)
+{
+        size_t at = SIZE_MAX;
+
+        for (size_t i = 0; i < l->n; i++) {
+                if (strcmp(l->v[i]->name, o->name) != 0 ||
+                        (o->ns[0] != '\0' && strcmp(l->v[i]->ns, o->ns) != 0))
+                        continue;
+                if (at != SIZE_MAX)
+                        return SIZE_MAX;
+                at = i;
+        }
+        return at;
+}
+
+/* Returns a copy of @s that is in @group, or in no group if that is NULL. Returns NULL if memory runs out. */
+static const struct object *with_spread_group(struct arena *a, const struct service *s, const char *group)
+{
+        static const char key[] = "metallb.io/" SPREAD_ANNOTATION;
+        struct service *copy = arena_calloc(a, 1, sizeof(*copy));
+        struct kv *v = arena_calloc(a, s->meta.annotations.n + 1, sizeof(*v));
+        size_t n = 0, i = 0;
+
+        if (!copy || !v)
+                return NULL;
+        for (; i < s->meta.annotations.n && strcmp(s->meta.annotations.v[i].key, key) < 0; i++)
+                v[n++] = s->meta.annotations.v[i];
+        v[n++] = (struct kv){ key, group ? group : "" };
+        for (; i < s->meta.annotations.n; i++)
+                if (strcmp(s->meta.annotations.v[i].key, key) != 0)
+                        v[n++] = s->meta.annotations.v[i];
+        *copy = *s;
+        copy->meta.annotations = (struct kv_list){ .v = v, .n = n };
+        return &copy->meta;
+}
+
+/* Applies the spread groups of the Services in the files to @l. Returns the number of those Services that are
+ * or were in a group, or -ENOMEM. */
+static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l)
+{
+        const struct object **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct object *));
+        int n = 0;
+
+        if (!v)
+                return -ENOMEM;
+        for (size_t i = 0; i < l->n; i++)
+                v[i] = l->v[i];
+        l->v = v;
+        SNAPSHOT_FOREACH(o, apply->files, SNAP_SERVICE)
+        {
+                const char *group = spread_group_name(service_of(o));
+                size_t at = find_service(l, o);
+
+                if (!group && (at == SIZE_MAX || !spread_group_name(service_of(v[at]))))
+                        continue;
+                n++;
+                if (at == SIZE_MAX)
+                        plan_apply_add_note(apply, "Service %s is new%s: ignored", o->name,
+                                o->ns[0] != '\0' ? "" : ", or needs metadata.namespace");
+                else if (!(v[at] = with_spread_group(apply->arena, service_of(v[at]), group)))
+                        return -ENOMEM;
+        }
+        if (n > 0)
+                plan_apply_add_note(apply, "of the Services in the files, only the spread group is compared");
+        return n;
+}
+
 void plan_apply_warn(
         struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
 {
@@ -403,7 +475,7 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
 {
         const struct snapshot_list *l = apply->files->lists;
         size_t n_other = apply->files->n_other_kinds;
-        int r;
+        int r, n_spread;
 
         apply->next_note = &apply->notes;
         for (size_t k = 0; k < SNAP_KINDS; k++)
@@ -411,7 +483,11 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
         if (apply->files->n_undecodable > 0)
                 return err_set(e, -EINVAL, "%zu objects in the files have no name. Set metadata.name",
                         apply->files->n_undecodable);
-        if (l[SNAP_POOL].n + l[SNAP_L2ADV].n == 0)
+        n_spread = apply_spread_groups(apply, &proposed->lists[SNAP_SERVICE]);
+        if (n_spread < 0)
+                return n_spread;
+        n_other -= (size_t)n_spread;
+        if (l[SNAP_POOL].n + l[SNAP_L2ADV].n == 0 && n_spread == 0)
                 return err_set(e, -EINVAL, "no IPAddressPool and no L2Advertisement in the files");
         r = apply_kind(apply, &proposed->lists[SNAP_POOL], SNAP_POOL, e);
         if (r == 0)

@@ -36,7 +36,8 @@ struct plan_apply {
         struct plan_apply_index pools, l2advs; /* Set by plan_apply_files(). */
 };
 
-/* Fills the pool and L2Advertisement lists of @proposed. The lists are allocated in apply->arena and borrow
+/* Fills the pool, L2Advertisement and Service lists of @proposed. Of a Service in the files, only the spread
+ * group applies. The lists are allocated in apply->arena and borrow
  * their objects from apply->current and apply->files. Sets the namespace and creation time of the objects in
  * the files. Returns 0, -EINVAL with a message, or -ENOMEM. */
 int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e) MUST_CHECK;
