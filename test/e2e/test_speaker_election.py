@@ -2,8 +2,10 @@
 """Tests every rule that decides which node announces an IP, and the resulting ServiceL2Status objects, events and log lines."""
 from __future__ import annotations
 
+import ipaddress
 import json
-from collections.abc import Iterable
+import time
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import pytest
@@ -361,6 +363,90 @@ def test_stale_statuses_are_deleted(lab: Lab, block: str) -> None:
                 **stored["metadata"]["labels"], "metallb.io/node": node, "metallb.io/service-name": service}}})
     lab.speakers[name].start()
     lab.wait_for("all statuses are deleted", lambda: not (left := statuses(lab)) or NotYet(json.dumps(left)), 30)
+
+
+SPREAD = "metallb.io/spread-group"
+
+
+def create_group(lab: Lab, block: str) -> list[str]:
+    """Creates the Services dns0, dns1 and dns2 in one spread group. The hash alone elects the same node for all their IPs."""
+    first, last = (ipaddress.ip_address(a) for a in block.split("-"))
+    addresses = [str(first + i) for i in range(int(last) - int(first) + 1)]
+    ips = max(([ip for ip in addresses if winner(ALL, ip) == node] for node in ALL), key=len)[:3]
+    for i, ip in enumerate(ips):
+        lab.service(f"dns{i}", lab.web, annotations={SPREAD: "dns", "metallb.io/loadBalancerIPs": ip})
+    return ips
+
+
+def wait_owners(lab: Lab, ips: list[str], accept: Callable[[list[str]], bool]) -> list[str]:
+    """Waits until exactly one node replies for each IP and `accept` is true for these nodes. Returns their names."""
+    def settled() -> list[str] | NotYet:
+        macs = [lab.client.who_has(ip, 0.2) for ip in ips]
+        nodes = [lab.node_of_mac(m[0]).name for m in macs if len(m) == 1]
+        return nodes if len(nodes) == len(ips) and accept(nodes) else NotYet(macs)
+    return lab.wait_for("the IPs have the expected owners", settled, 60)
+
+
+def wait_why(lab: Lab, service: str, text: str) -> None:
+    argv = [str(lab.build / "kubectl-metallb"), "why", service, "--kubeconfig", str(lab.kubeconfig)]
+    lab.wait_for(f"why says {text}", lambda: text in (out := lab.sandbox.run(argv, netns=lab.cp.name, check=False).stdout) or NotYet(out), 30, 0.5)
+
+
+def withdrawals(lab: Lab, nodes: Iterable[str]) -> int:
+    return sum(len(lab.speakers[n].lines(event="serviceWithdrawn")) for n in nodes)
+
+
+def test_spread_group_survives_a_power_loss(lab: Lab, pool: str, block: str) -> None:
+    ips = create_group(lab, block)
+    placed = wait_owners(lab, ips, lambda nodes: sorted(nodes) == ALL)
+    wait_why(lab, "dns2", "group dns places " + ", ".join(f"dns{i} on {node}" for i, node in enumerate(placed)))
+    wait_why(lab, "dns2", f"{ips[2]} is announced by {placed[2]}\n")
+    lost = next(n for n in lab.nodes if n.name == placed[0])
+    before = withdrawals(lab, placed[1:])
+
+    def leaves(node: str) -> int:
+        return len(lab.speakers[node].lines(**{"node event": "NodeLeave", "node name": lost.name}))
+    left = {n: leaves(n) for n in placed[1:]}
+    lost.power_off()
+    try:
+        during = wait_owners(lab, ips, lambda nodes: lost.name not in nodes)
+        lab.wait_for("memberlist declares the node dead", lambda: all(leaves(n) > left[n] for n in left), 60)
+        assert wait_owners(lab, ips, bool) == during == [during[0], *placed[1:]]
+        assert withdrawals(lab, placed[1:]) == before
+    finally:
+        lost.power_on()
+    wait_owners(lab, ips, lambda nodes: nodes == placed)
+    lab.wait_for("only the lost node's IP was withdrawn", lambda: withdrawals(lab, placed[1:]) == before + 1)
+
+
+def test_spread_groups_wait_for_every_speaker(lab: Lab, pool: str, block: str) -> None:
+    """The groups stay off while the speaker without them is down, also for a speaker that starts meanwhile."""
+    ips = create_group(lab, block)
+    placed = wait_owners(lab, ips, lambda nodes: sorted(nodes) == ALL)
+    old, other = lab.speakers[placed[1]], lab.speakers[placed[2]]
+    try:
+        old.restart(args=["--spread-groups=false"])
+        wait_owners(lab, ips, lambda nodes: nodes == [placed[0]] * 3)
+        wait_why(lab, "dns1", f"spread groups are off: the speaker on {placed[1]} does not use them")
+        before = withdrawals(lab, placed[:1])
+        old.stop()
+        other.restart()
+        lab.wait_for("the restarted speaker is ready", lambda: lab.program_ready(other), 30)
+        time.sleep(3)  # A handover would take less than a second.
+        assert withdrawals(lab, placed[:1]) == before
+        wait_why(lab, "dns1", "spread groups are off")
+    finally:
+        old.restart()
+    wait_owners(lab, ips, lambda nodes: nodes == placed)
+
+
+def test_invalid_spread_group_gets_an_event(lab: Lab, pool: str) -> None:
+    lab.service("web", lab.web, annotations={SPREAD: "dns"})
+    ip = lab.wait_address("web")
+    lab.api.patch("/api/v1/namespaces/default/services/web", {"metadata": {"annotations": {SPREAD: "Not a name"}}})
+    wait_elected(lab, ip, ALL)
+    events = lab.wait_for("the event", lambda: [e for e in lab.events("web") if e["reason"] == "SpreadGroupIgnored"])
+    assert [(e["type"], "not a valid name" in e["message"]) for e in events] == [("Warning", True)]
 
 
 def test_status_works_for_a_long_node_name(lab: Lab, block: str) -> None:
