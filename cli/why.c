@@ -88,6 +88,38 @@ static void print_endpoints(struct cli_output *out, const struct diagnose_result
                 result->service->object->local_policy ? "; externalTrafficPolicy is Local" : "");
 }
 
+/* Prints a line for each node with endpoints of @s that a speaker reports as silent (--report-dead-nodes). */
+static void print_silent_nodes(struct cli_output *out, const struct model *m, const struct model_service *s)
+{
+        const struct model_speaker *end = m->speakers + m->tables->n_nodes;
+
+        for (const struct model_speaker *at = m->speakers; at < end && !s->object->local_policy; at++) {
+                size_t n_usable = 0, n_not_usable = 0, n_reports = 0;
+
+                for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
+                        for (size_t i = 0; i < e->eps->n_nodes; i++)
+                                if (strcmp(e->eps->nodes[i].node, at->node) == 0) {
+                                        n_usable += e->eps->nodes[i].usable;
+                                        n_not_usable += e->eps->nodes[i].not_usable;
+                                }
+                for (const struct model_speaker *by = m->speakers; by < end && n_usable + n_not_usable > 0;
+                        by++) {
+                        const struct nodereport_watched *watched = by->alive && by->report
+                                ? nodereport_find_watched(by->report, at->node)
+                                : NULL;
+
+                        n_reports += watched && watched->is_silent;
+                }
+                if (n_reports > 0 && n_usable > 0)
+                        cli_print_line(out, CLI_COLOR_WARN,
+                                "%12s%s does not answer, but its Pods still get connections. See `kubectl describe node %s`",
+                                "", at->node, at->node);
+                else if (n_reports > 0)
+                        cli_print_line(out, CLI_COLOR_NONE,
+                                "%12s%s does not answer, and its Pods get no connections", "", at->node);
+        }
+}
+
 /* Prints the node that each member of the Service's spread group has while all nodes are usable. */
 static int print_spread_group(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
@@ -334,6 +366,7 @@ static int print_diagnosis(struct cli_output *out, struct model *m, const struct
         print_address(out, result, &q);
         if (snapshot_knows(m->snap, SNAP_ENDPOINTSLICE))
                 print_endpoints(out, result);
+        print_silent_nodes(out, m, result->service);
         r = print_spread_group(out, m, result);
         if (r == 0 && q.error == REQUEST_OK)
                 r = print_pools(out, m, result, &q);

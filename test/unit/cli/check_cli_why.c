@@ -506,7 +506,8 @@ START_TEST(why_works_without_l2status)
 }
 END_TEST
 
-#define CANDIDATES "RANK   NODE   FITNESS"
+#define CANDIDATES   "RANK   NODE   FITNESS"
+#define N2_IS_SILENT REPORT_WITH("1", "\"watched\":[{\"n\":\"n2\",\"silent\":true}],")
 #define MOVES_OF_TWO_NODES \
         REPORT_WITH("1", \
                 "\"moves\":[" MOVE("192.168.1.240", "n2", "preferred", "1799999995") "," MOVE( \
@@ -521,6 +522,12 @@ static const struct {
                 CANDIDATES "   ROLE FOR 192.168.1.240\n"
                            "1      n1     fit       active; first choice\n"
                            "2      n2     fit       standby\n" },
+        { "a silent node has a ready endpoint", N2_IS_SILENT,
+                "n2: 1 ready\n            n2 does not answer, but its Pods still get connections" },
+        { "the Pods of a silent node are marked",
+                N2_IS_SILENT ENDPOINTSLICE("{nodeName: n1}, {nodeName: n2, conditions: {ready: false}}"),
+                "1 not ready\n            n2 does not answer, and its Pods get no connections\n" },
+        { "a watched node answers", REPORT_WITH("1", "\"watched\":[{\"n\":\"n2\"}],"), "n2: 1 ready\n\n" },
         { "a node without a report", SPEAKER("n2", ""), "2      n2     unknown   standby\n" },
         { "a node that is not a candidate", EXCLUDED("n2"), "-      n2     -         excluded by label" },
         { "a node without a link", N1_DOWN L2STATUS("n2"),
