@@ -222,7 +222,7 @@ START_TEST(a_second_silent_node_stops_the_attempt)
 {
         report_twice(true);
         fake_run_for(&f.loop, 100);
-        report("x", "a", true);
+        report("x", "b", true);
         ck_assert_uint_eq(patches_after(5000), 0);
 }
 END_TEST
