@@ -107,7 +107,6 @@ def unplugged(node: Node) -> Iterator[None]:
         node.plug()
 
 
-@pytest.mark.timeout(1200)
 def test_new_connections_work_from_the_third_second_after_a_power_loss(live: Cluster, ip: str) -> None:
     results = []
     for n in range(ROUNDS):
@@ -193,7 +192,6 @@ def test_no_mark_with_the_memberlist_port_closed(live: Cluster, node: Node, port
     assert not marks(live) and not messages(live, "PodsNotMarked")
 
 
-@pytest.mark.timeout(2400)
 def test_no_mark_when_speakers_are_killed_paused_and_rolled_out(live: Cluster, ip: str) -> None:
     for n in range(FAULTS):
         name = live.nodes[n % len(live.nodes)].name
