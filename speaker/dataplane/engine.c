@@ -9,7 +9,10 @@
 
 #include "speaker/dataplane/internal.h"
 
-#define HOUSEKEEPING_MS 10000
+#define HOUSEKEEPING_MS              10000
+#define DEFAULT_REFRESH_MS           30000
+#define DEFAULT_FRAMES_PER_S         500
+#define DEFAULT_SENDER_REPLIES_PER_S 10000
 
 static void on_housekeeping_timer(uv_timer_t *t)
 {
@@ -130,7 +133,8 @@ static void destroy(void *object)
         (void)engine_free(object);
 }
 
-int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *conf, struct err *err)
+int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf *conf,
+        struct exclude *exclude, struct err *err)
 {
         CLEANUP(engine_freep) struct engine *e = calloc(1, sizeof(*e));
         int r;
@@ -139,6 +143,9 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
                 return err_set(err, -ENOMEM, "out of memory");
         e->loop = loop;
         e->conf = *conf;
+        e->conf.refresh_ms = conf->refresh_ms ? conf->refresh_ms : DEFAULT_REFRESH_MS;
+        e->conf.max_frames_s = conf->max_frames_s ? conf->max_frames_s : DEFAULT_FRAMES_PER_S;
+        e->conf.max_sender_s = conf->max_sender_s ? conf->max_sender_s : DEFAULT_SENDER_REPLIES_PER_S;
         e->conf.failover_ms = conf->failover_ms ? conf->failover_ms : FAILOVER_TIME_MS;
         e->thread = uv_thread_self();
         dataplane_metrics_init(&e->metrics, conf->reg);
@@ -169,7 +176,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
                 if (r < 0)
                         return abort_start(TAKE(e), r);
         }
-        e->exclude = conf->exclude;
+        e->exclude = exclude;
         *ret = TAKE(e);
         return 0;
 }

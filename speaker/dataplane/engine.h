@@ -23,36 +23,6 @@
 
 struct engine;
 
-struct engine_conf { /* Copied by engine_new(). */
-        /* See dataplane_conf in thread.h. The engine applies no defaults. */
-        uint32_t refresh_ms, max_frames_s, max_sender_s, announce_rate;
-        struct metrics *reg; /* May be NULL. */
-        /* Interfaces to exclude; NULL excludes none. The engine takes ownership if engine_new() succeeds. */
-        struct exclude *exclude;
-        void (*on_links)(void *ctx); /* Called when the result of engine_get_links() has changed. */
-        void (*on_probe_results)(void *ctx, const struct dataplane_probe_result *v, size_t n);
-        void (*on_failover)(void *ctx, const struct failover_event *ev);
-        /* This node's name in candidate lists; borrowed. May be NULL if no candidate lists are used. */
-        const char *node;
-        enum failover_policy policy;
-        unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
-        uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
-        uint32_t failover_ms, restart_grace_ms; /* See failover_conf. 0 selects the default failover time. */
-        enum failover_forwarding_mode forwarding;
-        uint32_t selftest_ms; /* Interval of the self-test (failover/selftest.h); 0 disables the self-test. */
-        bool require_subnet;
-        bool spread_groups; /* --spread-groups */
-        /* Memberlist settings, which are copied; NULL disables memberlist. */
-        const struct memberlist_conf *gossip;
-        void (*on_members)(void *ctx); /* Called when the result of engine_get_members() has changed. */
-        /* Called when the result of engine_get_node_status() has changed. */
-        void (*on_node_status)(void *ctx);
-        void (*on_left)(void *ctx); /* Called when the handover started by engine_leave() has finished. */
-        void (*on_check_api)(void *ctx); /* Asks for a call of engine_report_api(). May be NULL. */
-        void (*on_warning)(void *ctx, const char *message);
-        void *ctx;
-};
-
 /* A snapshot of the interfaces that the engine uses, in a single allocation. */
 struct engine_link_list {
         size_t n;
@@ -62,10 +32,17 @@ struct engine_link_list {
         struct link_state_iface *v;
 };
 
-/* Never invokes a callback synchronously. Returns 0, or a negative error code with a message in @e. After a
- * failure the caller must run the loop until it has no handles left. */
-int engine_new(
-        struct engine **ret, uv_loop_t *loop, const struct engine_conf *conf, struct err *e) MUST_CHECK;
+/* Copies @conf, of which exclude_file and heartbeat_ms are not used. @exclude lists the interfaces to exclude and
+ * may be NULL; the engine takes ownership of it on success.
+ *
+ * conf->on_event runs on the engine's thread, and never from within this call. DATAPLANE_LINKS,
+ * DATAPLANE_MEMBERS and DATAPLANE_NODE_STATUS carry no data: they mean that the result of the corresponding
+ * engine_get_*() function has changed.
+ *
+ * Returns 0, or a negative error code with a message in @e. After a failure the caller must run the loop until
+ * it has no handles left. */
+int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf *conf,
+        struct exclude *exclude, struct err *e) MUST_CHECK;
 /* Makes the calling thread the only one that may use the engine. Until then, that is the thread that called
  * engine_new(). */
 void engine_adopt(struct engine *e);
@@ -78,7 +55,7 @@ void engine_join(struct engine *e); /* See dataplane_join(). */
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n);
 void engine_set_keys(struct engine *e, const struct keyring *keys);
 void engine_report_api(struct engine *e, bool reachable); /* See dataplane_report_api(). */
-void engine_leave(struct engine *e); /* See dataplane_leave(). Calls on_left when done. */
+void engine_leave(struct engine *e); /* See dataplane_leave().  */
 /* Returns the memberlist members in a single allocation, which the caller frees with free(). Returns NULL if
  * allocation fails or memberlist is disabled. */
 struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n) MUST_CHECK;

@@ -61,8 +61,7 @@ static void on_check_api(void *ctx)
 {
         struct engine *e = ctx;
 
-        if (e->conf.on_check_api)
-                e->conf.on_check_api(e->conf.ctx);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_CHECK_API });
 }
 
 static void on_announce(void *ctx, size_t vip)
@@ -91,14 +90,16 @@ static void notify_probe_result(struct engine *e, const struct failover_event *e
         struct dataplane_probe_result result = { .ip = ev->ip,
                 .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
 
-        if (!v || !v->probe_first || !e->conf.on_probe_results || ev->type == FAILOVER_EVENT_LOST ||
+        if (!v || !v->probe_first || ev->type == FAILOVER_EVENT_LOST ||
                 ev->type == FAILOVER_EVENT_PROXY_ARP || (ev->type == FAILOVER_EVENT_REASSIGNED && !ev->node))
                 return;
         /* This node keeps answering for the VIP despite the event, so the probe result has not changed. */
         if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
                 return;
         memcpy(result.mac, ev->mac, sizeof(result.mac));
-        e->conf.on_probe_results(e->conf.ctx, &result, 1);
+        engine_emit(e,
+                (struct dataplane_event){
+                        .type = DATAPLANE_PROBE_RESULTS, .probe_results = &result, .n_probe_results = 1 });
 }
 
 static void on_event(void *ctx, const struct failover_event *ev)
@@ -112,8 +113,7 @@ static void on_event(void *ctx, const struct failover_event *ev)
         notify_probe_result(e, ev);
         if (iface)
                 memcpy(copy.link, iface->name, sizeof(copy.link));
-        if (e->conf.on_failover)
-                e->conf.on_failover(e->conf.ctx, &copy);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &copy });
 }
 
 /* Updates the packet filters and multicast groups, and sends the announcements that are due. One call covers

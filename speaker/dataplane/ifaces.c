@@ -207,12 +207,12 @@ static void match_ifaces(struct engine *e, const struct linktab *tab)
 
 static void warn_if_idle(struct engine *e)
 {
+        static const char message[] = "no usable network interface, so nothing is announced; check that an "
+                                      "Ethernet interface is up and not excluded";
         bool idle = e->n_ifaces == 0 && e->desired->n > 0;
 
         if (idle && !e->warned_idle)
-                e->conf.on_warning(e->conf.ctx,
-                        "no usable network interface, so nothing is announced; check that an Ethernet interface "
-                        "is up and not excluded");
+                engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
         e->warned_idle = idle;
 }
 

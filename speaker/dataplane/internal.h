@@ -133,7 +133,7 @@ struct engine {
         /* Number of VIPs with `answering` set, and with `requests_pass` set. */
         size_t n_owned, n_requests_pass;
         struct dataplane_metrics metrics;
-        struct engine_conf conf;
+        struct dataplane_conf conf; /* With the defaults filled in. */
         uv_thread_t thread; /* The only thread that may use the engine. */
         /* Queue of desired sets that could not be applied yet for lack of memory; NULL if empty. */
         struct desired *pending;
@@ -228,6 +228,7 @@ void engine_failover_tick_soon(struct engine *e);
 void engine_failover_on_input(struct engine *e);
 
 /* ---- state.c ---- */
+void engine_emit(struct engine *e, struct dataplane_event ev); /* Calls conf.on_event. */
 extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
 /* Reports a warning. Consecutive warnings with the same reason (the text after the interface name) are
  * reported at most once a minute. */

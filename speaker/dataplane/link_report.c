@@ -130,5 +130,5 @@ void engine_report_links_if_changed(struct engine *e)
         engine_failover_tick_soon(e);
         if (e->membership)
                 membership_set_links(e->membership, now->v, now->n_all);
-        e->conf.on_links(e->conf.ctx);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_LINKS });
 }

@@ -28,7 +28,7 @@ static void on_members(void *ctx)
         struct engine *e = ctx;
 
         if (!e->closer.closing)
-                e->conf.on_members(e->conf.ctx);
+                engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_MEMBERS });
 }
 
 static void on_membership_warning(void *ctx, const char *message)
@@ -113,5 +113,5 @@ void engine_check_left(struct engine *e)
         if (!failover_is_idle(e->failover) && uv_now(e->loop) - e->leaving_ms < LEAVE_TIMEOUT_MS)
                 return;
         e->cluster_left = false;
-        e->conf.on_left(e->conf.ctx);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_LEFT });
 }

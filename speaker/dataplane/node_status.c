@@ -24,8 +24,7 @@ void engine_notify_node_status(struct engine *e)
         e->reported.failback_until_ms = until_ms;
         e->reported.joined = joined;
         e->reported.leaving = e->leaving;
-        if (e->conf.on_node_status)
-                e->conf.on_node_status(e->conf.ctx);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS });
 }
 
 struct dataplane_node_status *engine_get_node_status(const struct engine *e)

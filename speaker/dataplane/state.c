@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The lowest layer of the engine: reports warnings, and frees the engine's state. */
+/* The lowest layer of the engine: emits events, and frees the engine's state. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +9,11 @@
 #define WARN_REPEAT_MS 60000
 
 const enum ip_family engine_families[ENGINE_N_FAMILIES] = { IP_V4, IP_V6 };
+
+void engine_emit(struct engine *e, struct dataplane_event ev)
+{
+        e->conf.on_event(e->conf.ctx, &ev);
+}
 
 void engine_warn(struct engine *e, const char *message)
 {
@@ -21,7 +26,7 @@ void engine_warn(struct engine *e, const char *message)
         free(e->last_warning);
         e->last_warning = strdup(reason); /* If the copy fails, the warning may be repeated once too often. */
         e->warned_ms = now;
-        e->conf.on_warning(e->conf.ctx, message);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
 }
 
 struct engine *engine_free(struct engine *e)

@@ -19,15 +19,14 @@
  * may block the thread for seconds. */
 #define MISSED_HEARTBEATS_MAX 6
 
-/* The events that the control loop takes from the dataplane thread under one lock. */
-struct dataplane_event_batch {
-        struct engine_link_list *links;
-        struct dataplane_outbox probe_results, failover_events;
-        struct dataplane_member *members;
-        size_t n_members;
-        struct dataplane_node_status *node_status;
-        bool has_members, has_left;
-};
+static void batch_fini(struct dataplane_event_batch *b)
+{
+        free(b->links);
+        free(b->probe_results.v);
+        free(b->failover_events.v);
+        free(b->members);
+        free(b->node_status);
+}
 
 static void dataplane_free(void *object)
 {
@@ -42,11 +41,7 @@ static void dataplane_free(void *object)
         if (keys)
                 keyring_wipe(keys);
         free(keys);
-        free(dp->links);
-        free(dp->probe_results.v);
-        free(dp->failover_events.v);
-        free(dp->members);
-        free(dp->node_status);
+        batch_fini(&dp->pending);
         free(dp->exclude_file);
         free(dp);
 }
@@ -63,79 +58,39 @@ static void finish(struct dataplane *dp)
                 closer_close_handle(&dp->closer, &dp->exclude_poll);
 }
 
-static void deliver_links(struct dataplane *dp, struct engine_link_list *links)
+/* No events are delivered after dataplane_close(), which the callback may call. */
+static void deliver(struct dataplane *dp, struct dataplane_event ev)
 {
-        struct dataplane_event ev = { .type = DATAPLANE_LINKS, .links = links->v, .n_links = links->n };
-
-        dp->conf.on_event(dp->conf.ctx, &ev);
-}
-
-static void deliver_failover_events(struct dataplane *dp, struct queued_failover_event *v, size_t n)
-{
-        for (size_t i = 0; i < n && !dp->closer.closing; i++) {
-                struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &v[i].ev };
-
-                v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : NULL;
+        if (!dp->closer.closing)
                 dp->conf.on_event(dp->conf.ctx, &ev);
-        }
 }
 
-/* Delivers all pending events except warnings. */
 static void deliver_batch(struct dataplane *dp, const struct dataplane_event_batch *b)
 {
-        struct dataplane_event ev = {
-                .type = DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members
-        };
+        struct queued_failover_event *v = b->failover_events.v;
 
-        if (b->links && !dp->closer.closing)
-                deliver_links(dp, b->links);
-        if (b->has_members && !dp->closer.closing)
-                dp->conf.on_event(dp->conf.ctx, &ev);
-        deliver_failover_events(dp, b->failover_events.v, b->failover_events.n);
-        ev = (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = b->node_status };
-        if (b->node_status && !dp->closer.closing)
-                dp->conf.on_event(dp->conf.ctx, &ev);
-        ev = (struct dataplane_event){ .type = DATAPLANE_PROBE_RESULTS,
-                .probe_results = b->probe_results.v,
-                .n_probe_results = b->probe_results.n };
-        if (b->probe_results.n > 0 && !dp->closer.closing)
-                dp->conf.on_event(dp->conf.ctx, &ev);
-        ev = (struct dataplane_event){ .type = DATAPLANE_CHECK_API };
-        if (atomic_exchange(&dp->check_api, false) && !dp->closer.closing)
-                dp->conf.on_event(dp->conf.ctx, &ev);
-        ev = (struct dataplane_event){ .type = DATAPLANE_LEFT };
-        if (b->has_left && !dp->closer.closing)
-                dp->conf.on_event(dp->conf.ctx, &ev);
-}
-
-static void take_batch(struct dataplane *dp, struct dataplane_event_batch *b)
-{
-        *b = (struct dataplane_event_batch){ .links = TAKE(dp->links),
-                .probe_results = dp->probe_results,
-                .failover_events = dp->failover_events,
-                .members = TAKE(dp->members),
-                .n_members = dp->n_members,
-                .node_status = TAKE(dp->node_status),
-                .has_members = dp->has_members,
-                .has_left = dp->has_left };
-        dp->probe_results = dp->failover_events = (struct dataplane_outbox){ .n = 0 };
-        dp->has_members = dp->has_left = false;
-}
-
-static void batch_fini(struct dataplane_event_batch *b)
-{
-        free(b->links);
-        free(b->probe_results.v);
-        free(b->failover_events.v);
-        free(b->members);
-        free(b->node_status);
-}
-
-static void deliver_warning(struct dataplane *dp, const struct queued_warning *q)
-{
-        struct dataplane_event ev = { .type = DATAPLANE_WARNING, .message = q->message };
-
-        dp->conf.on_event(dp->conf.ctx, &ev);
+        if (b->links)
+                deliver(dp,
+                        (struct dataplane_event){
+                                DATAPLANE_LINKS, .links = b->links->v, .n_links = b->links->n });
+        if (b->members)
+                deliver(dp,
+                        (struct dataplane_event){
+                                DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members });
+        for (size_t i = 0; i < b->failover_events.n; i++) {
+                v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : NULL;
+                deliver(dp, (struct dataplane_event){ DATAPLANE_FAILOVER, .failover = &v[i].ev });
+        }
+        if (b->node_status)
+                deliver(dp, (struct dataplane_event){ DATAPLANE_NODE_STATUS, .node_status = b->node_status });
+        if (b->probe_results.n > 0)
+                deliver(dp,
+                        (struct dataplane_event){ DATAPLANE_PROBE_RESULTS,
+                                .probe_results = b->probe_results.v, .n_probe_results = b->probe_results.n });
+        if (b->check_api)
+                deliver(dp, (struct dataplane_event){ .type = DATAPLANE_CHECK_API });
+        if (b->has_left)
+                deliver(dp, (struct dataplane_event){ .type = DATAPLANE_LEFT });
 }
 
 static void on_events(uv_async_t *a)
@@ -150,7 +105,8 @@ static void on_events(uv_async_t *a)
 
                 uv_mutex_lock(&dp->lock);
                 done = dp->done;
-                take_batch(dp, &b);
+                b = dp->pending;
+                dp->pending = (struct dataplane_event_batch){ .links = NULL };
                 more = dp->n > 0;
                 if (more) {
                         q = dp->warnings[dp->head];
@@ -158,14 +114,14 @@ static void on_events(uv_async_t *a)
                         dp->n--;
                 }
                 uv_mutex_unlock(&dp->lock);
-                if (dp->closer.closing) { /* No events are delivered after dataplane_close(). */
+                if (dp->closer.closing) {
                         if (done)
                                 finish(dp);
                         return;
                 }
                 deliver_batch(dp, &b);
-                if (more && !dp->closer.closing)
-                        deliver_warning(dp, &q);
+                if (more)
+                        deliver(dp, (struct dataplane_event){ DATAPLANE_WARNING, .message = q.message });
                 if (dp->closer.closing)
                         return; /* The thread sends one more notification when it exits. */
         }

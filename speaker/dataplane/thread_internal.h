@@ -42,6 +42,17 @@ struct queued_failover_event { /* A failover event, with a copy of the node name
         char node[254];
 };
 
+/* The events other than warnings that wait for the control loop. A snapshot replaces the previous one. */
+struct dataplane_event_batch {
+        struct engine_link_list *links;
+        struct dataplane_member *members;
+        size_t n_members;
+        struct dataplane_node_status *node_status;
+        /* Arrays of struct dataplane_probe_result and of struct queued_failover_event. */
+        struct dataplane_outbox probe_results, failover_events;
+        bool check_api, has_left;
+};
+
 struct dataplane {
         /* Fields used only by the control loop. */
         struct dataplane_conf conf;
@@ -67,18 +78,11 @@ struct dataplane {
         _Atomic(struct keyring *) next_keys;
         atomic_bool stop, leave, join;
         atomic_int api_result; /* 1: the API server is reachable; -1: it is not; 0: no new result. */
-        atomic_bool check_api; /* DATAPLANE_CHECK_API is waiting for the control loop. */
         atomic_bool alive; /* The thread has woken up since the last heartbeat. */
         uv_mutex_t lock; /* Protects all fields below. */
         struct queued_warning warnings[WARNINGS_MAX];
         unsigned head, n;
-        struct engine_link_list *links;
-        /* Arrays of struct dataplane_probe_result and of struct queued_failover_event. */
-        struct dataplane_outbox probe_results, failover_events;
-        struct dataplane_member *members;
-        size_t n_members;
-        struct dataplane_node_status *node_status;
-        bool has_members, has_left;
+        struct dataplane_event_batch pending;
         bool done;
 };
 
@@ -97,4 +101,4 @@ int dataplane_thread_new(struct dataplane *dp) MUST_CHECK;
 /* The callback for engine_close(). Closes the last handle of the dataplane loop. */
 void dataplane_on_engine_closed(void *ctx);
 /* Queues a warning for the control loop. May be called on either thread. */
-void dataplane_queue_warning(void *ctx, const char *message);
+void dataplane_queue_warning(struct dataplane *dp, const char *message);

@@ -13,23 +13,9 @@
 #include "common/base/array.h"
 #include "speaker/dataplane/thread_internal.h"
 
-#define DEFAULT_REFRESH_MS           30000
-#define DEFAULT_FRAMES_PER_S         500
-#define DEFAULT_SENDER_REPLIES_PER_S 10000
-#define TIMESLICE_NS                 100000 /* The shortest time slice that Linux accepts. */
+#define TIMESLICE_NS 100000 /* The shortest time slice that Linux accepts. */
 
 /* ---- events for the control loop ---- */
-
-static struct queued_warning *queue_slot(struct dataplane *dp)
-{
-        struct queued_warning *q;
-
-        if (dp->n == WARNINGS_MAX)
-                return NULL;
-        q = &dp->warnings[(dp->head + dp->n++) % WARNINGS_MAX];
-        memset(q, 0, sizeof(*q));
-        return q;
-}
 
 static void notify(struct dataplane *dp)
 {
@@ -37,117 +23,79 @@ static void notify(struct dataplane *dp)
                 (void)uv_async_send(&dp->events); /* Fails only if the handle is not an async handle. */
 }
 
-static void on_links(void *ctx)
-{
-        struct dataplane *dp = ctx;
-        struct engine_link_list *links = engine_get_links(dp->engine), *old;
-
-        if (!links) /* Out of memory. The next change sends a new snapshot. */
-                return;
-        uv_mutex_lock(&dp->lock);
-        old = dp->links;
-        dp->links = links;
-        uv_mutex_unlock(&dp->lock);
-        free(old);
-        notify(dp);
-}
-
 /* Appends an item to an outbox. Every item must reach the control loop, so the outbox has no fixed limit; its
- * size depends on the number of VIPs. */
-static void outbox_add(struct dataplane *dp, struct dataplane_outbox *o, const void *item, size_t size)
+ * size depends on the number of VIPs. If the outbox cannot grow, the item is dropped, which affects only the
+ * status shown to users. */
+static void outbox_add(struct dataplane_outbox *o, const void *item, size_t size)
 {
-        uv_mutex_lock(&dp->lock);
-        /* If the outbox cannot grow, the item is dropped. That affects only the status shown to users. */
-        if (array_reserve(&o->v, &o->cap, o->n + 1, size) == 0) {
-                memcpy((char *)o->v + o->n * size, item, size);
-                o->n++;
+        if (array_reserve(&o->v, &o->cap, o->n + 1, size) == 0)
+                memcpy((char *)o->v + o->n++ * size, item, size);
+}
+
+static void add_failover_event(struct dataplane_outbox *o, const struct failover_event *ev)
+{
+        struct queued_failover_event copy = { .ev = *ev };
+
+        if (ev->node) /* No valid Node name is truncated. */
+                (void)snprintf(copy.node, sizeof(copy.node), "%s", ev->node);
+        outbox_add(o, &copy, sizeof(copy));
+}
+
+static void add_warning(struct dataplane *dp, const char *message)
+{
+        if (dp->n < WARNINGS_MAX) /* Truncation is acceptable, because the text is only logged. */
+                (void)snprintf(dp->warnings[(dp->head + dp->n++) % WARNINGS_MAX].message, WARNING_LEN_MAX,
+                        "%s", message);
+}
+
+/* Returns the snapshot that an event of @type stands for. Returns NULL for other types, and if out of memory. */
+static void *take_snapshot(const struct dataplane *dp, enum dataplane_event_type type, size_t *ret_n)
+{
+        switch (type) {
+        case DATAPLANE_LINKS: return engine_get_links(dp->engine);
+        case DATAPLANE_MEMBERS: return engine_get_members(dp->engine, ret_n);
+        case DATAPLANE_NODE_STATUS: return engine_get_node_status(dp->engine);
+        default: return NULL;
         }
-        uv_mutex_unlock(&dp->lock);
-        notify(dp);
 }
 
-static void on_probe_results(void *ctx, const struct dataplane_probe_result *v, size_t n)
+/* Queues an event for the control loop. A snapshot is taken, and the one that it replaces is freed, outside the
+ * lock. If a snapshot cannot be taken, the previous one stays until the next change. */
+static void queue_event(void *ctx, const struct dataplane_event *ev)
 {
         struct dataplane *dp = ctx;
+        struct dataplane_event_batch *b = &dp->pending;
+        size_t n = 0;
+        void *snapshot = take_snapshot(dp, ev->type, &n), *old = NULL;
 
-        for (size_t i = 0; i < n; i++)
-                outbox_add(dp, &dp->probe_results, &v[i], sizeof(v[i]));
-}
-
-static void on_failover(void *ctx, const struct failover_event *ev)
-{
-        struct queued_failover_event t = { .ev = *ev };
-        struct dataplane *dp = ctx;
-
-        if (ev->node)
-                (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* No valid Node name is truncated. */
-        outbox_add(dp, &dp->failover_events, &t, sizeof(t));
-}
-
-static void on_members(void *ctx)
-{
-        struct dataplane *dp = ctx;
-        struct dataplane_member *now, *old;
-        size_t n;
-
-        now = engine_get_members(dp->engine, &n);
-        if (!now) /* Out of memory. The next change sends a new snapshot. */
-                return;
         uv_mutex_lock(&dp->lock);
-        old = dp->members;
-        dp->members = now;
-        dp->n_members = n;
-        dp->has_members = true;
+        if (snapshot && ev->type == DATAPLANE_LINKS) {
+                old = b->links;
+                b->links = snapshot;
+        } else if (snapshot && ev->type == DATAPLANE_MEMBERS) {
+                old = b->members;
+                b->members = snapshot;
+                b->n_members = n;
+        } else if (snapshot) {
+                old = b->node_status;
+                b->node_status = snapshot;
+        } else if (ev->type == DATAPLANE_FAILOVER) {
+                add_failover_event(&b->failover_events, ev->failover);
+        } else if (ev->type == DATAPLANE_WARNING) {
+                add_warning(dp, ev->message);
+        }
+        for (size_t i = 0; i < ev->n_probe_results; i++)
+                outbox_add(&b->probe_results, &ev->probe_results[i], sizeof(ev->probe_results[i]));
+        b->check_api |= ev->type == DATAPLANE_CHECK_API;
+        b->has_left |= ev->type == DATAPLANE_LEFT;
         uv_mutex_unlock(&dp->lock);
         free(old);
         notify(dp);
 }
 
-static void on_node_status(void *ctx)
+void dataplane_queue_warning(struct dataplane *dp, const char *message)
 {
-        struct dataplane *dp = ctx;
-        struct dataplane_node_status *now = engine_get_node_status(dp->engine), *old;
-
-        if (!now) /* Out of memory. The next change sends a new snapshot. */
-                return;
-        uv_mutex_lock(&dp->lock);
-        old = dp->node_status;
-        dp->node_status = now;
-        uv_mutex_unlock(&dp->lock);
-        free(old);
-        notify(dp);
-}
-
-static void on_left(void *ctx)
-{
-        struct dataplane *dp = ctx;
-
-        uv_mutex_lock(&dp->lock);
-        dp->has_left = true;
-        uv_mutex_unlock(&dp->lock);
-        notify(dp);
-}
-
-static void on_check_api(void *ctx)
-{
-        struct dataplane *dp = ctx;
-
-        atomic_store(&dp->check_api, true);
-        notify(dp);
-}
-
-void dataplane_queue_warning(void *ctx, const char *message)
-{
-        struct dataplane *dp = ctx;
-        struct queued_warning *q;
-
-        uv_mutex_lock(&dp->lock);
-        q = queue_slot(dp);
-        if (q)
-                /* Truncation is acceptable, because the text is only logged. */
-                (void)snprintf(q->message, sizeof(q->message), "%s", message);
-        uv_mutex_unlock(&dp->lock);
-        notify(dp);
+        queue_event(dp, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
 }
 
 /* ---- commands from the control loop ---- */
@@ -253,36 +201,7 @@ static void thread_main(void *arg)
 
 int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
 {
-        struct engine_conf conf = {
-                .refresh_ms = dp->conf.refresh_ms ? dp->conf.refresh_ms : DEFAULT_REFRESH_MS,
-                .max_frames_s = dp->conf.max_frames_s ? dp->conf.max_frames_s : DEFAULT_FRAMES_PER_S,
-                .max_sender_s = dp->conf.max_sender_s ? dp->conf.max_sender_s : DEFAULT_SENDER_REPLIES_PER_S,
-                .announce_rate = dp->conf.announce_rate,
-                .reg = dp->conf.reg,
-                .exclude = *x,
-                .on_links = on_links,
-                .on_probe_results = on_probe_results,
-                .on_failover = on_failover,
-                .on_members = on_members,
-                .on_node_status = on_node_status,
-                .on_left = on_left,
-                .node = dp->conf.node,
-                .gossip = dp->conf.gossip,
-                .require_subnet = dp->conf.require_subnet,
-                .spread_groups = dp->conf.spread_groups,
-                .policy = dp->conf.policy,
-                .probes = dp->conf.probes,
-                .probe_gap_ms = dp->conf.probe_gap_ms,
-                .failback_ms = dp->conf.failback_ms,
-                .initial_failback_ms = dp->conf.initial_failback_ms,
-                .failover_ms = dp->conf.failover_ms,
-                .restart_grace_ms = dp->conf.restart_grace_ms,
-                .forwarding = dp->conf.forwarding,
-                .on_check_api = on_check_api,
-                .selftest_ms = dp->conf.selftest_ms,
-                .on_warning = dataplane_queue_warning,
-                .ctx = dp,
-        };
+        struct dataplane_conf conf = dp->conf;
         int r = uv_loop_init(&dp->loop);
 
         if (r < 0)
@@ -292,7 +211,9 @@ int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
                 (void)uv_loop_close(&dp->loop); /* The loop has no open handles. */
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
         }
-        r = engine_new(&dp->engine, &dp->loop, &conf, e);
+        conf.on_event = queue_event;
+        conf.ctx = dp;
+        r = engine_new(&dp->engine, &dp->loop, &conf, *x, e);
         if (r == 0) {
                 (void)TAKE(*x);
                 return 0;

@@ -79,37 +79,18 @@ void dataplane_fixture_start_with_memberlist(struct dataplane_fixture *b)
         dataplane_fixture_start(b, &conf);
 }
 
-static void on_links(void *ctx)
-{
-        struct dataplane_fixture *b = ctx;
-
-        b->n_link_events++;
-}
-
-static void on_failover(void *ctx, const struct failover_event *ev)
-{
-        on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = ev });
-}
-
-static void on_warning(void *ctx, const char *message)
-{
-        on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
-}
-
 void dataplane_fixture_start_inline(struct dataplane_fixture *b)
 {
-        const struct engine_conf conf = { .node = "n1",
+        const struct dataplane_conf conf = { .node = "n1",
                 .refresh_ms = UINT32_MAX,
                 .max_frames_s = 500,
                 .max_sender_s = 100,
-                .on_links = on_links,
-                .on_warning = on_warning,
-                .on_failover = on_failover,
+                .on_event = on_event,
                 .ctx = b };
 
         memset(b, 0, sizeof(*b));
         ck_assert_int_eq(uv_loop_init(&b->loop), 0);
-        ck_assert_int_eq(engine_new(&b->engine, &b->loop, &conf, NULL), 0);
+        ck_assert_int_eq(engine_new(&b->engine, &b->loop, &conf, NULL, NULL), 0);
         while (b->n_link_events == 0)
                 (void)uv_run(&b->loop, UV_RUN_ONCE);
 }
