@@ -202,11 +202,6 @@ void memberlist_send_alive_to(struct memberlist *ml, const char *const *names, s
         swim_send_alive_to(ml->swim, names, n, uv_now(ml->loop));
 }
 
-void memberlist_push_pull_with(struct memberlist *ml, const char *name)
-{
-        swim_push_pull_with(ml->swim, name, uv_now(ml->loop));
-}
-
 int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_conf *conf)
 {
         int r = swim_fast_ping_set(ml->swim, conf, uv_now(ml->loop));

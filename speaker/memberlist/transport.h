@@ -74,7 +74,6 @@ bool memberlist_initial_join_done(const struct memberlist *ml);
 int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n) MUST_CHECK;
 /* See swim_send_alive_to(). */
 void memberlist_send_alive_to(struct memberlist *ml, const char *const *names, size_t n);
-void memberlist_push_pull_with(struct memberlist *ml, const char *name); /* see swim_push_pull_with() */
 /* See struct swim_fast_ping_conf. */
 int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_conf *conf) MUST_CHECK;
 /* Replaces the keyring with a copy of @keys. */
