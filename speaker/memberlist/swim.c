@@ -201,17 +201,6 @@ void swim_send_alive_to(struct swim *s, const char *const *names, size_t n, uint
                 send_alive(s, swim_node_find(s, names[i], strlen(names[i])));
 }
 
-void swim_push_pull_with(struct swim *s, const char *name, uint64_t now_ms)
-{
-        struct swim_node *peer = swim_node_find(s, name, strlen(name));
-        struct swim_addr addr;
-
-        s->now_ms = MAX(s->now_ms, now_ms);
-        if (peer && peer != s->self && !swim_is_dead_or_left(peer) &&
-                swim_addr_of(&addr, (struct memberlist_bytes){ peer->addr, peer->n_addr }, peer->port))
-                s->conf.push_pull(s->conf.ctx, &addr, false);
-}
-
 void swim_leave(struct swim *s, uint64_t now_ms)
 {
         s->now_ms = MAX(s->now_ms, now_ms);

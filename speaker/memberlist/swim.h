@@ -131,9 +131,6 @@ int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms
  * VIP handover need not wait for a gossip round. Gossip still carries the message to all members. Unknown,
  * dead and left members are skipped. */
 void swim_send_alive_to(struct swim *s, const char *const *names, size_t n, uint64_t now_ms);
-/* Starts a push/pull with the named member now, in addition to the periodic ones. Does nothing if that member
- * is unknown, dead or has left. */
-void swim_push_pull_with(struct swim *s, const char *name, uint64_t now_ms);
 /* Starts broadcasting that the local member leaves the cluster. Pings are still answered afterwards. */
 void swim_leave(struct swim *s, uint64_t now_ms);
 /* True after swim_leave() once the leave message has reached its retransmit limit, or if no other live member
