@@ -120,12 +120,12 @@ struct engine {
         struct reach *reach; /* NULL while there are no VIPs. */
         bool leaving, cluster_left;
         bool links_changed; /* The failover state machine has not acted on a change of the links yet. */
-        /* The self-test's failures have changed since the last call of on_node_status. */
+        /* The self-test's failures have changed since the last DATAPLANE_NODE_STATUS. */
         bool selftest_changed;
         struct {
                 uint64_t failback_until_ms;
                 bool joined, leaving;
-        } reported; /* The values at the last call of on_node_status. */
+        } reported; /* The values at the last DATAPLANE_NODE_STATUS. */
         uint64_t leaving_ms;
         bool owned_changed; /* Ownership has changed since the last apply_ownership_changes(). */
         bool schedule_failed; /* A VIP could not be added to the announcement schedule for lack of memory. */
@@ -281,12 +281,12 @@ void engine_sync_groups(struct engine *e);
 void engine_on_groups_result(void *engine, size_t n_failed, int code); /* The callback for mcast_new(). */
 
 /* ---- link_report.c ---- */
-/* Notifies the failover state machine, memberlist and the on_links callback if the result of
+/* Notifies failover and memberlist, and emits DATAPLANE_LINKS, if the result of
  * engine_get_links() differs from the last report. */
 void engine_report_links_if_changed(struct engine *e);
 
 /* ---- node_status.c ---- */
-/* Calls on_node_status if this node's status may differ from the last report. */
+/* Emits DATAPLANE_NODE_STATUS if this node's status may differ from the last report. */
 void engine_notify_node_status(struct engine *e);
 
 /* ---- probe_io.c ---- */
@@ -339,8 +339,8 @@ void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const stru
 
 /* ---- membership_io.c ---- */
 int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, struct err *err) MUST_CHECK;
-/* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
- * on_left is called shortly after the one second allowed for a handover. */
+/* Emits DATAPLANE_LEFT once this node has left the cluster and handed over all VIPs. If no node takes some
+ * VIP, the event follows shortly after the one second allowed for a handover. */
 void engine_check_left(struct engine *e);
 
 /* ---- failover_io.c ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Takes snapshots of the interfaces that the engine uses, and reports changes to the failover state machine,
- * to memberlist and to the on_links callback. */
+ * to memberlist and to the control loop. */
 #include <stdlib.h>
 #include <string.h>
 

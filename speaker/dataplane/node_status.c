@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Takes snapshots of this node's status (struct dataplane_node_status), and reports changes to the
- * on_node_status callback. */
+ * event DATAPLANE_NODE_STATUS. */
 #include <stdlib.h>
 #include <string.h>
 
