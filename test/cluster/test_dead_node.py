@@ -58,7 +58,8 @@ def marks(cluster: Cluster) -> list[Entry]:
 
 
 def messages(cluster: Cluster, reason: str) -> list[str]:
-    return [f"{e['involvedObject']['name']}: {e['message']}" for e in cluster.api.items(f"{CORE}/default/events", fields=f"reason={reason}")]
+    events = cluster.api.items(f"{CORE}/default/events", fields=f"reason={reason}")
+    return [f"{e['involvedObject']['name']}: {e['message']}" for e in events]
 
 
 def wait_event(cluster: Cluster, reason: str, name: str, text: str) -> None:
@@ -144,8 +145,9 @@ def test_a_cable_cut_marks_only_spare_pods_and_only_once(live: Cluster, node: No
             wait_event(live, "PodsNotMarked", node.name, "less than five minutes ago")
         assert len(marks(live)) == 2
     finally:
-        for path in (f"{SLICES}/db-extra", *(f"{CORE}/default/{o}" for o in ("services/db", "services/primary", "pods/primary", "pods/renamed"))):
-            live.api.delete(path)
+        live.api.delete(f"{SLICES}/db-extra")
+        for path in ("services/db", "services/primary", "pods/primary", "pods/renamed"):
+            live.api.delete(f"{CORE}/default/{path}")
 
 
 def test_a_restarted_controller_acts_on_earlier_reports(live: Cluster, node: Node) -> None:

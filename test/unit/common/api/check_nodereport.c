@@ -64,12 +64,13 @@ START_TEST(encodes_all_fields)
         struct nodereport_member members[] = { { "n3", NODEREPORT_DEAD, { .family = IP_NONE }, false, false },
                 { "n2", NODEREPORT_ALIVE, ip("fd00::2"), false, false },
                 { "n1", NODEREPORT_ALIVE, ip("10.0.0.1"), true, false } };
-        struct nodereport_address blocked[] = { { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER,
-                                                        { 2, 0, 0, 0, 0, 8 }, "", "n3", 0 },
-                { ip("192.0.2.9"), NODEREPORT_CONFLICT, { 2, 0, 0, 0, 0, 9 }, "eth0", "", 1700000001 } };
+        struct nodereport_address blocked[] = {
+                { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER, { 2, 0, 0, 0, 0, 8 }, "", "n3", 0, false },
+                { ip("192.0.2.9"), NODEREPORT_CONFLICT, { 2, 0, 0, 0, 0, 9 }, "eth0", "", 1700000001, false }
+        };
         struct nodereport_address anomalies[] = { { ip("192.0.2.11"), NODEREPORT_KERNEL, { 0 }, "kube-ipvs0",
-                                                          "", 0 },
-                { ip("192.0.2.10"), NODEREPORT_NO_REPLY, { 0 }, "", "n2", 1700000002 } };
+                                                          "", 0, false },
+                { ip("192.0.2.10"), NODEREPORT_NO_REPLY, { 0 }, "", "n2", 1700000002, false } };
         struct nodereport r = { .version = "1.2.3",
                 .has_memberlist = true,
                 .joined = true,
