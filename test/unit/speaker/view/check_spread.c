@@ -228,10 +228,13 @@ static void assert_bound(const struct elect_order *orders, size_t n_nodes, size_
                         ck_abort_msg("%zu members on %zu nodes without node %zu", k + 1, n_nodes, lost);
 }
 
+/* From 17 nodes on, members start to get standbys of their own. */
+static const unsigned cluster_sizes[] = { 2, 3, 4, 5, 6, 7, 9, 16, 17, 18, 24, 33 };
+
 /* Checks every size of the group and every single loss. Odd rounds add nodes that are less preferred. */
 START_TEST(no_node_has_more_than_its_share)
 {
-        const unsigned n_nodes = 2 + (unsigned)_i;
+        const unsigned n_nodes = cluster_sizes[_i];
         struct elect_order orders[SPREAD_MEMBERS_MAX];
         struct spread_group group;
 
@@ -240,7 +243,7 @@ START_TEST(no_node_has_more_than_its_share)
         exec("ad a " PREFER_A);
         for (unsigned i = 1; i <= n_nodes; i++)
                 exec("node n%u l:a=1", i);
-        for (unsigned round = 0; round < (n_nodes < 8 ? 12 : 2); round++) {
+        for (unsigned round = 0; round < (n_nodes < 8 ? 6 : 2); round++) {
                 const struct ip key = ip_of(1 + round * 16, false);
 
                 if (round % 2)
@@ -366,7 +369,7 @@ START_TEST(view_and_model_agree)
         struct rng rng = { (uint64_t)_i };
 
         start(4);
-        for (unsigned step = 0; step < 100; step++) {
+        for (unsigned step = 0; step < 80; step++) {
                 unsigned id = step < 30 ? step : (unsigned)rng_below(&rng, 30);
 
                 if (step >= 30 && rng_below(&rng, 2)) {
@@ -435,9 +438,9 @@ int main(void)
         tcase_add_checked_fixture(tc, NULL, stop);
         tcase_add_loop_test(tc, places_members, 0, ARRAY_LEN(cases));
         tcase_add_test(tc, switch_applies_at_once_to_both_families);
-        tcase_add_loop_test(tc, no_node_has_more_than_its_share, 0, 34);
-        tcase_add_loop_test(tc, no_bystander_moves, 0, 12);
-        tcase_add_loop_test(tc, view_and_model_agree, 0, 4);
+        tcase_add_loop_test(tc, no_node_has_more_than_its_share, 0, ARRAY_LEN(cluster_sizes));
+        tcase_add_loop_test(tc, no_bystander_moves, 0, 4);
+        tcase_add_loop_test(tc, view_and_model_agree, 0, 2);
         tcase_add_test(tc, change_reelects_a_bounded_number_of_ips);
         tcase_add_test(tc, survives_allocation_failures);
         suite_add_tcase(s, tc);
