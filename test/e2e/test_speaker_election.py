@@ -389,7 +389,8 @@ def wait_owners(lab: Lab, ips: list[str], accept: Callable[[list[str]], bool]) -
 
 def wait_why(lab: Lab, service: str, text: str) -> None:
     argv = [str(lab.build / "kubectl-metallb"), "why", service, "--kubeconfig", str(lab.kubeconfig)]
-    lab.wait_for(f"why says {text}", lambda: text in (out := lab.sandbox.run(argv, netns=lab.cp.name, check=False).stdout) or NotYet(out), 30, 0.5)
+    lab.wait_for(f"why says {text}",
+                 lambda: text in (out := lab.sandbox.run(argv, netns=lab.cp.name, check=False).stdout) or NotYet(out), 30, 0.5)
 
 
 def withdrawals(lab: Lab, nodes: Iterable[str]) -> int:
