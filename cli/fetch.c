@@ -22,6 +22,7 @@
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
+#include "common/election/spread_group.h"
 #include "common/ipam/plan.h"
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
@@ -397,8 +398,8 @@ static const struct service *target_service(const struct fetch_state *f)
         return NULL;
 }
 
-/* Returns true if the controller reports that the Service has the IPs it requested, and the Service does not
- * allow sharing. Such a Service can be diagnosed from itself and the pools, without fetching other
+/* Returns true if the controller reports that the Service has the IPs it requested, and the Service neither
+ * allows sharing nor is in a spread group. Such a Service can be diagnosed from itself and the pools, without fetching other
  * Services. */
 static bool is_fully_allocated(const struct service *v)
 {
@@ -406,7 +407,7 @@ static bool is_fully_allocated(const struct service *v)
 
         return !v->is_load_balancer ||
                 (v->n_ingress > 0 && c && strcmp(c->status, "True") == 0 &&
-                        !service_annotation(&v->meta, REQUEST_SHARE_SUFFIX));
+                        !service_annotation(&v->meta, REQUEST_SHARE_SUFFIX) && !spread_group_name(v));
 }
 
 /* Returns true if another Service has one of the target's IPs. The endpoints of that Service then affect the
