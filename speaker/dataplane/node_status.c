@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes snapshots of this node's status (struct dataplane_node_status), and reports changes to the
- * event DATAPLANE_NODE_STATUS. */
+/* Takes snapshots of this node's status (struct dataplane_node_status), and emits DATAPLANE_NODE_STATUS
+ * when it changes. */
 #include <stdlib.h>
 #include <string.h>
 
