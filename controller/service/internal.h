@@ -13,6 +13,7 @@
 
 #include "common/base/backoff.h"
 #include "common/base/tree.h"
+#include "common/runtime/closer.h"
 #include "controller/service/drift.h"
 #include "controller/service/metrics.h"
 #include "controller/service/pending_events.h"
@@ -98,11 +99,10 @@ struct reconciler {
         unsigned n_plans, n_plans_previous;
         bool started;
         bool check_runnable; /* ipam_next_runnable() may have Services to return. */
-        bool in_batch, closing;
+        bool in_batch;
         struct rng rng;
         struct reconciler_metrics metrics;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static inline uint64_t reconciler_now(const struct reconciler *s)

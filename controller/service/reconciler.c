@@ -35,7 +35,7 @@ static void arm_timer(struct reconciler *s)
         uint64_t at_ms =
                 MIN(reconciler_first_due_ms(&s->waiting), reconciler_first_due_ms(&s->waiting_for_release));
 
-        if (s->closing || s->in_batch)
+        if (s->closer.closing || s->in_batch)
                 return;
         if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) &&
                 writer_has_capacity(s->conf.writer))
@@ -303,7 +303,7 @@ static void run_batch(struct reconciler *s)
         struct reconciler_item *item;
         unsigned n = 0;
 
-        if (s->closing || s->in_batch)
+        if (s->closer.closing || s->in_batch)
                 return;
         reconciler_enqueue_due(&s->waiting, reconciler_now(s));
         reconciler_enqueue_due(&s->waiting_for_release, reconciler_now(s));
@@ -353,7 +353,7 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
 {
         struct reconciler_item *item;
 
-        if (s->closing || !s->started)
+        if (s->closer.closing || !s->started)
                 return; /* reconciler_start() will queue all existing Services. */
         item = reconciler_item_get(s, ns, name);
         if (!item) {
@@ -454,18 +454,25 @@ size_t reconciler_pending_count(const struct reconciler *s)
         return s->n_queued + s->n_writing;
 }
 
+static void destroy(void *object)
+{
+        struct reconciler *s = object;
+        struct tree_node *n;
+
+        while ((n = tree_pop_any(&s->items)))
+                item_free(container_of(n, struct reconciler_item, node));
+        reconciler_metrics_set_load(&s->metrics, 0, 0);
+        free(s);
+}
+
 int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
 {
         struct reconciler *s = calloc(1, sizeof(*s));
-        int r;
 
         if (!s)
                 return -ENOMEM;
-        r = uv_timer_init(kube_loop(conf->kube), &s->timer);
-        if (r < 0) {
-                free(s);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &s->timer); /* Cannot fail. */
+        closer_init(&s->closer, destroy, s);
         s->conf = *conf;
         s->rng.state = conf->seed;
         TAILQ_INIT(&s->queue);
@@ -474,26 +481,9 @@ int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct reconciler *s = container_of(h, struct reconciler, timer);
-        void (*closed)(void *ctx) = s->closed;
-        void *ctx = s->closed_ctx;
-        struct tree_node *n;
-
-        while ((n = tree_pop_any(&s->items)))
-                item_free(container_of(n, struct reconciler_item, node));
-        reconciler_metrics_set_load(&s->metrics, 0, 0);
-        free(s);
-        closed(ctx);
-}
-
 void reconciler_close(struct reconciler *s, void (*closed)(void *ctx), void *ctx)
 {
-        if (s->closing)
+        if (!closer_begin(&s->closer, closed, ctx))
                 return;
-        s->closing = true;
-        s->closed = closed;
-        s->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&s->timer, on_timer_closed);
+        closer_close_last(&s->closer, &s->timer);
 }
