@@ -17,6 +17,7 @@
 #include "common/base/buf.h"
 #include "common/ipam/ipam.h"
 #include "common/kube/informer.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/service/reconciler.h"
@@ -67,11 +68,8 @@ struct manager {
         bool nodes_denial_logged; /* The missing permission for Nodes has been logged. */
         struct log_limit failure_log_limit;
         struct series *config_loaded;
-        bool stopped, closing;
-        /* How many of the timer, the informers and announced_status have not finished closing. */
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool stopped;
+        struct closer closer;
 };
 
 static const struct {
@@ -97,7 +95,7 @@ static uint64_t now(const struct manager *mgr)
 
 static void arm_timer(struct manager *mgr, uint64_t at_ms)
 {
-        if (mgr->closing)
+        if (mgr->closer.closing)
                 return;
         at_ms = MIN(MIN(at_ms, mgr->selectors_due_ms), MIN(mgr->nodes_relist_ms, ipam_deadline(mgr->ipam)));
         if (reconciler_is_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
@@ -260,7 +258,7 @@ static void on_timer(uv_timer_t *t)
         struct manager *mgr = container_of(t, struct manager, timer);
         uint64_t at_ms = UINT64_MAX;
 
-        if (mgr->closing || mgr->stopped)
+        if (mgr->closer.closing || mgr->stopped)
                 return;
         relist_nodes_if_due(mgr);
         recheck_selectors_if_due(mgr);
@@ -393,7 +391,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         struct watched_resource *res = ctx;
         struct manager *mgr = res->mgr;
 
-        if (mgr->closing)
+        if (mgr->closer.closing)
                 return;
         switch (res->kind) {
         case SERVICES: on_service(mgr, old, o); break;
@@ -411,7 +409,7 @@ static void on_raw_event(void *ctx, const char *rv, const char *bytes, size_t le
 {
         const struct watched_resource *res = ctx;
 
-        if (!res->mgr->closing && res->kind == SERVICES)
+        if (!res->mgr->closer.closing && res->kind == SERVICES)
                 writer_cache_event(res->mgr->writer, kinds[res->kind].resource, rv, bytes, len);
 }
 
@@ -420,7 +418,7 @@ static void on_synced(void *ctx)
         struct watched_resource *res = ctx;
         struct manager *mgr = res->mgr;
 
-        if (mgr->closing)
+        if (mgr->closer.closing)
                 return;
         res->initialized = true;
         if (res->kind == NODES)
@@ -435,8 +433,6 @@ static void on_synced(void *ctx)
          * callback. */
         arm_timer(mgr, now(mgr));
 }
-
-static void on_child_closed(void *ctx);
 
 /* Handles a missing permission to watch Nodes, and possibly to list them. It is called only after the denial
  * is confirmed (common/kube/permission.h). Until then startup waits for the list, so that a temporary denial
@@ -462,7 +458,7 @@ static void on_nodes_denied(struct watched_resource *res, const char *message)
                 (mgr->node_ips             ? NODES_RELIST_MS
                                 : is_known ? NODES_DENIED_RETRY_MS
                                            : RETRY_MS);
-        informer_close(TAKE(res->inf), on_child_closed, mgr);
+        informer_close(TAKE(res->inf), closer_unref, closer_ref(&mgr->closer));
         arm_timer(mgr, now(mgr));
 }
 
@@ -473,7 +469,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         bool was_maybe_denied = res->maybe_denied;
         uint64_t n_suppressed = 0;
 
-        if (mgr->closing)
+        if (mgr->closer.closing)
                 return;
         res->failing = !ok;
         res->maybe_denied = code == -EAGAIN;
@@ -518,7 +514,7 @@ static void on_restore(void *ctx)
 {
         const struct manager *mgr = ((struct watched_resource *)ctx)->mgr;
 
-        if (!mgr->closing && mgr->conf.on_restore)
+        if (!mgr->closer.closing && mgr->conf.on_restore)
                 mgr->conf.on_restore(mgr->conf.ctx);
 }
 
@@ -538,7 +534,6 @@ static int resource_open(struct watched_resource *res)
                 .on_bad_object = on_decode_error,
                 .on_restore = on_restore,
                 .ctx = res };
-        int code;
 
         assert(!res->inf);
         kube_path(&path, kinds[res->kind].group, kinds[res->kind].version,
@@ -546,10 +541,7 @@ static int resource_open(struct watched_resource *res)
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        code = informer_new(&res->inf, mgr->conf.kube, &conf);
-        if (code == 0)
-                mgr->n_open++;
-        return code;
+        return informer_new(&res->inf, mgr->conf.kube, &conf);
 }
 
 /* ---- callbacks that connect the components, and closing ---- */
@@ -580,7 +572,7 @@ static void before_batch(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && !mgr->stopped && reconciler_is_started(mgr->reconciler) &&
+        if (!mgr->closer.closing && !mgr->stopped && reconciler_is_started(mgr->reconciler) &&
                 (mgr->pools_dirty || mgr->nodes_dirty))
                 apply_changes(mgr); /* The timer is already armed and retries on failure. */
 }
@@ -589,7 +581,7 @@ static void after_batch(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (mgr->closing || !reconciler_is_started(mgr->reconciler))
+        if (mgr->closer.closing || !reconciler_is_started(mgr->reconciler))
                 return;
         pool_status_update(mgr->pool_status);
         if (ipam_deadline(mgr->ipam) != UINT64_MAX)
@@ -600,7 +592,7 @@ static void on_announced_changed(void *ctx, const char *ns, const char *name)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing)
+        if (!mgr->closer.closing)
                 reconciler_enqueue(mgr->reconciler, ns, name);
 }
 
@@ -608,7 +600,7 @@ static void on_links_changed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && reconciler_is_started(mgr->reconciler) &&
+        if (!mgr->closer.closing && reconciler_is_started(mgr->reconciler) &&
                 l2adv_status_enqueue_with_ifaces(mgr->l2adv_status))
                 pool_status_enqueue_all(mgr->pool_status);
 }
@@ -652,7 +644,7 @@ static void on_writer_ready(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && !mgr->stopped)
+        if (!mgr->closer.closing && !mgr->stopped)
                 reconciler_resume(mgr->reconciler);
 }
 
@@ -662,37 +654,19 @@ static void on_pools_validated(void *ctx)
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         size_t n;
 
-        if (!mgr->conf.confstate || mgr->closing)
+        if (!mgr->conf.confstate || mgr->closer.closing)
                 return;
         n = pool_status_format_errors(mgr->pool_status, &text);
         confstate_report(mgr->conf.confstate, n > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&text));
 }
 
-static void free_and_notify(struct manager *mgr)
+static void destroy(void *object)
 {
-        void (*closed)(void *ctx) = mgr->closed;
-        void *ctx = mgr->closed_ctx;
+        struct manager *mgr = object;
 
-        assert(mgr->closing); /* The timer counts in n_open until the manager is closed. */
         ipam_free(mgr->ipam);
         free(mgr->node_ips);
         free(mgr);
-        if (closed)
-                closed(ctx);
-}
-
-static void on_child_closed(void *ctx)
-{
-        struct manager *mgr = ctx;
-
-        assert(mgr->n_open > 0);
-        if (--mgr->n_open == 0)
-                free_and_notify(mgr);
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-        on_child_closed(container_of(h, struct manager, timer));
 }
 
 /* Third closing step: the informers and the timer. */
@@ -702,11 +676,11 @@ static void close_informers(struct manager *mgr)
         assert(!mgr->writer && !mgr->reconciler && !mgr->pool_status && !mgr->l2adv_status);
         for (size_t i = 0; i < N_KINDS; i++) {
                 if (mgr->resources[i].inf)
-                        informer_close(TAKE(mgr->resources[i].inf), on_child_closed, mgr);
+                        informer_close(TAKE(mgr->resources[i].inf), closer_unref, closer_ref(&mgr->closer));
         }
         if (mgr->announced_status)
-                announced_status_close(TAKE(mgr->announced_status), on_child_closed, mgr);
-        uv_close((uv_handle_t *)&mgr->timer, on_timer_closed);
+                announced_status_close(TAKE(mgr->announced_status), closer_unref, closer_ref(&mgr->closer));
+        closer_close_last(&mgr->closer, &mgr->timer);
 }
 
 static void on_l2adv_status_closed(void *ctx)
@@ -753,11 +727,8 @@ static void on_writer_closed(void *ctx)
 
 void manager_close(struct manager *mgr, void (*closed)(void *ctx), void *ctx)
 {
-        if (mgr->closing)
+        if (!closer_begin(&mgr->closer, closed, ctx))
                 return;
-        mgr->closing = true;
-        mgr->closed = closed;
-        mgr->closed_ctx = ctx;
         if (mgr->pool_status)
                 pool_status_stop(mgr->pool_status);
         if (mgr->l2adv_status)
@@ -829,7 +800,6 @@ static int create_components(struct manager *mgr)
         code = announced_status_new(&mgr->announced_status, &announced_conf);
         if (code < 0)
                 return code;
-        mgr->n_open++;
         code = reconciler_new(&mgr->reconciler, &reconciler_conf);
         if (code == 0)
                 code = l2adv_status_new(&mgr->l2adv_status, &l2adv_conf);
@@ -856,7 +826,7 @@ int manager_new(struct manager **ret, const struct manager_conf *conf)
                 free(mgr);
                 return code;
         }
-        mgr->n_open = 1;
+        closer_init(&mgr->closer, destroy, mgr);
         code = create_components(mgr);
         if (code < 0) {
                 manager_close(mgr, NULL, NULL); /* The manager is freed later, from the event loop. */
@@ -913,7 +883,7 @@ const struct informer *manager_cache(const struct manager *mgr, const char *reso
         for (size_t i = 0; i < N_KINDS; i++) {
                 const struct informer *inf = mgr->resources[i].inf;
 
-                if (!mgr->closing && strcmp(kinds[i].resource, resource) == 0)
+                if (!mgr->closer.closing && strcmp(kinds[i].resource, resource) == 0)
                         return inf && informer_is_synced(inf) ? inf : NULL;
         }
         return NULL;
