@@ -21,6 +21,7 @@
 #include "common/base/tree.h"
 #include "common/kube/denied.h"
 #include "common/kube/list_once.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/status/announced_event.h"
@@ -124,11 +125,8 @@ struct announced_status {
         bool diagnosis_changed; /* At least one diagnosis changed in the current round. */
         /* Storage for the strings that announced_status_desired() returns. */
         struct announced_result last_condition;
-        bool stopped, closing;
-        /* References that keep this struct alive: the timer, the informers and @speakers. */
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        bool stopped;
+        struct closer closer;
 };
 
 static void on_timer(uv_timer_t *t);
@@ -331,7 +329,7 @@ static void arm_timer(struct announced_status *a)
 {
         uint64_t at = MIN(next_list_ms(a), announced_event_deadline(&a->events));
 
-        if (a->closing || a->stopped)
+        if (a->closer.closing || a->stopped)
                 return;
         if (!TAILQ_EMPTY(&a->handovers))
                 at = MIN(at, TAILQ_FIRST(&a->handovers)->handover_due_ms);
@@ -346,7 +344,7 @@ static void arm_timer(struct announced_status *a)
 
 static void notify_changed(struct announced_status *a, const struct announced_entry *entry)
 {
-        if (!a->closing && !a->stopped)
+        if (!a->closer.closing && !a->stopped)
                 a->conf.on_service_changed(a->conf.ctx, entry->ns, entry->name);
 }
 
@@ -622,7 +620,7 @@ static void on_endpointslices_listed(void *ctx, bool ok)
         int code = !ok && list_once_is_unavailable(a->eps_list, 0) ? ERR_DENIED : ERR_BUSY;
         bool is_denied = denied_classify(a->conf.kube, &a->eps_permission, code) == ERR_DENIED;
 
-        if (a->closing || a->stopped)
+        if (a->closer.closing || a->stopped)
                 return;
         if (is_denied && !a->logged_eps_denied)
                 log_warn(
@@ -668,7 +666,7 @@ static void on_timer(uv_timer_t *t)
         struct announced_status *a = container_of(t, struct announced_status, timer);
         struct announced_entry *entry;
 
-        if (a->closing || a->stopped)
+        if (a->closer.closing || a->stopped)
                 return;
         if (a->multi_ip_due_ms <= now(a))
                 notify_multi_ip_services(a);
@@ -756,7 +754,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 {
         struct announced_status *a = ctx;
 
-        if (a->closing || (old && o && replace_ref(a, old, o)))
+        if (a->closer.closing || (old && o && replace_ref(a, old, o)))
                 return;
         if (o)
                 /* Add the new ref before dropping the old one, so that an update does not look like the end
@@ -771,7 +769,7 @@ static void on_synced(void *ctx)
 {
         struct announced_status *a = ctx;
 
-        if (a->closing)
+        if (a->closer.closing)
                 return;
         a->synced = true;
         a->synced_ms = now(a);
@@ -783,24 +781,16 @@ static void on_synced(void *ctx)
         arm_timer(a);
 }
 
-static void on_child_closed(void *ctx)
+static void destroy(void *object)
 {
-        struct announced_status *a = ctx;
-        void (*closed)(void *ctx) = a->closed;
-        void *closed_ctx = a->closed_ctx;
+        struct announced_status *a = object;
         struct tree_node *n;
 
-        assert(a->n_open > 0);
-        if (--a->n_open > 0)
-                return;
-        assert(a->closing); /* on_state() also closes informers, but the timer's reference remains then. */
         while ((n = tree_pop_any(&a->entries)))
                 entry_free(a, container_of(n, struct announced_entry, node));
         assert(TAILQ_EMPTY(&a->unannounced) && TAILQ_EMPTY(&a->handovers));
         announced_spread_fini(&a->spread);
         free(a);
-        if (closed)
-                closed(closed_ctx);
 }
 
 static int drop_each_ref(void *ctx, const struct object *o)
@@ -816,7 +806,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         struct announced_status *a = ctx;
         bool was_unavailable = a->is_unavailable;
 
-        if (ok || a->closing || a->synced || (code != ERR_DENIED && code != ERR_MISSING))
+        if (ok || a->closer.closing || a->synced || (code != ERR_DENIED && code != ERR_MISSING))
                 return;
         /* The same role grants access to pools. If they cannot be listed either, this 403 does not show that
          * the permission is missing. */
@@ -827,7 +817,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         /* An incomplete list may have delivered objects. Drop their refs now, because closing the informer
          * frees the objects without a delete event. */
         (void)informer_each(a->inf, drop_each_ref, a);
-        informer_close(TAKE(a->inf), on_child_closed, a);
+        informer_close(TAKE(a->inf), closer_unref, closer_ref(&a->closer));
         if (a->is_unavailable && !was_unavailable) {
                 log_warn(
                         "cannot list ServiceL2Statuses, so Services get no NotAnnounced event and no condition " ANNOUNCED_CONDITION,
@@ -849,16 +839,13 @@ static int open_informer(struct announced_status *a)
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .ctx = a };
-        int r;
 
         assert(!a->inf);
         kube_path(&path, "metallb.io", "v1beta1", a->conf.ns, conf.resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        r = informer_new(&a->inf, a->conf.kube, &conf);
-        a->n_open += r == 0;
-        return r;
+        return informer_new(&a->inf, a->conf.kube, &conf);
 }
 
 /* ---- desired condition ---- */
@@ -921,9 +908,9 @@ static void start_speaker_health(struct announced_status *a)
                 .ctx = a };
 
         a->speakers_needed = true;
-        if (a->synced && !a->speakers && !a->closing && !a->stopped)
+        if (a->synced && !a->speakers && !a->closer.closing && !a->stopped)
                 /* On failure, the next call tries again. */
-                a->n_open += speaker_health_new(&a->speakers, &conf) == 0;
+                (void)!speaker_health_new(&a->speakers, &conf);
 }
 
 /* Returns the desired condition of the Service @s, which has an IP, and schedules or cancels its event. */
@@ -1076,7 +1063,7 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
                 free(a);
                 return r;
         }
-        a->n_open = 1;
+        closer_init(&a->closer, destroy, a);
         r = open_informer(a);
         if (r < 0) {
                 announced_status_close(a, NULL, NULL); /* Frees the object asynchronously. */
@@ -1091,23 +1078,15 @@ void announced_status_stop(struct announced_status *a)
         a->stopped = true;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        on_child_closed(container_of(h, struct announced_status, timer));
-}
-
 void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx)
 {
-        if (a->closing)
+        if (!closer_begin(&a->closer, closed, ctx))
                 return;
-        a->closing = true;
-        a->closed = closed;
-        a->closed_ctx = ctx;
         if (a->eps_list)
                 list_once_close(TAKE(a->eps_list), NULL, NULL);
         if (a->inf)
-                informer_close(TAKE(a->inf), on_child_closed, a);
+                informer_close(TAKE(a->inf), closer_unref, closer_ref(&a->closer));
         if (a->speakers)
-                speaker_health_close(TAKE(a->speakers), on_child_closed, a);
-        uv_close((uv_handle_t *)&a->timer, on_timer_closed);
+                speaker_health_close(TAKE(a->speakers), closer_unref, closer_ref(&a->closer));
+        closer_close_last(&a->closer, &a->timer);
 }
