@@ -73,16 +73,16 @@ struct manager {
 };
 
 static const struct {
-        const char *group, *version, *resource;
+        const struct resource_type *type;
         bool own_namespace;
         bool is_optional; /* The manager also works without this resource. */
         object_decode_fn decode;
 } kinds[N_KINDS] = {
-        [SERVICES] = { "", "v1", "services", false, false, service_decode },
-        [POOLS] = { "metallb.io", "v1beta1", "ipaddresspools", true, false, pool_decode },
-        [NAMESPACES] = { "", "v1", "namespaces", false, false, metadata_decode },
-        [NODES] = { "", "v1", "nodes", false, true, node_decode },
-        [L2ADVS] = { "metallb.io", "v1beta1", "l2advertisements", true, true, l2adv_decode },
+        [SERVICES] = { &resource_services, false, false, service_decode },
+        [POOLS] = { &resource_pools, true, false, pool_decode },
+        [NAMESPACES] = { &resource_namespaces, false, false, metadata_decode },
+        [NODES] = { &resource_nodes, false, true, node_decode },
+        [L2ADVS] = { &resource_l2advs, true, true, l2adv_decode },
 };
 
 static void on_timer(uv_timer_t *t);
@@ -410,7 +410,7 @@ static void on_raw_event(void *ctx, const char *rv, const char *bytes, size_t le
         const struct watched_resource *res = ctx;
 
         if (!res->mgr->closer.closing && res->kind == SERVICES)
-                writer_cache_event(res->mgr->writer, kinds[res->kind].resource, rv, bytes, len);
+                writer_cache_event(res->mgr->writer, kinds[res->kind].type->plural, rv, bytes, len);
 }
 
 static void on_synced(void *ctx)
@@ -475,7 +475,8 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         res->maybe_denied = code == -EAGAIN;
         (void)snprintf(res->error_message, sizeof(res->error_message), "%s", ok ? "" : message);
         if (ok && res->failure_logged)
-                log_info("the API server is available again", F_STR("resource", kinds[res->kind].resource));
+                log_info("the API server is available again",
+                        F_STR("resource", kinds[res->kind].type->plural));
         if (ok) {
                 res->failure_logged = false;
                 if (was_maybe_denied)
@@ -496,7 +497,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         res->failure_logged = code == ERR_DENIED || code == ERR_MISSING ||
                 log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
         if (res->failure_logged)
-                log_warn("cannot list or watch, retrying", F_STR("resource", kinds[res->kind].resource),
+                log_warn("cannot list or watch, retrying", F_STR("resource", kinds[res->kind].type->plural),
                         F_STR("server", kube_server(mgr->conf.kube)), F_STR("error", message),
                         F_STR("mend", kube_error_hint(code)), F_UINT("more", n_suppressed));
 }
@@ -506,7 +507,7 @@ static void on_decode_error(void *ctx, const char *ns, const char *name, const c
         const struct watched_resource *res = ctx;
 
         log_error("cannot decode an object; ignoring this version of it",
-                F_STR("resource", kinds[res->kind].resource), F_STR("namespace", ns), F_STR("name", name),
+                F_STR("resource", kinds[res->kind].type->plural), F_STR("namespace", ns), F_STR("name", name),
                 F_STR("error", message));
 }
 
@@ -520,9 +521,9 @@ static void on_restore(void *ctx)
 
 static int resource_open(struct watched_resource *res)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct manager *mgr = res->mgr;
-        struct informer_conf conf = { .resource = kinds[res->kind].resource,
+        const struct informer_conf conf = { .type = kinds[res->kind].type,
+                .ns = kinds[res->kind].own_namespace ? mgr->conf.ns : NULL,
                 .decode = kinds[res->kind].decode,
                 .on_change = on_change,
                 .on_raw_event = on_raw_event,
@@ -536,11 +537,6 @@ static int resource_open(struct watched_resource *res)
                 .ctx = res };
 
         assert(!res->inf);
-        kube_path(&path, kinds[res->kind].group, kinds[res->kind].version,
-                kinds[res->kind].own_namespace ? mgr->conf.ns : NULL, kinds[res->kind].resource, NULL, NULL);
-        if (!buf_ok(&path))
-                return -ENOMEM;
-        conf.path = buf_str(&path);
         return informer_new(&res->inf, mgr->conf.kube, &conf);
 }
 
@@ -809,9 +805,19 @@ static int create_components(struct manager *mgr)
         return code;
 }
 
+static void register_metrics(struct manager *mgr, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
+                        "1 if the MetalLB configuration was successfully loaded at least once.",
+                        .series = &mgr->config_loaded },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
 int manager_new(struct manager **ret, const struct manager_conf *conf)
 {
-        struct metrics *m = kube_metrics(conf->kube);
         struct manager *mgr = calloc(1, sizeof(*mgr));
         int code;
 
@@ -832,12 +838,7 @@ int manager_new(struct manager **ret, const struct manager_conf *conf)
                 manager_close(mgr, NULL, NULL); /* The manager is freed later, from the event loop. */
                 return code;
         }
-        if (m)
-                mgr->config_loaded = metrics_series(
-                        metrics_family(m, METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
-                                "1 if the MetalLB configuration was successfully loaded at least once.", NULL,
-                                NULL, 0),
-                        NULL);
+        register_metrics(mgr, kube_metrics(conf->kube));
         *ret = mgr;
         return 0;
 }
@@ -866,7 +867,7 @@ bool manager_is_ready(const struct manager *mgr, struct buf *message)
                 if (kinds[i].is_optional && res->initialized)
                         continue;
                 if (message)
-                        buf_addf(message, "%s%s: %s", ready ? "" : "; ", kinds[i].resource,
+                        buf_addf(message, "%s%s: %s", ready ? "" : "; ", kinds[i].type->plural,
                                 res->failing ? res->error_message : "not listed yet");
                 ready = false;
         }
@@ -883,7 +884,7 @@ const struct informer *manager_cache(const struct manager *mgr, const char *reso
         for (size_t i = 0; i < N_KINDS; i++) {
                 const struct informer *inf = mgr->resources[i].inf;
 
-                if (!mgr->closer.closing && strcmp(kinds[i].resource, resource) == 0)
+                if (!mgr->closer.closing && strcmp(kinds[i].type->plural, resource) == 0)
                         return inf && informer_is_synced(inf) ? inf : NULL;
         }
         return NULL;
