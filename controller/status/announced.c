@@ -832,8 +832,8 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 
 static int open_informer(struct announced_status *a)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct informer_conf conf = { .resource = "servicel2statuses",
+        const struct informer_conf conf = { .type = &resource_l2statuses,
+                .ns = a->conf.ns,
                 .decode = l2status_decode,
                 .on_change = on_change,
                 .on_synced = on_synced,
@@ -841,10 +841,6 @@ static int open_informer(struct announced_status *a)
                 .ctx = a };
 
         assert(!a->inf);
-        kube_path(&path, "metallb.io", "v1beta1", a->conf.ns, conf.resource, NULL, NULL);
-        if (!buf_ok(&path))
-                return -ENOMEM;
-        conf.path = buf_str(&path);
         return informer_new(&a->inf, a->conf.kube, &conf);
 }
 
