@@ -78,17 +78,17 @@ struct webhook_server {
 };
 
 static const struct {
-        const char *group, *version, *resource;
+        const struct resource_type *type;
         bool own_namespace;
         object_decode_fn decode;
 } kinds[WEBHOOK_N_KINDS] = {
-        [WEBHOOK_POOLS] = { "metallb.io", "v1beta1", "ipaddresspools", true, pool_decode },
-        [WEBHOOK_L2ADVS] = { "metallb.io", "v1beta1", "l2advertisements", true, l2adv_decode },
-        [WEBHOOK_NODES] = { "", "v1", "nodes", false, node_decode },
-        [WEBHOOK_SERVICES] = { "", "v1", "services", false, service_decode_brief },
-        [WEBHOOK_NAMESPACES] = { "", "v1", "namespaces", false, metadata_decode },
-        [WEBHOOK_BGP_PEERS] = { "metallb.io", "v1beta2", "bgppeers", true, bgppeer_decode },
-        [WEBHOOK_CONFSTATES] = { "metallb.io", "v1beta1", "configurationstates", true, metadata_decode },
+        [WEBHOOK_POOLS] = { &resource_pools, true, pool_decode },
+        [WEBHOOK_L2ADVS] = { &resource_l2advs, true, l2adv_decode },
+        [WEBHOOK_NODES] = { &resource_nodes, false, node_decode },
+        [WEBHOOK_SERVICES] = { &resource_services, false, service_decode_brief },
+        [WEBHOOK_NAMESPACES] = { &resource_namespaces, false, metadata_decode },
+        [WEBHOOK_BGP_PEERS] = { &resource_bgp_peers, true, bgppeer_decode },
+        [WEBHOOK_CONFSTATES] = { &resource_confstates, true, metadata_decode },
 };
 
 static void on_timer(uv_timer_t *t);
@@ -116,33 +116,6 @@ static const struct informer *synced_informer(const struct webhook_server *w, en
                 return informer_is_synced(own) ? own : NULL;
         return w->conf.shared_informer && !w->closer.closing ? w->conf.shared_informer(w->conf.ctx, kind)
                                                              : NULL;
-}
-
-struct webhook_object_array {
-        const struct object **v;
-        size_t n;
-};
-
-static int collect_one(void *ctx, const struct object *o)
-{
-        struct webhook_object_array *array = ctx;
-
-        array->v[array->n++] = o;
-        return 0;
-}
-
-static int collect_objects(
-        struct webhook_object_list *ret, const struct object ***owner, const struct informer *inf)
-{
-        struct webhook_object_array array = { .v = calloc(informer_count(inf) + 1,
-                                                      sizeof(const struct object *)) };
-
-        if (!array.v)
-                return -ENOMEM;
-        (void)informer_each(inf, collect_one, &array); /* collect_one() never fails. */
-        *ret = (struct webhook_object_list){ .v = array.v, .n = array.n, .known = true };
-        *owner = array.v;
-        return 0;
 }
 
 static const struct informer *informer_for_request(const struct webhook_request *req, enum webhook_kind kind)
@@ -225,8 +198,11 @@ static void respond(struct webhook_request *req)
                 const struct informer *inf =
                         required & 1u << k ? informer_for_request(req, (enum webhook_kind)k) : NULL;
 
-                if (inf)
-                        r = collect_objects(&snapshot.lists[k], &owned[k], inf);
+                if (!inf)
+                        continue;
+                snapshot.lists[k].v = owned[k] = informer_list(inf, &snapshot.lists[k].n);
+                snapshot.lists[k].known = true;
+                r = owned[k] ? 0 : -ENOMEM;
         }
         if (r == 0)
                 r = webhook_review_respond(req->review, &snapshot, &out);
@@ -276,10 +252,10 @@ static bool start_list(struct webhook_request *req)
         for (unsigned k = 0; k < WEBHOOK_N_KINDS && n < LIST_ONCE_MAX; k++) {
                 if (!(required & 1u << k) || synced_informer(w, (enum webhook_kind)k))
                         continue;
-                targets[n] = (struct list_once_spec){ .group = kinds[k].group,
-                        .version = kinds[k].version,
+                targets[n] = (struct list_once_spec){ .group = kinds[k].type->group,
+                        .version = kinds[k].type->version,
                         .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
-                        .resource = kinds[k].resource,
+                        .resource = kinds[k].type->plural,
                         .decode = kinds[k].decode };
                 req->listed_kinds[n++] = (enum webhook_kind)k;
         }
@@ -540,18 +516,13 @@ static void on_pool_change(void *ctx, const struct object *old, const struct obj
 
 static int open_informer(struct webhook_server *w, struct informer **ret, enum webhook_kind kind)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct informer_conf conf = { .resource = kinds[kind].resource,
+        const struct informer_conf conf = { .type = kinds[kind].type,
+                .ns = w->conf.ns,
                 .decode = kinds[kind].decode,
                 .on_change = kind == WEBHOOK_POOLS ? on_pool_change : NULL,
                 .retry_cap_ms = kind == WEBHOOK_CONFSTATES ? OPTIONAL_RETRY_MS : 0,
                 .ctx = w };
 
-        kube_path(
-                &path, kinds[kind].group, kinds[kind].version, w->conf.ns, kinds[kind].resource, NULL, NULL);
-        if (!buf_ok(&path))
-                return -ENOMEM;
-        conf.path = buf_str(&path);
         return informer_new(ret, w->conf.kube, &conf);
 }
 
