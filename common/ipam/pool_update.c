@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/order.h"
 #include "common/base/buf.h"
 #include "common/ipam/internal.h"
 
@@ -74,9 +75,7 @@ static int age_cmp(const void *a, const void *b)
 {
         const struct pool *x = ((const struct staged_pool *)a)->in, *y = ((const struct staged_pool *)b)->in;
 
-        if (x->meta.created_s != y->meta.created_s)
-                return x->meta.created_s < y->meta.created_s ? -1 : 1;
-        return strcmp(x->meta.name, y->meta.name);
+        return object_compare_age(&x->meta, &y->meta);
 }
 
 static int name_cmp(const void *a, const void *b)
