@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "common/api/order.h"
 #include "common/base/table.h"
 
 #define OLD_POOL_GRACE_MS 10000
@@ -445,9 +446,7 @@ static int by_age(const void *a, const void *b)
         const struct cluster_entry *x = *(struct cluster_entry *const *)a,
                                    *y = *(struct cluster_entry *const *)b;
 
-        if (x->latest->created_s != y->latest->created_s)
-                return x->latest->created_s < y->latest->created_s ? -1 : 1;
-        return strcmp(x->name, y->name);
+        return object_compare_age(x->latest, y->latest);
 }
 
 /* Fills t->nodes, sorted by name, and returns the node entries in the same order in @ret. */
