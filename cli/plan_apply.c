@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/api/l2adv.h"
+#include "common/api/order.h"
 #include "common/diagnose/l2adv.h"
 #include "common/diagnose/namespace.h"
 #include "common/election/spread_group.h"
@@ -318,13 +319,6 @@ static int apply_one(
         return 0;
 }
 
-static int by_name(const void *a, const void *b)
-{
-        const struct object *x = *(const struct object *const *)a, *y = *(const struct object *const *)b;
-
-        return strcmp(x->name, y->name);
-}
-
 static void prune_list(struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind)
 {
         size_t n = 0;
@@ -368,8 +362,7 @@ static int apply_kind(
                 prune_list(apply, l, kind);
         if (r == 0 && kind == SNAP_POOL)
                 r = note_blocked_pools(apply, l);
-        if (l->n > 1)
-                qsort(l->v, l->n, sizeof(const struct object *), by_name);
+        object_sort_by_name(l->v, l->n);
         return r;
 }
 
