@@ -212,7 +212,7 @@ static bool is_wanted_event(const struct snapshot *s, const struct event *e)
                 SNAP_L2ADV };
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-                if (strcmp(e->involved_kind, snapshot_types[kinds[i]].kind) == 0)
+                if (strcmp(e->involved_kind, snapshot_types[kinds[i]].api->kind) == 0)
                         return snapshot_find(s, kinds[i], e->involved_ns, e->involved_name) != NULL;
         return false;
 }
@@ -270,12 +270,12 @@ static void remember_pod(struct bug_report *b, const struct object *o, const cJS
 
 static const char *list_type(const struct bug_report_list *l)
 {
-        return l->type ? l->type : snapshot_types[l->kind].kind;
+        return l->type ? l->type : snapshot_types[l->kind].api->kind;
 }
 
 static void add_type(struct buf *out, const struct bug_report_list *l, const char *suffix)
 {
-        const struct snapshot_type *t = &snapshot_types[l->kind];
+        const struct resource_type *t = snapshot_types[l->kind].api;
 
         buf_addf(out, "{\"apiVersion\":\"%s%s%s\",\"kind\":\"%s%s\",", t->group, t->group[0] ? "/" : "",
                 t->version, list_type(l), suffix);
@@ -316,7 +316,7 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 static int request_list(
         struct bug_report *b, const struct bug_report_list *l, const char *plural, const char *ns)
 {
-        const struct snapshot_type *t = &snapshot_types[l->kind];
+        const struct resource_type *t = snapshot_types[l->kind].api;
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         int r = stream_new(&b->stream, STREAM_LIST, OBJECT_MAX, on_object, b);
 
@@ -342,7 +342,7 @@ static int request_list(
 /* Returns 0, also if the list is missing, or -ENOMEM. */
 static int collect_list(struct bug_report *b, const struct bug_report_list *l)
 {
-        const char *plural = l->plural ? l->plural : snapshot_types[l->kind].plural,
+        const char *plural = l->plural ? l->plural : snapshot_types[l->kind].api->plural,
                    *part = l->file ? l->file : plural;
         int r = request_list(b, l, plural, l->ns);
 

@@ -36,9 +36,9 @@ static void mark_missing(struct snapshot *s, const cJSON *missing)
 
         (void)json_bool(missing, "denied", &denied);
         if (strcmp(part, "deployments") == 0)
-                part = snapshot_types[SNAP_WORKLOAD].plural;
+                part = snapshot_types[SNAP_WORKLOAD].api->plural;
         for (size_t k = 0; k < SNAP_STATUS_MANAGER; k++) {
-                if (strcmp(part, snapshot_types[k].plural) != 0)
+                if (strcmp(part, snapshot_types[k].api->plural) != 0)
                         continue;
                 s->lists[k].state = denied ? SNAP_DENIED : SNAP_FAILED;
                 (void)snprintf(s->lists[k].error, sizeof(s->lists[k].error), "%s",

@@ -212,13 +212,13 @@ static void add_query(struct buf *b, const char *text, const char *value)
  * custom resources takes the server seconds. */
 static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed)
 {
-        const struct snapshot_type *t = &snapshot_types[kind];
+        const struct resource_type *t = snapshot_types[kind].api;
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct fetch_list *list = &f->lists[kind];
 
         assert(!list->stream); /* At most one request per kind is in flight. */
         *list = (struct fetch_list){ .fetch = f, .kind = kind, .narrowed = narrowed };
-        kube_path(&b, t->group, t->version, ns, t->plural, NULL, NULL);
+        kube_resource_path(&b, t, ns, NULL, NULL);
         if (kind == SNAP_SERVICE && ns && f->conf->service_name)
                 add_query(&b, "fieldSelector=metadata.name%3D", f->conf->service_name);
         if (kind == SNAP_ENDPOINTSLICE || kind == SNAP_L2STATUS || kind == SNAP_EVENT)
@@ -627,9 +627,9 @@ static int check_required_lists(
                 if (l->state == SNAP_NOT_SERVED)
                         return err_set(e, ERR_MISSING,
                                 "MetalLB is not installed: the CRD %s.metallb.io is missing. Install it, or select another --context",
-                                snapshot_types[required[i]].plural);
+                                snapshot_types[required[i]].api->plural);
                 return err_set(
-                        e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].plural, l->error);
+                        e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].api->plural, l->error);
         }
         return 0;
 }

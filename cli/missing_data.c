@@ -16,7 +16,7 @@ static bool any_service_has_ip(const struct snapshot *s)
 
 const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i)
 {
-        const char *plural = i < SNAP_KINDS ? snapshot_types[i].plural : "";
+        const char *plural = i < SNAP_KINDS ? snapshot_types[i].api->plural : "";
 
         assert(i < CLI_N_MISSING_DATA_NOTES);
         if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)

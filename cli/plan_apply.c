@@ -290,7 +290,7 @@ static int apply_one(
 {
         const struct snapshot_list *files = &apply->files->lists[kind];
         const struct object *o = files->v[i];
-        const char *name = snapshot_types[kind].kind;
+        const char *name = snapshot_types[kind].api->kind;
         struct plan_apply_name *entry = find_name(apply, kind, o->name);
         size_t at = entry->at;
         int r = 0;
@@ -327,8 +327,8 @@ static void prune_list(struct plan_apply *apply, struct snapshot_list *l, enum s
                 if (plan_apply_files_contain(apply, kind, l->v[i]->name))
                         l->v[n++] = l->v[i];
                 else
-                        plan_apply_add_note(
-                                apply, "%s %s would be deleted", snapshot_types[kind].kind, l->v[i]->name);
+                        plan_apply_add_note(apply, "%s %s would be deleted", snapshot_types[kind].api->kind,
+                                l->v[i]->name);
         }
         l->n = n;
 }
@@ -344,7 +344,7 @@ static int apply_kind(
         if (files->n > max)
                 return err_set(e, -EINVAL,
                         "the files contain %zu %s objects, but plan accepts at most %zu: plan fewer files at a time",
-                        files->n, snapshot_types[kind].kind, max);
+                        files->n, snapshot_types[kind].api->kind, max);
         r = build_index(apply, kind);
         if (r == 0 && kind == SNAP_POOL)
                 r = group_pools(apply);

@@ -7,12 +7,17 @@
 const struct resource_type resource_config_maps = { "ConfigMap", "configmaps", "", "v1" };
 const struct resource_type resource_crds = { "CustomResourceDefinition", "customresourcedefinitions",
         "apiextensions.k8s.io", "v1" };
+const struct resource_type resource_daemon_sets = { "DaemonSet", "daemonsets", "apps", "v1" };
 const struct resource_type resource_endpoint_slices = { "EndpointSlice", "endpointslices", "discovery.k8s.io",
         "v1" };
+const struct resource_type resource_events = { "Event", "events", "", "v1" };
+const struct resource_type resource_leases = { "Lease", "leases", "coordination.k8s.io", "v1" };
 const struct resource_type resource_namespaces = { "Namespace", "namespaces", "", "v1" };
 const struct resource_type resource_nodes = { "Node", "nodes", "", "v1" };
 const struct resource_type resource_pods = { "Pod", "pods", "", "v1" };
 const struct resource_type resource_secrets = { "Secret", "secrets", "", "v1" };
+const struct resource_type resource_service_cidrs = { "ServiceCIDR", "servicecidrs", "networking.k8s.io",
+        "v1" };
 const struct resource_type resource_services = { "Service", "services", "", "v1" };
 const struct resource_type resource_webhook_configs = { "ValidatingWebhookConfiguration",
         "validatingwebhookconfigurations", "admissionregistration.k8s.io", "v1" };

@@ -9,9 +9,9 @@ struct resource_type {
         const char *group, *version; /* The core group is "". */
 };
 
-extern const struct resource_type resource_config_maps, resource_crds, resource_endpoint_slices,
-        resource_namespaces, resource_nodes, resource_pods, resource_secrets, resource_services,
-        resource_webhook_configs;
+extern const struct resource_type resource_config_maps, resource_crds, resource_daemon_sets,
+        resource_endpoint_slices, resource_events, resource_leases, resource_namespaces, resource_nodes,
+        resource_pods, resource_secrets, resource_service_cidrs, resource_services, resource_webhook_configs;
 /* The group metallb.io. */
 extern const struct resource_type resource_bfd_profiles, resource_bgp_advs, resource_bgp_peers,
         resource_communities, resource_confstates, resource_l2advs, resource_l2statuses, resource_pools;

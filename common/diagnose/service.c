@@ -75,7 +75,7 @@ const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind
         const struct object *o = namespace_only_misplaced(m->snap, kind);
 
         return o ? arena_printf(m->arena, "; %s %s is in namespace %s, where it is ignored (create it in %s)",
-                           snapshot_types[kind].kind, o->name, o->ns, m->snap->ns)
+                           snapshot_types[kind].api->kind, o->name, o->ns, m->snap->ns)
                  : "";
 }
 

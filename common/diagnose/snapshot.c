@@ -34,27 +34,22 @@ static int decode_service(struct object **ret, const cJSON *json)
 }
 
 const struct snapshot_type snapshot_types[SNAP_KINDS] = {
-        [SNAP_SERVICE] = { "Service", "services", "", "v1", decode_service, false },
-        [SNAP_ENDPOINTSLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1",
-                endpointslice_decode, false },
-        [SNAP_NODE] = { "Node", "nodes", "", "v1", node_decode, false },
-        [SNAP_NAMESPACE] = { "Namespace", "namespaces", "", "v1", metadata_decode, false },
-        [SNAP_POOL] = { "IPAddressPool", "ipaddresspools", "metallb.io", "v1beta1", pool_decode, true },
-        [SNAP_L2ADV] = { "L2Advertisement", "l2advertisements", "metallb.io", "v1beta1", l2adv_decode, true },
-        [SNAP_L2STATUS] = { "ServiceL2Status", "servicel2statuses", "metallb.io", "v1beta1", l2status_decode,
-                true },
-        [SNAP_CONFSTATE] = { "ConfigurationState", "configurationstates", "metallb.io", "v1beta1",
-                confstate_decode, true },
-        [SNAP_POD] = { "Pod", "pods", "", "v1", pod_decode, false },
-        [SNAP_EVENT] = { "Event", "events", "", "v1", event_decode, false },
-        [SNAP_WEBHOOK] = { "ValidatingWebhookConfiguration", "validatingwebhookconfigurations",
-                "admissionregistration.k8s.io", "v1", snapshot_decode_webhook, false },
-        [SNAP_CONFIGMAP] = { "ConfigMap", "configmaps", "", "v1", snapshot_decode_configmap, false },
-        [SNAP_WORKLOAD] = { "DaemonSet", "daemonsets", "apps", "v1", snapshot_decode_workload, false },
-        [SNAP_CIDR] = { "ServiceCIDR", "servicecidrs", "networking.k8s.io", "v1", snapshot_decode_cidr,
-                false },
+        [SNAP_SERVICE] = { &resource_services, decode_service, false },
+        [SNAP_ENDPOINTSLICE] = { &resource_endpoint_slices, endpointslice_decode, false },
+        [SNAP_NODE] = { &resource_nodes, node_decode, false },
+        [SNAP_NAMESPACE] = { &resource_namespaces, metadata_decode, false },
+        [SNAP_POOL] = { &resource_pools, pool_decode, true },
+        [SNAP_L2ADV] = { &resource_l2advs, l2adv_decode, true },
+        [SNAP_L2STATUS] = { &resource_l2statuses, l2status_decode, true },
+        [SNAP_CONFSTATE] = { &resource_confstates, confstate_decode, true },
+        [SNAP_POD] = { &resource_pods, pod_decode, false },
+        [SNAP_EVENT] = { &resource_events, event_decode, false },
+        [SNAP_WEBHOOK] = { &resource_webhook_configs, snapshot_decode_webhook, false },
+        [SNAP_CONFIGMAP] = { &resource_config_maps, snapshot_decode_configmap, false },
+        [SNAP_WORKLOAD] = { &resource_daemon_sets, snapshot_decode_workload, false },
+        [SNAP_CIDR] = { &resource_service_cidrs, snapshot_decode_cidr, false },
         /* Decoded from the same objects as SNAP_SERVICE. */
-        [SNAP_STATUS_MANAGER] = { "Service", "services", "", "v1", snapshot_decode_status_manager, false },
+        [SNAP_STATUS_MANAGER] = { &resource_services, snapshot_decode_status_manager, false },
 };
 
 /* ---- Object lists ---- */
@@ -118,7 +113,7 @@ static enum snapshot_kind kind_of(const cJSON *json, const char *suffix)
         size_t n;
 
         for (size_t k = 0; k < SNAP_KINDS; k++) {
-                const struct snapshot_type *t = &snapshot_types[k];
+                const struct resource_type *t = snapshot_types[k].api;
 
                 n = strlen(t->kind);
                 if (strncmp(kind, t->kind, n) != 0 || strcmp(kind + n, suffix) != 0)

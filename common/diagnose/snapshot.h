@@ -5,6 +5,7 @@
  *
  * A snapshot is filled from the API server or from files, and is the only input of all diagnostics. */
 #include "common/api/object.h"
+#include "common/api/resource.h"
 
 /* The lists of a snapshot. SNAP_L2STATUS is ServiceL2Status and SNAP_CONFSTATE is ConfigurationState. */
 enum snapshot_kind {
@@ -27,7 +28,7 @@ enum snapshot_kind {
 };
 
 struct snapshot_type { /* The API names and the decoder of one kind. */
-        const char *kind, *plural, *group, *version;
+        const struct resource_type *api;
         object_decode_fn decode;
         bool is_metallb; /* The kind is in the metallb.io API group. */
 };

@@ -38,8 +38,8 @@ static const char *value_after(const char *target, const char *key, char out[sta
 static const char *plural_of(const cJSON *o)
 {
         for (size_t k = 0; k < SNAP_KINDS; k++)
-                if (strcmp(snapshot_types[k].kind, json_str_at(o, "kind", "")) == 0)
-                        return snapshot_types[k].plural;
+                if (strcmp(snapshot_types[k].api->kind, json_str_at(o, "kind", "")) == 0)
+                        return snapshot_types[k].api->plural;
         return "";
 }
 
