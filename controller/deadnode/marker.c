@@ -12,6 +12,7 @@
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/kube/list_once.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/node_probe.h"
 #include "common/runtime/timer.h"
@@ -52,10 +53,7 @@ struct dead_marker {
         struct dead_node *table;
         struct dead_attempt attempt;
         uv_timer_t timer;
-        bool closing;
-        unsigned n_open; /* The timer, the informer, the list and the patches in flight. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static void on_timer(uv_timer_t *t);
@@ -141,21 +139,6 @@ static bool passes_guards(struct dead_marker *m)
 
 /* ---- the end of an attempt ---- */
 
-static void release_ref(void *ctx)
-{
-        struct dead_marker *m = ctx;
-        void (*closed)(void *ctx) = m->closed;
-        void *closed_ctx = m->closed_ctx;
-
-        assert(m->n_open > 0);
-        if (--m->n_open > 0)
-                return;
-        dead_nodes_free(&m->table);
-        free(m);
-        if (closed)
-                closed(closed_ctx);
-}
-
 static void record_result(struct dead_marker *m)
 {
         const struct dead_attempt *a = &m->attempt;
@@ -180,11 +163,11 @@ static void finish(struct dead_marker *m, bool retry)
         if (reported)
                 reported->is_pending = a->n_sent == 0 && (retry || reported->is_pending);
         /* Waiting for a second report is no reason to delay the attempt that it starts. */
-        if (!m->closing)
+        if (!m->closer.closing)
                 timer_at(
                         &m->timer, on_timer, a->probe.n_rounds > 0 && a->n_sent == 0 ? now(m) + PAUSE_MS : 0);
         if (a->list)
-                list_once_close(a->list, release_ref, m);
+                list_once_close(a->list, closer_unref, closer_ref(&m->closer));
         node_probe_fini(&a->probe);
         for (size_t i = 0; i < a->n_reporter_probes; i++)
                 node_probe_fini(&a->reporter_probes[i]);
@@ -204,21 +187,21 @@ static void on_patched(void *ctx, const struct kube_response *res)
 
         p->request = NULL;
         m->attempt.n_in_flight--;
-        if (code == 0 && !m->closing) {
+        if (code == 0 && !m->closer.closing) {
                 m->attempt.n_marked++;
                 series_add(m->conf.marked, 1);
                 events_record(m->conf.events, &on_pod, EVENT_WARNING, REASON,
                         "Marked as not ready, because node %s does not answer", m->attempt.node->name);
-        } else if (code != ERR_MISSING && !m->closing) {
+        } else if (code != ERR_MISSING && !m->closer.closing) {
                 log_warn("cannot mark a Pod as not ready", F_STR("namespace", p->pod->ns),
                         F_STR("pod", p->pod->name), F_STR("reason", res->error),
                         F_STR("mend", kube_error_hint(code)));
         }
-        if (!m->closing)
+        if (!m->closer.closing)
                 send_patches(m);
         else if (m->attempt.n_in_flight == 0)
                 finish(m, false);
-        release_ref(m);
+        closer_unref(&m->closer);
 }
 
 /* The patch changes only the Ready condition. It names the UID, so the API server rejects it if another Pod has
@@ -269,7 +252,7 @@ static void send_patches(struct dead_marker *m)
                 if (send_patch(m, p) < 0)
                         continue;
                 a->n_in_flight++;
-                m->n_open++;
+                closer_ref(&m->closer);
         }
         if (a->n_in_flight > 0)
                 return;
@@ -332,7 +315,7 @@ static void on_listed(void *ctx, bool ok)
         } else if (select_pods(m, list_once_informer(a->list, SLICES)) < 0) {
                 finish(m, true);
         } else {
-                list_once_close(TAKE(a->list), release_ref, m);
+                list_once_close(TAKE(a->list), closer_unref, closer_ref(&m->closer));
                 send_patches(m);
         }
 }
@@ -351,10 +334,8 @@ static void start_lists(struct dead_marker *m)
         buf_adds(&query, "fieldSelector=metadata.name%3D");
         buf_add_url(&query, m->attempt.node->name);
         specs[LEASES].query = buf_str(&query);
-        if (buf_ok(&query) &&
-                list_once_new(&m->attempt.list, m->conf.kube, specs, N_LISTS, REQUEST_MS, on_listed, m) == 0)
-                m->n_open++;
-        else
+        if (!buf_ok(&query) ||
+                list_once_new(&m->attempt.list, m->conf.kube, specs, N_LISTS, REQUEST_MS, on_listed, m) < 0)
                 finish(m, true);
 }
 
@@ -416,7 +397,7 @@ static void on_report(void *ctx, const struct object *old, const struct object *
         struct dead_marker *m = ctx;
         struct nodereport r;
 
-        if (m->closing || strncmp(name, STATE_PREFIX, strlen(STATE_PREFIX)) != 0)
+        if (m->closer.closing || strncmp(name, STATE_PREFIX, strlen(STATE_PREFIX)) != 0)
                 return;
         dead_nodes_update(&m->table, name + strlen(STATE_PREFIX),
                 a && text && nodereport_decode(&r, a, text) == 0 ? &r : NULL,
@@ -430,30 +411,32 @@ static void on_reports_synced(void *ctx)
 {
         struct dead_marker *m = ctx;
 
-        if (!m->closing)
+        if (!m->closer.closing)
                 timer_soon(&m->timer, on_timer);
 }
 
 /* ---- lifecycle ---- */
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        release_ref(container_of(h, struct dead_marker, timer));
-}
-
 void dead_marker_close(struct dead_marker *m, void (*closed)(void *ctx), void *ctx)
 {
-        m->closing = true;
-        m->closed = closed;
-        m->closed_ctx = ctx;
+        if (!closer_begin(&m->closer, closed, ctx))
+                return;
         for (size_t i = 0; i < PATCHES_MAX; i++)
                 if (m->attempt.patches[i].request)
                         kube_cancel(m->attempt.patches[i].request);
         if (m->attempt.node && m->attempt.n_in_flight == 0)
                 finish(m, false);
         if (m->reports)
-                informer_close(m->reports, release_ref, m);
-        uv_close((uv_handle_t *)&m->timer, on_timer_closed);
+                informer_close(m->reports, closer_unref, closer_ref(&m->closer));
+        closer_close_last(&m->closer, &m->timer);
+}
+
+static void destroy(void *object)
+{
+        struct dead_marker *m = object;
+
+        dead_nodes_free(&m->table);
+        free(m);
 }
 
 int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *conf)
@@ -465,7 +448,7 @@ int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *con
         if (!m)
                 return r;
         m->conf = *conf;
-        m->n_open = 1;
+        closer_init(&m->closer, destroy, m);
         (void)uv_timer_init(kube_loop(conf->kube), &m->timer); /* Never fails. */
         kube_path(&path, "metallb.io", "v1beta1", conf->ns, "configurationstates", NULL, NULL);
         if (buf_ok(&path))
@@ -480,7 +463,6 @@ int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *con
                 dead_marker_close(m, NULL, NULL);
                 return r;
         }
-        m->n_open++;
         *ret = m;
         return 0;
 }
