@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/node_probe.h"
 #include "speaker/control/watch_targets.h"
@@ -24,8 +25,7 @@ struct node_watch {
         size_t n_targets;
         bool targets_dirty, report_dirty;
         uv_timer_t timer;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 struct node_watch_candidates {
@@ -131,6 +131,7 @@ int node_watch_new(struct node_watch **ret, const struct node_watch_conf *conf)
         if (!w)
                 return -ENOMEM;
         w->conf = *conf;
+        closer_init(&w->closer, free, w);
         w->targets_dirty = true;
         (void)uv_timer_init(conf->loop, &w->timer); /* Never fails. */
         (void)uv_timer_start(&w->timer, on_timer, round_ms, round_ms);
@@ -138,21 +139,11 @@ int node_watch_new(struct node_watch **ret, const struct node_watch_conf *conf)
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-        struct node_watch *w = container_of(h, struct node_watch, timer);
-        void (*closed)(void *ctx) = w->closed;
-        void *ctx = w->closed_ctx;
-
-        free(w);
-        closed(ctx);
-}
-
 void node_watch_close(struct node_watch *w, void (*closed)(void *ctx), void *ctx)
 {
+        if (!closer_begin(&w->closer, closed, ctx))
+                return;
         while (w->n_targets > 0)
                 remove_target(w, 0);
-        w->closed = closed;
-        w->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&w->timer, on_timer_closed);
+        closer_close_last(&w->closer, &w->timer);
 }
