@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/rng.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 #include "speaker/status/kernel_arp.h"
 
@@ -48,10 +49,7 @@ struct node_reporter {
         struct series *kernel_replies;
         uv_timer_t timer, kernel_timer;
         struct rng rng;
-        bool closing;
-        unsigned n_open;
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static int64_t to_unix_s(const struct node_reporter *nr, uint64_t ms)
@@ -82,7 +80,7 @@ static void on_timer(uv_timer_t *t)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct nodereport r = nr->report;
 
-        if (nr->closing)
+        if (nr->closer.closing)
                 return;
         r.anomalies = problems;
         r.n_anomalies = collect_problems(nr, problems);
@@ -289,7 +287,7 @@ static void record_move(struct node_reporter *nr, const struct failover_event *e
 
 void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev)
 {
-        if (nr->closing)
+        if (nr->closer.closing)
                 return;
         switch (ev->type) {
         case DATAPLANE_LINKS: update_ifaces(nr, ev->links, ev->n_links); break;
@@ -334,7 +332,7 @@ static void on_kernel_timer(uv_timer_t *t)
         struct ip ips[STRICTARP_MAX];
         size_t n;
 
-        if (nr->closing)
+        if (nr->closer.closing)
                 return;
         n = nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX);
         if (kernel_arp_check(nr->report.links, nr->report.n_links, ips, n, &current) < 0)
@@ -348,6 +346,16 @@ static void on_kernel_timer(uv_timer_t *t)
 }
 
 /* ---- lifecycle ---- */
+
+static void destroy(void *object)
+{
+        struct node_reporter *nr = object;
+
+        for (size_t i = 0; i < N_SECTIONS; i++)
+                (void)arena_free(nr->arenas[i]);
+        free(nr->last_text);
+        free(nr);
+}
 
 int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf)
 {
@@ -368,7 +376,7 @@ int node_reporter_new(struct node_reporter **ret, const struct node_reporter_con
         nr->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
         (void)uv_timer_init(conf->loop, &nr->timer); /* Never fails. */
         (void)uv_timer_init(conf->loop, &nr->kernel_timer);
-        nr->n_open = 2;
+        closer_init(&nr->closer, destroy, nr);
         if (conf->unannounced_ips)
                 (void)uv_timer_start(&nr->kernel_timer, on_kernel_timer, KERNEL_CHECK_MS, KERNEL_CHECK_MS);
         if (conf->reg)
@@ -382,31 +390,10 @@ int node_reporter_new(struct node_reporter **ret, const struct node_reporter_con
         return 0;
 }
 
-static void on_closed(uv_handle_t *h)
-{
-        struct node_reporter *nr = h->data;
-        void (*closed)(void *ctx) = nr->closed;
-        void *ctx = nr->closed_ctx;
-
-        assert(nr->n_open > 0);
-        if (--nr->n_open > 0)
-                return;
-        for (size_t i = 0; i < N_SECTIONS; i++)
-                (void)arena_free(nr->arenas[i]);
-        free(nr->last_text);
-        free(nr);
-        if (closed)
-                closed(ctx);
-}
-
 void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx)
 {
-        if (nr->closing)
+        if (!closer_begin(&nr->closer, closed, ctx))
                 return;
-        nr->closing = true;
-        nr->closed = closed;
-        nr->closed_ctx = ctx;
-        nr->timer.data = nr->kernel_timer.data = nr;
-        uv_close((uv_handle_t *)&nr->timer, on_closed);
-        uv_close((uv_handle_t *)&nr->kernel_timer, on_closed);
+        closer_close_handle(&nr->closer, &nr->timer);
+        closer_close_last(&nr->closer, &nr->kernel_timer);
 }
