@@ -20,6 +20,7 @@
 #include "common/kube/confstate.h"
 #include "common/kube/informer.h"
 #include "common/kube/ownpod.h"
+#include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "speaker/control/api_check.h"
@@ -110,10 +111,7 @@ struct control {
         unsigned n_failing; /* Number of informers that are failing. */
         uint64_t failing_since_ms, started_ms;
 
-        bool closing;
-        unsigned n_open; /* Number of timers, informers and writers that are still open. */
-        void (*closed)(void *ctx);
-        void *closed_ctx;
+        struct closer closer;
 };
 
 static const char *const resource_names[] = { "services", "endpointslices", "nodes", "ipaddresspools",
@@ -128,7 +126,7 @@ static void arm_timer(struct control *c)
 {
         uint64_t due = UINT64_MAX, now = uv_now(c->loop);
 
-        if (c->closing || !c->synced)
+        if (c->closer.closing || !c->synced)
                 return;
         if (c->retry_ms)
                 due = c->retry_ms;
@@ -298,7 +296,7 @@ static void on_object(void *ctx, const struct object *old, const struct object *
         struct control_informer *inf = ctx;
         struct control *c = inf->c;
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         series_add(c->updates, 1);
         if (inf->resource == POOLS || inf->resource == L2ADVS) {
@@ -364,7 +362,7 @@ static void run_batch(struct control *c)
 {
         int r;
 
-        assert(c->synced && !c->closing); /* The view points into the stores of the informers. */
+        assert(c->synced && !c->closer.closing); /* The view points into the stores of the informers. */
         if (c->needs_replay)
                 replay_all_objects(c);
         if (c->config_dirty)
@@ -391,7 +389,7 @@ static void on_timer(uv_timer_t *t)
         struct control *c = container_of(t, struct control, timer);
         uint64_t now = uv_now(t->loop);
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         if (c->retry_ms && now >= c->retry_ms)
                 c->retry_ms = 0;
@@ -440,7 +438,7 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
              was_unreachable = is_api_unreachable(c);
         unsigned before = c->n_failing;
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         assert(!inf->failing || before > 0);
         c->n_failing = before - inf->failing + !ok;
@@ -516,7 +514,7 @@ static void on_uid(void *ctx, const char *uid)
 {
         struct control *c = ctx;
 
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         if (uid) {
                 l2status_set_owner(c->l2status, c->pod, uid);
@@ -581,7 +579,7 @@ static void on_members(struct control *c, const struct dataplane_member *members
 
 void control_on_dataplane_event(struct control *c, const struct dataplane_event *ev)
 {
-        if (c->closing)
+        if (c->closer.closing)
                 return;
         node_reporter_on_dataplane_event(c->node_report, ev);
         switch (ev->type) {
@@ -621,32 +619,14 @@ static void control_free(struct control *c)
         free(c);
 }
 
-static void release_ref(struct control *c)
+static void destroy(void *object)
 {
-        void (*closed)(void *ctx) = c->closed;
-        void *ctx = c->closed_ctx;
-
-        assert(c->n_open > 0);
-        if (--c->n_open > 0 || !c->closing)
-                return;
-        control_free(c);
-        if (closed)
-                closed(ctx);
-}
-
-static void on_child_closed(void *ctx)
-{
-        release_ref(ctx);
-}
-
-static void on_handle_closed(uv_handle_t *h)
-{
-        release_ref(h->data);
+        (void)control_free(object);
 }
 
 void control_flush_events(struct control *c)
 {
-        if (!c->events || c->closing)
+        if (!c->events || c->closer.closing)
                 return;
         failover_events_record_moves(&c->failover_events, c->view);
         events_flush(c->events);
@@ -659,36 +639,31 @@ bool control_events_flushed(const struct control *c)
 
 void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
 {
-        uv_timer_t *timers[] = { &c->timer, &c->outage_log_timer };
-
-        if (c->closing)
+        if (!closer_begin(&c->closer, closed, ctx))
                 return;
-        c->closing = true;
-        c->closed = closed;
-        c->closed_ctx = ctx;
         if (c->ownpod)
-                ownpod_close(c->ownpod, on_child_closed, c);
+                ownpod_close(c->ownpod, closer_unref, closer_ref(&c->closer));
         for (int i = 0; i < N_RESOURCES; i++)
                 if (c->informers[i].informer)
-                        informer_close(c->informers[i].informer, on_child_closed, c);
+                        informer_close(c->informers[i].informer, closer_unref, closer_ref(&c->closer));
         if (c->peers)
-                peers_close(c->peers, on_child_closed, c);
+                peers_close(c->peers, closer_unref, closer_ref(&c->closer));
         if (c->warm_start)
-                warm_start_close(c->warm_start, on_child_closed, c);
+                warm_start_close(c->warm_start, closer_unref, closer_ref(&c->closer));
         if (c->api_check)
-                api_check_close(c->api_check, on_child_closed, c);
+                api_check_close(c->api_check, closer_unref, closer_ref(&c->closer));
         if (c->node_watch)
-                node_watch_close(TAKE(c->node_watch), on_child_closed, c);
+                node_watch_close(TAKE(c->node_watch), closer_unref, closer_ref(&c->closer));
         if (c->events)
-                events_close(c->events, on_child_closed, c);
+                events_close(c->events, closer_unref, closer_ref(&c->closer));
         if (c->l2status)
-                l2status_close(c->l2status, on_child_closed, c);
+                l2status_close(c->l2status, closer_unref, closer_ref(&c->closer));
         if (c->node_report)
-                node_reporter_close(c->node_report, on_child_closed, c);
+                node_reporter_close(c->node_report, closer_unref, closer_ref(&c->closer));
         if (c->confstate)
-                confstate_close(c->confstate, on_child_closed, c);
-        for (size_t i = 0; i < ARRAY_LEN(timers); i++)
-                uv_close((uv_handle_t *)timers[i], on_handle_closed);
+                confstate_close(c->confstate, closer_unref, closer_ref(&c->closer));
+        closer_close_handle(&c->closer, &c->timer);
+        closer_close_last(&c->closer, &c->outage_log_timer);
 }
 
 static int open_informers(struct control *c)
@@ -728,7 +703,6 @@ static int open_informers(struct control *c)
                                 .ctx = inf });
                 if (r < 0)
                         return r;
-                c->n_open++;
         }
         return 0;
 }
@@ -751,7 +725,6 @@ static int open_writers(struct control *c, const struct control_conf *conf)
 
         if (r < 0)
                 return r;
-        c->n_open++;
         c->service_events.events = c->failover_events.events = c->events;
         r = l2status_new(&c->l2status,
                 &(struct l2status_conf){ .kube = c->kube,
@@ -762,12 +735,10 @@ static int open_writers(struct control *c, const struct control_conf *conf)
                         .ctx = c });
         if (r < 0)
                 return r;
-        c->n_open++;
         r = confstate_new(&c->confstate, c->loop,
                 &(struct confstate_conf){ .kube = c->kube, .ns = c->ns, .node = c->node });
         if (r < 0)
                 return r;
-        c->n_open++;
         r = node_reporter_new(&c->node_report,
                 &(struct node_reporter_conf){ .loop = c->loop,
                         .memberlist = c->use_memberlist,
@@ -780,16 +751,12 @@ static int open_writers(struct control *c, const struct control_conf *conf)
                         .ctx = c });
         if (r < 0)
                 return r;
-        c->n_open++;
         c->pod_lookup_done = c->pod[0] == '\0';
         if (c->pod_lookup_done)
                 return 0;
-        r = ownpod_new(&c->ownpod,
+        return ownpod_new(&c->ownpod,
                 &(struct ownpod_conf){
                         .kube = c->kube, .ns = c->ns, .pod = c->pod, .on_uid = on_uid, .ctx = c });
-        if (r == 0)
-                c->n_open++;
-        return r;
 }
 
 static void open_metrics(struct control *c, struct metrics *reg)
@@ -849,24 +816,20 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
 
 static int open_peers(struct control *c, const struct control_conf *conf)
 {
-        int r;
-
         if (!c->use_memberlist)
                 return 0;
-        r = peers_new(&c->peers,
+        return peers_new(&c->peers,
                 &(struct peers_conf){ .kube = c->kube,
                         .ns = c->ns,
                         .labels = conf->ml_labels,
                         .family = conf->memberlist_family,
                         .on_peers = on_peers,
                         .ctx = c });
-        c->n_open += c->peers != NULL;
-        return r;
 }
 
 static int open_warm_start(struct control *c, const struct control_conf *conf)
 {
-        int r = warm_start_new(&c->warm_start,
+        return warm_start_new(&c->warm_start,
                 &(struct warm_start_conf){ .loop = c->loop,
                         .path = conf->state_file_path,
                         .node = c->node,
@@ -875,17 +838,11 @@ static int open_warm_start(struct control *c, const struct control_conf *conf)
                         .publish = publish_saved,
                         .write = save_active_vips,
                         .ctx = c });
-
-        c->n_open += r == 0;
-        return r;
 }
 
 static int open_api_check(struct control *c, const struct control_conf *conf)
 {
-        int r = api_check_new(&c->api_check, c->kube, conf->on_api_checked, conf->ctx);
-
-        c->n_open += r == 0;
-        return r;
+        return api_check_new(&c->api_check, c->kube, conf->on_api_checked, conf->ctx);
 }
 
 static int report_watched(void *ctx, const struct nodereport_watched *v, size_t n)
@@ -895,7 +852,7 @@ static int report_watched(void *ctx, const struct nodereport_watched *v, size_t 
 
 static int open_node_watch(struct control *c, const struct control_conf *conf)
 {
-        int r = node_watch_new(&c->node_watch,
+        return node_watch_new(&c->node_watch,
                 &(struct node_watch_conf){ .loop = c->loop,
                         .node = c->node,
                         .nodes = c->informers[NODES].informer,
@@ -904,9 +861,6 @@ static int open_node_watch(struct control *c, const struct control_conf *conf)
                         .memberlist_port = conf->memberlist_port,
                         .on_change = report_watched,
                         .ctx = c });
-
-        c->n_open += r == 0;
-        return r;
 }
 
 int control_new(struct control **ret, const struct control_conf *conf)
@@ -947,7 +901,7 @@ int control_new(struct control **ret, const struct control_conf *conf)
         (void)uv_timer_init(c->loop, &c->timer); /* Never fails. */
         (void)uv_timer_init(c->loop, &c->outage_log_timer);
         c->timer.data = c->outage_log_timer.data = c;
-        c->n_open = 2;
+        closer_init(&c->closer, destroy, c);
         *ret = c;
         open_metrics(c, conf->reg);
         r = open_warm_start(c, conf);
