@@ -114,8 +114,17 @@ struct control {
         struct closer closer;
 };
 
-static const char *const resource_names[] = { "services", "endpointslices", "nodes", "ipaddresspools",
-        "l2advertisements" };
+static const struct {
+        const struct resource_type *type;
+        bool own_ns;
+        object_decode_fn decode;
+} kinds[N_RESOURCES] = {
+        [SERVICES] = { &resource_services, false, service_decode_announced },
+        [ENDPOINTSLICES] = { &resource_endpoint_slices, false, endpointslice_decode },
+        [NODES] = { &resource_nodes, false, node_decode },
+        [POOLS] = { &resource_pools, true, pool_decode },
+        [L2ADVS] = { &resource_l2advs, true, l2adv_decode },
+};
 
 /* ---- acting on the view's decisions ---- */
 
@@ -321,8 +330,8 @@ static void on_decode_error(void *ctx, const char *ns, const char *name, const c
 
         series_add(inf->c->update_errors, 1);
         log_warn("cannot decode an object; using its previous version",
-                F_STR("resource", resource_names[inf->resource]), F_STR("namespace", ns), F_STR("name", name),
-                F_STR("error", message));
+                F_STR("resource", kinds[inf->resource].type->plural), F_STR("namespace", ns),
+                F_STR("name", name), F_STR("error", message));
 }
 
 /* ---- batch processing ---- */
@@ -409,7 +418,7 @@ static void log_ongoing_outage(uv_timer_t *t)
 
         for (int i = 0; i < N_RESOURCES; i++)
                 if (c->informers[i].failing)
-                        buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", resource_names[i]);
+                        buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", kinds[i].type->plural);
         if (c->n_failing > 0 && c->n_failing < N_RESOURCES)
                 log_warn("some resources still cannot be read from the API server; using cached data",
                         F_STR("server", kube_server(c->kube)), F_STR("resource", buf_str(&names)),
@@ -454,7 +463,7 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
         /* Log a general outage once, rather than once for each resource. */
         if (!ok && (before == 0 || resource_specific || (inf->unreachable && !was_unreachable)))
                 log_warn("the API server is unavailable; retrying", F_STR("server", kube_server(c->kube)),
-                        F_STR("resource", resource_names[inf->resource]), F_STR("reason", message),
+                        F_STR("resource", kinds[inf->resource].type->plural), F_STR("reason", message),
                         F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
@@ -492,7 +501,7 @@ bool control_is_ready(const struct control *c, struct buf *message)
                 for (int i = 0; i < N_RESOURCES; i++) {
                         if (informer_is_synced(c->informers[i].informer))
                                 continue;
-                        buf_addf(message, "%s %s", first ? "" : ",", resource_names[i]);
+                        buf_addf(message, "%s %s", first ? "" : ",", kinds[i].type->plural);
                         first = false;
                 }
                 if (!c->alive.known)
@@ -668,32 +677,15 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
 
 static int open_informers(struct control *c)
 {
-        static const struct {
-                const char *group, *version;
-                bool own_ns;
-                object_decode_fn decode;
-        } kinds[N_RESOURCES] = {
-                [SERVICES] = { "", "v1", false, service_decode_announced },
-                [ENDPOINTSLICES] = { "discovery.k8s.io", "v1", false, endpointslice_decode },
-                [NODES] = { "", "v1", false, node_decode },
-                [POOLS] = { "metallb.io", "v1beta1", true, pool_decode },
-                [L2ADVS] = { "metallb.io", "v1beta1", true, l2adv_decode },
-        };
-
         for (int i = 0; i < N_RESOURCES; i++) {
-                CLEANUP(buf_fini) struct buf path = BUF_INIT;
                 struct control_informer *inf = &c->informers[i];
                 int r;
 
                 inf->c = c;
                 inf->resource = (enum control_resource)i;
-                kube_path(&path, kinds[i].group, kinds[i].version, kinds[i].own_ns ? c->ns : NULL,
-                        resource_names[i], NULL, NULL);
-                if (!buf_ok(&path))
-                        return -ENOMEM;
                 r = informer_new(&inf->informer, c->kube,
-                        &(struct informer_conf){ .path = buf_str(&path),
-                                .resource = resource_names[i],
+                        &(struct informer_conf){ .type = kinds[i].type,
+                                .ns = kinds[i].own_ns ? c->ns : NULL,
                                 .decode = kinds[i].decode,
                                 .on_change = on_object,
                                 .on_synced = on_synced,
@@ -761,29 +753,20 @@ static int open_writers(struct control *c, const struct control_conf *conf)
 
 static void open_metrics(struct control *c, struct metrics *reg)
 {
-        static const struct {
-                size_t at;
-                enum metric_type type;
-                const char *name, *help;
-        } families[] = {
-                { offsetof(struct control, updates), METRIC_COUNTER, "metallb_k8s_client_updates_total",
-                        "Kubernetes object updates that were processed." },
-                { offsetof(struct control, update_errors), METRIC_COUNTER,
-                        "metallb_k8s_client_update_errors_total",
-                        "Kubernetes object updates that failed to be processed." },
-                { offsetof(struct control, loaded), METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
-                        "1 if the configuration has been loaded at least once." },
-                { offsetof(struct control, stale), METRIC_GAUGE, "metallb_k8s_client_config_stale_bool",
-                        "1 while an IPAddressPool or L2Advertisement is invalid and does not fully apply." },
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_k8s_client_updates_total",
+                        "Kubernetes object updates that were processed.", .series = &c->updates },
+                { METRIC_COUNTER, "metallb_k8s_client_update_errors_total",
+                        "Kubernetes object updates that failed to be processed.",
+                        .series = &c->update_errors },
+                { METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
+                        "1 if the configuration has been loaded at least once.", .series = &c->loaded },
+                { METRIC_GAUGE, "metallb_k8s_client_config_stale_bool",
+                        "1 while an IPAddressPool or L2Advertisement is invalid and does not fully apply.",
+                        .series = &c->stale },
         };
 
-        for (size_t i = 0; i < ARRAY_LEN(families); i++) {
-                struct metrics_family *f = metrics_family(
-                        reg, families[i].type, families[i].name, families[i].help, NULL, NULL, 0);
-                struct series **at = (struct series **)(void *)((char *)c + families[i].at);
-
-                *at = metrics_series(f, (const char *const[]){ NULL });
-        }
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         service_events_init(&c->service_events, c->node, reg);
         failover_events_init(&c->failover_events, c->node, reg);
 }
