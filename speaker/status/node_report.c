@@ -357,6 +357,18 @@ static void destroy(void *object)
         free(nr);
 }
 
+static void register_metrics(struct node_reporter *nr, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_layer2_kernel_answers",
+                        "Service IPs for which this node's kernel answers ARP although the speaker does not "
+                        "announce them.",
+                        .series = &nr->kernel_replies },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
 int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf)
 {
         struct node_reporter *nr = calloc(1, sizeof(*nr));
@@ -379,13 +391,7 @@ int node_reporter_new(struct node_reporter **ret, const struct node_reporter_con
         closer_init(&nr->closer, destroy, nr);
         if (conf->unannounced_ips)
                 (void)uv_timer_start(&nr->kernel_timer, on_kernel_timer, KERNEL_CHECK_MS, KERNEL_CHECK_MS);
-        if (conf->reg)
-                nr->kernel_replies = metrics_series(
-                        metrics_family(conf->reg, METRIC_GAUGE, "metallb_layer2_kernel_answers",
-                                "Service IPs for which this node's kernel answers ARP although the speaker does not "
-                                "announce them.",
-                                NULL, NULL, 0),
-                        NULL);
+        register_metrics(nr, conf->reg);
         *ret = nr;
         return 0;
 }
