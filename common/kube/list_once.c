@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "common/base/buf.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 
@@ -83,18 +82,15 @@ void list_once_close(struct list_once *l, void (*closed)(void *ctx), void *ctx)
 
 static int start_informer(struct list_once_collection *coll, const struct list_once_spec *spec)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct informer_conf conf = { .resource = spec->resource,
+        const struct informer_conf conf = { .type = spec->type,
+                .ns = spec->ns,
                 .decode = spec->decode,
                 .query = spec->query,
+                .query_value = spec->query_value,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .ctx = coll };
 
-        kube_path(&path, spec->group, spec->version, spec->ns, spec->resource, NULL, NULL);
-        if (!buf_ok(&path))
-                return -ENOMEM;
-        conf.path = buf_str(&path);
         return informer_new(&coll->inf, coll->l->k, &conf);
 }
 

@@ -8,10 +8,11 @@
 
 struct list_once;
 
-struct list_once_spec { /* Describes one collection to list. */
-        const char *group, *version, *ns, *resource; /* Same meaning as for kube_path(). */
+struct list_once_spec { /* Describes one collection to list. See struct informer_conf. */
+        const struct resource_type *type;
+        const char *ns;
         object_decode_fn decode;
-        const char *query; /* Same meaning as in struct informer_conf; NULL lists the whole collection. */
+        const char *query, *query_value;
 };
 
 /* Lists the @n collections in @specs and calls @done once from the event loop. @ok is true if all lists are

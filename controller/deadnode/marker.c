@@ -323,19 +323,13 @@ static void on_listed(void *ctx, bool ok)
 /* Both lists are consistent reads, so the guards never depend on a cache that lags. */
 static void start_lists(struct dead_marker *m)
 {
-        CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct list_once_spec specs[N_LISTS] = {
-                [LEASES] = { "coordination.k8s.io", "v1", "kube-node-lease", "leases", metadata_decode,
-                        NULL },
-                [SLICES] = { "discovery.k8s.io", "v1", NULL, "endpointslices", endpointslice_pods_decode,
-                        NULL },
+        const struct list_once_spec specs[N_LISTS] = {
+                [LEASES] = { &resource_leases, "kube-node-lease", metadata_decode, INFORMER_BY_NAME,
+                        m->attempt.node->name },
+                [SLICES] = { .type = &resource_endpoint_slices, .decode = endpointslice_pods_decode },
         };
 
-        buf_adds(&query, "fieldSelector=metadata.name%3D");
-        buf_add_url(&query, m->attempt.node->name);
-        specs[LEASES].query = buf_str(&query);
-        if (!buf_ok(&query) ||
-                list_once_new(&m->attempt.list, m->conf.kube, specs, N_LISTS, REQUEST_MS, on_listed, m) < 0)
+        if (list_once_new(&m->attempt.list, m->conf.kube, specs, N_LISTS, REQUEST_MS, on_listed, m) < 0)
                 finish(m, true);
 }
 
@@ -441,24 +435,21 @@ static void destroy(void *object)
 
 int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *conf)
 {
-        CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct dead_marker *m = calloc(1, sizeof(*m));
-        int r = -ENOMEM;
+        int r;
 
         if (!m)
-                return r;
+                return -ENOMEM;
         m->conf = *conf;
         closer_init(&m->closer, destroy, m);
         (void)uv_timer_init(kube_loop(conf->kube), &m->timer); /* Never fails. */
-        kube_path(&path, "metallb.io", "v1beta1", conf->ns, "configurationstates", NULL, NULL);
-        if (buf_ok(&path))
-                r = informer_new(&m->reports, conf->kube,
-                        &(struct informer_conf){ .path = buf_str(&path),
-                                .resource = "configurationstates",
-                                .decode = metadata_decode,
-                                .on_change = on_report,
-                                .on_synced = on_reports_synced,
-                                .ctx = m });
+        r = informer_new(&m->reports, conf->kube,
+                &(struct informer_conf){ .type = &resource_confstates,
+                        .ns = conf->ns,
+                        .decode = metadata_decode,
+                        .on_change = on_report,
+                        .on_synced = on_reports_synced,
+                        .ctx = m });
         if (r < 0) {
                 dead_marker_close(m, NULL, NULL);
                 return r;
@@ -469,9 +460,13 @@ int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *con
 
 struct series *dead_marker_counter(struct metrics *reg)
 {
-        return metrics_series(
-                metrics_family(reg, METRIC_COUNTER, "metallb_controller_pods_marked_total",
-                        "Pods that were marked as not ready because their node does not answer.", NULL, NULL,
-                        0),
-                NULL);
+        struct series *marked = NULL;
+        const struct metric_def defs[] = {
+                { METRIC_COUNTER, "metallb_controller_pods_marked_total",
+                        "Pods that were marked as not ready because their node does not answer.",
+                        .series = &marked },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        return marked;
 }

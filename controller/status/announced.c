@@ -641,17 +641,13 @@ static int list_endpointslices(struct announced_status *a)
 {
         const struct announced_entry *first = TAILQ_FIRST(&a->unannounced),
                                      *other = TAILQ_NEXT(first, unannounced_link);
-        CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct list_once_spec target = { "discovery.k8s.io", "v1", first->ns, "endpointslices",
-                endpointslice_decode, NULL };
+        struct list_once_spec target = { &resource_endpoint_slices, first->ns,
+                .decode = endpointslice_decode };
 
         assert(!a->eps_list && !a->is_diagnosing); /* One round at a time. */
         if (!other) {
-                buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");
-                buf_add_url(&query, first->name);
-                if (!buf_ok(&query))
-                        return -ENOMEM;
-                target.query = buf_str(&query);
+                target.query = INFORMER_BY_LABELS "kubernetes.io%2Fservice-name%3D";
+                target.query_value = first->name;
         }
         for (; other && target.ns; other = TAILQ_NEXT(other, unannounced_link))
                 if (strcmp(other->ns, first->ns) != 0)

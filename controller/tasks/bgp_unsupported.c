@@ -32,14 +32,8 @@ struct bgp_unsupported {
         struct closer closer;
 };
 
-static const struct {
-        const char *version, *kind, *resource;
-} kinds[LIST_ONCE_MAX] = {
-        { "v1beta2", "BGPPeer", "bgppeers" },
-        { "v1beta1", "BGPAdvertisement", "bgpadvertisements" },
-        { "v1beta1", "BFDProfile", "bfdprofiles" },
-        { "v1beta1", "Community", "communities" },
-};
+static const struct resource_type *const kinds[LIST_ONCE_MAX] = { &resource_bgp_peers, &resource_bgp_advs,
+        &resource_bfd_profiles, &resource_communities };
 
 static int compare_uids(const void *a, const void *b)
 {
@@ -58,7 +52,7 @@ static int report_object(void *ctx, const struct object *o)
         const struct bgp_uid_set *reported = &pass->task->reported[pass->kind];
         const struct event_object involved = { .api_version =
                                                        pass->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
-                .kind = kinds[pass->kind].kind,
+                .kind = kinds[pass->kind]->kind,
                 .ns = o->ns,
                 .name = o->name,
                 .uid = o->uid };
@@ -114,11 +108,7 @@ static void on_timer(uv_timer_t *t)
                 return;
         assert(!task->list); /* The timer does not run during a list. */
         for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
-                targets[kind] = (struct list_once_spec){ .group = GROUP,
-                        .version = kinds[kind].version,
-                        .ns = task->ns,
-                        .resource = kinds[kind].resource,
-                        .decode = metadata_decode };
+                targets[kind] = (struct list_once_spec){ kinds[kind], task->ns, .decode = metadata_decode };
         if (list_once_new(&task->list, task->k, targets, LIST_ONCE_MAX, LIST_TIMEOUT_MS, on_listed, task) < 0)
                 uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }

@@ -182,9 +182,9 @@ static void on_timer(uv_timer_t *t)
 {
         struct other_controllers *task = container_of(t, struct other_controllers, timer);
         const struct list_once_spec targets[N_LISTS] = {
-                [CHART_PODS] = { "", "v1", NULL, "pods", pod_decode, CHART_POD_QUERY },
-                [MANIFEST_PODS] = { "", "v1", NULL, "pods", pod_decode, MANIFEST_POD_QUERY },
-                [CONFIG_MAPS] = { "", "v1", task->conf.ns, "configmaps", config_map_decode, NULL },
+                [CHART_PODS] = { &resource_pods, NULL, pod_decode, .query = CHART_POD_QUERY },
+                [MANIFEST_PODS] = { &resource_pods, NULL, pod_decode, .query = MANIFEST_POD_QUERY },
+                [CONFIG_MAPS] = { &resource_config_maps, task->conf.ns, .decode = config_map_decode },
         };
 
         if (task->closer.closing)

@@ -252,10 +252,8 @@ static bool start_list(struct webhook_request *req)
         for (unsigned k = 0; k < WEBHOOK_N_KINDS && n < LIST_ONCE_MAX; k++) {
                 if (!(required & 1u << k) || synced_informer(w, (enum webhook_kind)k))
                         continue;
-                targets[n] = (struct list_once_spec){ .group = kinds[k].type->group,
-                        .version = kinds[k].type->version,
+                targets[n] = (struct list_once_spec){ .type = kinds[k].type,
                         .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
-                        .resource = kinds[k].type->plural,
                         .decode = kinds[k].decode };
                 req->listed_kinds[n++] = (enum webhook_kind)k;
         }
