@@ -81,7 +81,7 @@ struct informer {
         LIST_ENTRY(informer) link; /* Entry in all_informers. */
         struct kube *k;
         struct informer_conf conf;
-        char *path, *query, *resource; /* Owned copies of the strings that conf points to. */
+        char *path, *query; /* Built from conf, whose strings must not be used later. @query may be NULL. */
         struct store *store;
         enum informer_phase phase;
         struct kube_request *request; /* The request in flight, or NULL. */
@@ -216,7 +216,7 @@ static bool detect_restore(struct informer *inf, const char *rv, uint64_t at_lea
 
         if (inf->is_restored || revision == 0 || revision >= at_least)
                 return false;
-        informer_report_restore(inf->k, inf->resource, at_least, revision);
+        informer_report_restore(inf->k, inf->conf.type->plural, at_least, revision);
         return true;
 }
 
@@ -387,7 +387,7 @@ static int skip_item(void *ctx UNUSED, const char *bytes UNUSED, size_t len UNUS
 
 static void list_url(const struct informer *inf, struct buf *url)
 {
-        buf_addf(url, "%s?", inf->conf.path);
+        buf_addf(url, "%s?", inf->path);
         if (inf->rv[0] != '\0' && !inf->continue_token) {
                 buf_adds(url, "resourceVersionMatch=NotOlderThan&resourceVersion=");
                 buf_add_url(url, inf->rv);
@@ -398,16 +398,16 @@ static void list_url(const struct informer *inf, struct buf *url)
                 buf_adds(url, "&continue=");
                 buf_add_url(url, inf->continue_token);
         }
-        if (inf->conf.query)
-                buf_addf(url, "&%s", inf->conf.query);
+        if (inf->query)
+                buf_addf(url, "&%s", inf->query);
 }
 
 /* Keeps the query, because an RBAC rule with resourceNames allows only lists that select the name. */
 static void check_url(const struct informer *inf, struct buf *url)
 {
-        buf_addf(url, "%s?limit=1&timeoutSeconds=%d", inf->conf.path, CHECK_TIMEOUT_S);
-        if (inf->conf.query)
-                buf_addf(url, "&%s", inf->conf.query);
+        buf_addf(url, "%s?limit=1&timeoutSeconds=%d", inf->path, CHECK_TIMEOUT_S);
+        if (inf->query)
+                buf_addf(url, "&%s", inf->query);
 }
 
 static void watch_url(struct informer *inf, struct buf *url)
@@ -416,12 +416,11 @@ static void watch_url(struct informer *inf, struct buf *url)
 
         inf->idle_jitter_ms = rng_below(&inf->rng, inf->conf.idle_timeout_ms / 4 + 1);
         inf->watch_deadline_ms = uv_now(kube_loop(inf->k)) + (uint64_t)(for_s + WATCH_GRACE_S) * 1000;
-        buf_addf(url,
-                "%s?watch=1&allowWatchBookmarks=true&timeoutSeconds=%u&resourceVersion=", inf->conf.path,
+        buf_addf(url, "%s?watch=1&allowWatchBookmarks=true&timeoutSeconds=%u&resourceVersion=", inf->path,
                 for_s);
         buf_add_url(url, inf->rv);
-        if (inf->conf.query)
-                buf_addf(url, "&%s", inf->conf.query);
+        if (inf->query)
+                buf_addf(url, "&%s", inf->query);
 }
 
 /* Starts a list at its first page. Objects seen only by an earlier attempt no longer count as seen, because
@@ -444,7 +443,7 @@ static int send_request(struct informer *inf)
                 .on_done = on_done,
                 .ctx = inf,
                 .verb = watch ? "watch" : "list",
-                .resource = inf->conf.resource };
+                .resource = inf->conf.type->plural };
         int r;
 
         assert(!inf->request && !inf->closer.closing);
@@ -774,23 +773,23 @@ static int init_metrics(struct informer *inf)
 {
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_k8s_informer_lists_total", "Completed list requests.",
-                        .labels = { "resource" }, .values = { inf->resource },
+                        .labels = { "resource" }, .values = { inf->conf.type->plural },
                         .series = &inf->metrics.lists },
                 { METRIC_COUNTER, "metallb_k8s_informer_watches_total", "Watches opened.",
-                        .labels = { "resource" }, .values = { inf->resource },
+                        .labels = { "resource" }, .values = { inf->conf.type->plural },
                         .series = &inf->metrics.watches },
                 { METRIC_COUNTER, "metallb_k8s_informer_retries_total",
                         "Lists and watches that failed and were retried.", .labels = { "resource" },
-                        .values = { inf->resource }, .series = &inf->metrics.errors },
+                        .values = { inf->conf.type->plural }, .series = &inf->metrics.errors },
                 { METRIC_COUNTER, "metallb_k8s_informer_bad_objects_total",
                         "Objects that could not be decoded.", .labels = { "resource" },
-                        .values = { inf->resource }, .series = &inf->metrics.bad_objects },
+                        .values = { inf->conf.type->plural }, .series = &inf->metrics.bad_objects },
                 { METRIC_GAUGE, "metallb_k8s_informer_objects", "Objects in the cache.",
-                        .labels = { "resource" }, .values = { inf->resource },
+                        .labels = { "resource" }, .values = { inf->conf.type->plural },
                         .series = &inf->metrics.objects },
                 { METRIC_GAUGE, "metallb_k8s_informer_last_contact_seconds",
                         "Unix time at which data was last received from the API server.",
-                        .labels = { "resource" }, .values = { inf->resource },
+                        .labels = { "resource" }, .values = { inf->conf.type->plural },
                         .series = &inf->metrics.last_contact },
         };
 
@@ -801,21 +800,14 @@ static int conf_copy(struct informer *inf, const struct informer_conf *conf)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
 
-        if (conf->type)
-                kube_resource_path(&path, conf->type, conf->ns, NULL, NULL);
-        else
-                buf_adds(&path, conf->path);
+        kube_resource_path(&path, conf->type, conf->ns, NULL, NULL);
         buf_adds(&query, conf->query ? conf->query : "");
         buf_add_url(&query, conf->query_value ? conf->query_value : "");
         inf->conf = *conf;
         inf->path = buf_take(&path);
         inf->query = conf->query ? buf_take(&query) : NULL;
-        inf->resource = strdup(conf->type ? conf->type->plural : conf->resource);
-        if (!inf->path || !inf->resource || (conf->query && !inf->query))
+        if (!inf->path || (conf->query && !inf->query))
                 return -ENOMEM;
-        inf->conf.path = inf->path;
-        inf->conf.query = inf->query;
-        inf->conf.resource = inf->resource;
         if (inf->conf.page_size == 0)
                 inf->conf.page_size = DEFAULT_PAGE_SIZE;
         if (inf->conf.stall_timeout_ms == 0)
@@ -837,7 +829,6 @@ static struct informer *informer_free(struct informer *inf)
         free(inf->continue_token);
         free(inf->path);
         free(inf->query);
-        free(inf->resource);
         free(inf);
         return NULL;
 }

@@ -32,13 +32,11 @@
 struct informer;
 
 struct informer_conf { /* informer_new() copies this struct and its strings. */
-        const struct resource_type *type;
+        const struct resource_type *type; /* Must be static. */
         const char *ns; /* NULL for all namespaces, and for a cluster-scoped type. */
-        const char *path; /* Used if @type is NULL: path of the collection without a query. */
         /* Extra query parameters, already URL-escaped; may be NULL. @query_value is escaped and appended, unless it
          * is NULL. */
         const char *query, *query_value;
-        const char *resource; /* Resource name for logs and metric labels, such as "services". */
         object_decode_fn decode;
         unsigned page_size; /* Objects per page of a paginated list; 0 means 500. */
         unsigned retry_cap_ms; /* Maximum backoff between retries; 0 means 4 s. */

@@ -465,9 +465,10 @@ static inline UNUSED void open_client(struct model *m)
 
 static inline UNUSED struct informer_conf informer_conf(struct model *m)
 {
-        return (struct informer_conf){ .path = "/api/v1/things",
+        static const struct resource_type things = { "Thing", "things", "", "v1" };
+
+        return (struct informer_conf){ .type = &things,
                 .query = "fieldSelector=metadata.name%21%3Dx",
-                .resource = "things",
                 .decode = decode,
                 .page_size = 3,
                 .retry_cap_ms = m->retry_cap_ms,

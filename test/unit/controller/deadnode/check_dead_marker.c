@@ -125,12 +125,8 @@ static void start_marker(void)
 /* The nodes a and b refuse connections. Frames for the node x go to a MAC address that no host has. */
 static void setup(void)
 {
-        const struct informer_conf nodes = {
-                .path = "/api/v1/nodes", .resource = "nodes", .decode = node_decode
-        };
-        const struct informer_conf services = {
-                .path = "/api/v1/services", .resource = "services", .decode = service_decode
-        };
+        const struct informer_conf nodes = { .type = &resource_nodes, .decode = node_decode };
+        const struct informer_conf services = { .type = &resource_services, .decode = service_decode };
         struct kube_conf conf = { .server = NULL };
 
         memset(&f, 0, sizeof(f));

@@ -150,8 +150,7 @@ static void count_call(void *ctx)
 START_TEST(older_lease_makes_informers_relist)
 {
         unsigned n_restores = 0, n_closed = 0;
-        const struct informer_conf conf = { .path = "/api/v1/namespaces",
-                .resource = "namespaces",
+        const struct informer_conf conf = { .type = &resource_namespaces,
                 .decode = metadata_decode,
                 .on_restore = count_call,
                 .ctx = &n_restores };

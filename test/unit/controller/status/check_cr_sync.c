@@ -107,11 +107,9 @@ static int inject_fault(void *ctx, const struct fake_cluster_request *q)
 static void fixture_open(struct fixture *w, unsigned retry_ms)
 {
         const struct writer_conf writer_conf = { .seed = 1 };
-        const struct informer_conf pools = { .path = "/apis/metallb.io/v1beta1/namespaces/lb/ipaddresspools",
-                .resource = "ipaddresspools",
-                .decode = pool_decode,
-                .on_change = on_change,
-                .ctx = w };
+        const struct informer_conf pools = {
+                .type = &resource_pools, .ns = "lb", .decode = pool_decode, .on_change = on_change, .ctx = w
+        };
         struct cr_sync_conf sync_conf = { .ns = "lb",
                 .resource = "ipaddresspools",
                 .kind = "IPAddressPool",
