@@ -20,7 +20,7 @@ C_TOKEN = re.compile(r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])')|/\*.*?\*/""", re
 SETS_REASONS = re.compile(r'events_record\(|add_event\(|[.>]reason = "[A-Z]|#define \w*REASON\w* +"')
 # Calls whose string arguments are log fields, JSON keys or comparisons.
 OTHER_CALLS = re.compile(r'\b(?:add_log|F_STR|json_\w+|strcmp|strstr)\((?:"(?:\\.|[^"\\])*"|[^()"]|\([^()]*\))*')
-NOT_REASONS = {"True", "False", "Unknown", "Service", "Pod", "IPAddressPool", "L2Advertisement", "BGPPeer", "BGPAdvertisement",
+NOT_REASONS = {"True", "False", "Unknown", "Service", "Pod", "Node", "IPAddressPool", "L2Advertisement", "BGPPeer", "BGPAdvertisement",
                "BFDProfile", "Community", "MetalLB", "allocateIPs"}
 
 

@@ -15,7 +15,8 @@ TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
 
 CORE = ("common/runtime", "common/api")
 COMMON = (*CORE, "common/kube", "common/http", "common/ipam", "common/election", "common/diagnose")
-CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks")
+CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks",
+              "controller/deadnode")
 SPEAKER = ("speaker/control", "speaker/status", "speaker/view", "speaker/dataplane", "speaker/failover", "speaker/net",
            "speaker/memberlist")
 DATAPLANE_API = "speaker/dataplane/thread.h"
@@ -39,6 +40,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "controller/webhook": COMMON,
     "controller/leader": COMMON,
     "controller/tasks": COMMON,
+    "controller/deadnode": COMMON,
     "speaker": (*CORE, "common/http", *SPEAKER),
     "speaker/control": (*CORE, "common/kube", "common/election", "common/diagnose", "speaker/status", "speaker/view",
                         "speaker/failover", DATAPLANE_API),
