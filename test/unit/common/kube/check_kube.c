@@ -520,6 +520,7 @@ static unsigned trickle(struct client_fixture *w, unsigned n)
 START_TEST(burst_is_read_in_batches)
 {
         struct client_fixture w = { .status = 0 };
+        uint64_t started_ms;
         unsigned reads;
 
         client_fixture_open(&w, handler_defer, NULL);
@@ -531,8 +532,11 @@ START_TEST(burst_is_read_in_batches)
         fake_run_for(&w.loop, 200);
         ck_assert_uint_eq(trickle(&w, 1), 1); /* An isolated event is read immediately. */
         fake_run_for(&w.loop, 200);
+        started_ms = uv_now(&w.loop);
         reads = trickle(&w, 200);
-        ck_assert_msg(_i ? reads <= 20 : reads >= 190, "%u reads", reads);
+        /* The delay doubles up to 40 ms within eight reads. A starved process takes longer for the burst. */
+        ck_assert_msg(
+                _i ? reads <= 8 + (uv_now(&w.loop) - started_ms) / 40 : reads >= 190, "%u reads", reads);
         fake_run_for(&w.loop, 40);
         ck_assert_uint_eq(w.results[0].data.len, 201);
         fake_end(w.pending[0]);
