@@ -29,7 +29,7 @@ START_TEST(table_fills_the_handles)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct handles h = { NULL };
+        struct handles h = { .plain = NULL };
 
         ck_assert(register_table(NULL, &h) == 0 && !h.plain && !h.fixed && !h.family);
         ck_assert_int_eq(metrics_new(&m), 0);
@@ -50,7 +50,7 @@ START_TEST(every_failed_allocation_is_reported)
 
         for (unsigned n = 0; failed; n++) {
                 CLEANUP(metrics_freep) struct metrics *m = NULL;
-                struct handles h = { NULL };
+                struct handles h = { .plain = NULL };
                 int r;
 
                 ck_assert_int_eq(metrics_new(&m), 0);
