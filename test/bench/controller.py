@@ -17,6 +17,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from test.bench import image_binaries
+from test.bench.many_services import cost_growth
 from test.bench.row import MEMORY_TRIM_S, Row
 from test.bench.services import is_service_status, quiet, raw_entries, timestamps
 from test.lab.api import STRATEGIC
@@ -53,6 +54,15 @@ def wait_assigned(lab: Lab, since: int, n: int) -> None:
                  lambda: len(lab.audit.writes(since, user="controller", resource="services/status", code=200)) >= n,
                  300, pause=1)
     lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
+
+
+def assign(lab: Lab, first: int, end: int) -> float:
+    """Creates Services, and returns the CPU seconds that the controller used until all of them had their status."""
+    assert lab.controller
+    since, cpu = lab.audit.mark(), lab.controller.cpu_seconds()
+    create_services(lab, first, end)
+    wait_assigned(lab, since, end - first)
+    return lab.controller.cpu_seconds() - cpu
 
 
 def memory_mib(lab: Lab, key: str) -> float:
@@ -154,19 +164,13 @@ def controller_only_lab(upstream_roles: bool = False) -> Iterator[Lab]:
 def with_upstream_roles() -> Iterator[Row]:
     """Measures CPU under upstream MetalLB's roles, where the controller may not PATCH a status and sends the whole object."""
     with controller_only_lab(upstream_roles=True) as lab:
-        assert lab.controller
-        since, cpu = lab.audit.mark(), lab.controller.cpu_seconds()
-        create_services(lab, 0, MANY)
-        wait_assigned(lab, since, MANY)
-        yield Row(f"CPU time to assign IPs to {MANY:,} Services, with MetalLB's roles", lab.controller.cpu_seconds() - cpu, 8, " s")
+        yield Row(f"CPU time to assign IPs to {MANY:,} Services, with MetalLB's roles", assign(lab, 0, MANY), 8, " s")
 
 
 def bench() -> Iterator[Row]:
     with controller_only_lab() as lab:
         assert lab.controller
-        since = lab.audit.mark()
-        create_services(lab, 0, FEW)
-        wait_assigned(lab, since, FEW)
+        first = assign(lab, 0, FEW)
         yield memory(lab, FEW, 9, "assigned")
         writes, detail = restart(lab)
         yield Row(f"writes after a restart with {FEW:,} settled Services, excluding the Lease", writes, 0, "", detail)
@@ -179,17 +183,17 @@ def bench() -> Iterator[Row]:
                   f"measured for {IDLE_S} s, not an hour; {leases} renewals of the Lease; "
                   f"{lab.controller.cpu_seconds() - cpu:.2f} s of CPU")
 
-        cpu = lab.controller.cpu_seconds()
         started = time.monotonic()
-        create_services(lab, FEW, MANY)
-        wait_assigned(lab, since, MANY)
-        took, each = time.monotonic() - started, (lab.controller.cpu_seconds() - cpu) / max(MANY - FEW, 1)
+        middle = assign(lab, FEW, MANY - FEW)
+        last = assign(lab, MANY - FEW, MANY)
+        took, each = time.monotonic() - started, (middle + last) / max(MANY - FEW, 1)
         bare = bare_cpu_us(lab)
         lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
         yield Row(f"CPU time to assign IPs to {MANY:,} Services as they are created", each * MANY, 5, " s",
                   f"measured from the {FEW + 1:,}th on; creating them took {took:.0f} s")
         yield Row("CPU for one of them, two requests, against that of a bare PATCH by curl", each * 1e6 / bare, 3.0, "x",
                   f"{each * 1e6:.0f} to {bare:.0f} us")
+        yield cost_growth("controller", first, last, FEW, MANY)
         yield memory(lab, MANY, 20, "assigned")
 
         lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)

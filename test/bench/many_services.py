@@ -9,12 +9,20 @@ from contextlib import contextmanager
 
 from test.bench import image_binaries
 from test.bench.arp import make_services
+from test.bench.row import Row
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 
 RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first range is on the client's LAN
 QUIET_S, QUIET_WRITES = 5, 25  # more writes than Lease renewals cause, far fewer than thousands of Services do
+MAX_COST_GROWTH = 1.2
+
+
+def cost_growth(program: str, first_s: float, last_s: float, batch: int, total: int) -> Row:
+    """Compares a program's CPU time for the last `batch` of `total` new Services with its CPU time for the first `batch`."""
+    return Row(f"{program}'s CPU time for a new Service, the last {batch:,} of {total:,} against the first {batch:,}",
+               last_s / first_s, MAX_COST_GROWTH, "x", f"{last_s / batch * 1000:.2f} to {first_s / batch * 1000:.2f} ms")
 
 
 def announced(lab: Lab) -> dict[str, int]:

@@ -12,10 +12,12 @@ from test.bench.many_services import (
     RANGES,
     announce_from_all_nodes,
     announced,
+    cost_growth,
     make_services_parallel,
     single_announcer_lab,
     wait_announced,
     wait_speakers_idle,
+    wait_writes_done,
 )
 from test.bench.row import MEMORY_TRIM_S, Row
 from test.lab.lab import Lab
@@ -52,13 +54,21 @@ def solicitations() -> Iterator[Row]:
         yield from load(lab, "solicitations")
 
 
+def add_services(lab: Lab, n: int, prefix: str, total: int) -> dict[str, float]:
+    """Creates `n` more Services, so that there are `total`. Returns the CPU seconds that the announcing speaker and the controller used
+    until all were announced and all statuses, conditions and events were written."""
+    assert lab.controller
+    programs = {"speaker": lab.speakers["node1"], "controller": lab.controller}
+    before = {name: p.cpu_seconds() for name, p in programs.items()}
+    make_services_parallel(lab, n, prefix)
+    wait_announced(lab, total)
+    wait_writes_done(lab)
+    return {name: p.cpu_seconds() - before[name] for name, p in programs.items()}
+
+
 def bench() -> Iterator[Row]:
     with single_announcer_lab(*RANGES) as lab:
-        speaker = lab.speakers["node1"]
-        started = speaker.cpu_seconds()
-        make_services_parallel(lab, 1000, "a")
-        wait_announced(lab, 1000)
-        first = speaker.cpu_seconds() - started
+        first = add_services(lab, 1000, "a", 1000)
         yield Row("memory of a speaker that announces 1,000 Services", memory(lab), None, " MiB")
         yield from load(lab, "requests")
         announce_from_all_nodes(lab, True)
@@ -68,12 +78,15 @@ def bench() -> Iterator[Row]:
         announce_from_all_nodes(lab, False)
         lab.wait_for("one node announces all", lambda: (a := announced(lab)) and a["node1"] == 1000 or NotYet(a), 120)
         wait_speakers_idle(lab)
-        started = speaker.cpu_seconds()
-        make_services_parallel(lab, 9000, "b")
-        wait_announced(lab, 10000)
+        middle = add_services(lab, 8000, "b", 9000)
+        last = add_services(lab, 1000, "c", 10000)
         yield Row("CPU time to load 10,000 Services and slices, all announced by one speaker",
-                  first + speaker.cpu_seconds() - started, 12, " s", f"{first:.1f} s for the first 1,000")
+                  first["speaker"] + middle["speaker"] + last["speaker"], 12, " s", f"{first['speaker']:.1f} s for the first 1,000")
+        for program in first:
+            yield cost_growth(program, first[program], last[program], 1000, 10000)
         yield Row("memory of a speaker that announces 10,000 Services", memory(lab), None, " MiB")
+        assert lab.controller
+        yield Row("memory of the controller with 10,000 announced Services", lab.controller.memory_kib() / 1024, None, " MiB")
         yield from scrape.rows(lab, 10000)
         announce_from_all_nodes(lab, True)
         wait_speakers_idle(lab)
