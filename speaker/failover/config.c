@@ -98,6 +98,7 @@ void failover_drop_vip(struct failover *d, size_t vip, uint64_t now_ms)
 {
         withdraw(d, &d->vips[vip], now_ms);
         d->vips[vip] = d->vips[d->set->n - 1];
+        failover_wake_vip(d, &d->vips[vip], d->vips[vip].due_ms); /* The VIP may be in another block now. */
         d->sweep_ms = MIN(d->sweep_ms, now_ms + SKEW_MS);
 }
 

@@ -197,6 +197,19 @@ static void update_own_state(struct failover *d, uint64_t now_ms)
                 failover_wake(d, d->failback_until_ms);
 }
 
+/* Evaluates the VIPs of a block that are due, or @all of them, and sets the block's deadline anew. */
+static void evaluate_block(struct failover *d, size_t block, bool all, uint64_t now_ms)
+{
+        size_t end = block == BLOCKS_MAX - 1 ? d->set->n : MIN((block + 1) * BLOCK_VIPS, d->set->n);
+
+        d->block_due_ms[block] = NEVER;
+        for (struct failover_vip *v = d->vips + block * BLOCK_VIPS; v < d->vips + end; v++)
+                if (all || v->due_ms <= now_ms)
+                        failover_evaluate(d, v, now_ms);
+                else
+                        d->block_due_ms[block] = MIN(d->block_due_ms[block], v->due_ms);
+}
+
 /* Evaluating all VIPs also recomputes what this node needs from each peer. */
 static void evaluate_vips(struct failover *d, uint64_t now_ms)
 {
@@ -213,11 +226,11 @@ static void evaluate_vips(struct failover *d, uint64_t now_ms)
         d->n_slow = all ? 0 : d->n_slow;
         d->dirty = false;
         d->vips_due_ms = NEVER;
-        for (struct failover_vip *v = d->vips; v < d->vips + d->set->n; v++)
-                if (all || v->due_ms <= now_ms)
-                        failover_evaluate(d, v, now_ms);
-                else
-                        d->vips_due_ms = MIN(d->vips_due_ms, v->due_ms);
+        for (size_t block = 0; block < BLOCKS_MAX && block * BLOCK_VIPS < d->set->n; block++) {
+                if (all || d->block_due_ms[block] <= now_ms)
+                        evaluate_block(d, block, all, now_ms);
+                d->vips_due_ms = MIN(d->vips_due_ms, d->block_due_ms[block]);
+        }
         d->sweep_ms = all && d->vips_due_ms == NEVER ? NEVER : all ? now_ms + SKEW_MS : d->sweep_ms;
 }
 

@@ -173,6 +173,11 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
 };
 #define UNCHECKED_SYNS 3
 
+/* Consecutive VIPs form a block with a common deadline, so that a tick visits only the blocks in which something
+ * is due. The last block has no size limit. */
+#define BLOCK_VIPS 64
+#define BLOCKS_MAX 1024
+
 struct failover {
         struct failover_conf conf;
         struct rng rng;
@@ -186,6 +191,7 @@ struct failover {
         bool status_changed;
         unsigned link_gen, n_slow, about_cursor;
         uint64_t due_ms, vips_due_ms; /* The next deadline of any kind, and of any VIP. */
+        uint64_t block_due_ms[BLOCKS_MAX]; /* No VIP of the block is due earlier. */
         uint64_t sweep_ms; /* When all VIPs are evaluated to lower the watch levels; NEVER if not needed. */
         uint64_t stamp_base, stamp;
 
@@ -245,9 +251,18 @@ static inline void failover_wake_all(struct failover *d)
         d->due_ms = 0;
 }
 
+static inline size_t failover_index(const struct failover *d, const struct failover_vip *v)
+{
+        return (size_t)(v - d->vips);
+}
+
 static inline void failover_wake_vip(struct failover *d, struct failover_vip *v, uint64_t at_ms)
 {
+        uint64_t *block_due_ms =
+                &d->block_due_ms[MIN(failover_index(d, v) / BLOCK_VIPS, (size_t)BLOCKS_MAX - 1)];
+
         v->due_ms = MIN(v->due_ms, at_ms);
+        *block_due_ms = MIN(*block_due_ms, at_ms);
         d->vips_due_ms = MIN(d->vips_due_ms, at_ms);
         failover_wake(d, at_ms);
 }
@@ -259,11 +274,6 @@ static inline bool failover_is_due(
         if (now_ms < at_ms)
                 failover_wake_vip(d, v, at_ms);
         return now_ms >= at_ms;
-}
-
-static inline size_t failover_index(const struct failover *d, const struct failover_vip *v)
-{
-        return (size_t)(v - d->vips);
 }
 
 static inline const struct desired_vip *failover_desired(
