@@ -151,10 +151,13 @@ size_t failover_get_unfit(const struct failover *d, struct failover_fitness_entr
 {
         static const enum fitness faults[] = { FITNESS_NOT_FORWARDING, FITNESS_CUT_OFF, FITNESS_NO_LINK,
                 FITNESS_OFF_SUBNET };
-        size_t n = 0;
+        size_t n = 0, first = 0;
 
+        /* Usually all VIPs are fit, and one pass is enough. */
+        while (first < d->set->n && d->vips[first].fitness == FITNESS_FIT)
+                first++;
         for (size_t f = 0; f < ARRAY_LEN(faults); f++)
-                for (size_t i = 0; i < d->set->n && n < max; i++)
+                for (size_t i = first; i < d->set->n && n < max; i++)
                         if (d->vips[i].fitness == faults[f])
                                 ret[n++] = (struct failover_fitness_entry){ d->set->vips[i].ip, faults[f] };
         return n;
