@@ -41,6 +41,7 @@
 /* Maximum number of Services that a sweep selects by name. With more, it lists the objects of all
  * Services. */
 #define SWEEP_NAMES_MAX 50
+#define UNSWEPT_UNKNOWN (SWEEP_NAMES_MAX + 1)
 /* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
  * expensive. */
 #define FULL_SWEEP_INTERVAL_MS 30000
@@ -97,6 +98,10 @@ struct l2status_writer {
         void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
         void *ctx;
         bool needs_full_sweep; /* The next sweep covers all Services, not only the newly announced ones. */
+        /* The entries that have needs_sweep set, so that a small sweep need not search the tree. If n_unswept is
+         * UNSWEPT_UNKNOWN, the array is not valid. */
+        struct l2status_entry *unswept[SWEEP_NAMES_MAX];
+        size_t n_unswept;
         unsigned sweep_delay_ms, retain_ms;
         uint64_t sweep_at_ms; /* When the next sweep is due; 0 if not scheduled. */
         uint64_t last_full_sweep_ms; /* When the last sweep of all Services started; 0 if never. */
@@ -181,6 +186,8 @@ static void entry_free(struct l2status_entry *e)
 {
         assert(!e->busy); /* The callback of the request still needs the entry. */
         tree_remove(&e->w->entries, &e->node);
+        if (e->needs_sweep)
+                e->w->n_unswept = UNSWEPT_UNKNOWN;
         if (e->queued)
                 TAILQ_REMOVE(&e->w->queue, e, link);
         if (e->expected)
@@ -601,12 +608,48 @@ static void on_sweep_done(void *ctx, int code)
         closer_unref(&w->closer);
 }
 
+static void mark_unswept(struct l2status_entry *e)
+{
+        struct l2status_writer *w = e->w;
+        size_t at = w->n_unswept;
+
+        if (e->needs_sweep)
+                return;
+        e->needs_sweep = true;
+        if (at >= SWEEP_NAMES_MAX) {
+                w->n_unswept = UNSWEPT_UNKNOWN;
+                return;
+        }
+        /* Keep the order of the tree. */
+        for (; at > 0 && entry_cmp(&w->unswept[at - 1]->node, &e->node) > 0; at--)
+                w->unswept[at] = w->unswept[at - 1];
+        w->unswept[at] = e;
+        w->n_unswept++;
+}
+
+static void mark_all_swept(struct l2status_writer *w)
+{
+        if (w->n_unswept == UNSWEPT_UNKNOWN) {
+                TREE_FOREACH (node, &w->entries)
+                        entry_at(node)->needs_sweep = false;
+                w->n_unswept = 0;
+        }
+        while (w->n_unswept > 0)
+                w->unswept[--w->n_unswept]->needs_sweep = false;
+}
+
 /* Stores the names of the Services announced since the last sweep in @names and returns their number. Returns
  * SWEEP_NAMES_MAX + 1 if there are more than SWEEP_NAMES_MAX. */
 static size_t collect_unswept(const struct l2status_writer *w, const char *names[static SWEEP_NAMES_MAX])
 {
         size_t n = 0;
 
+        if (w->n_unswept != UNSWEPT_UNKNOWN) {
+                for (size_t i = 0; i < w->n_unswept; i++)
+                        if (w->unswept[i]->announced)
+                                names[n++] = service_name(w->unswept[i]);
+                return n;
+        }
         TREE_FOREACH (node, &w->entries) {
                 const struct l2status_entry *e = entry_at(node);
 
@@ -635,8 +678,7 @@ static void start_sweep(struct l2status_writer *w)
                 schedule_sweep(w, w->last_full_sweep_ms + FULL_SWEEP_INTERVAL_MS - now);
                 return;
         }
-        TREE_FOREACH (node, &w->entries)
-                entry_at(node)->needs_sweep = false;
+        mark_all_swept(w);
         if (full)
                 w->last_full_sweep_ms = now;
         w->needs_full_sweep = false;
@@ -868,7 +910,8 @@ int l2status_announce(
         e->n_interfaces = (unsigned)n;
         e->rejected = false;
         if (!e->announced) {
-                e->announced = e->needs_sweep = e->was_announced = true;
+                e->announced = e->was_announced = true;
+                mark_unswept(e);
                 schedule_sweep(w, w->sweep_delay_ms);
         }
         enqueue_or_free(e);
