@@ -5,7 +5,7 @@
  *
  * The files form layers, and each file calls only files that are listed above it:
  *
- *   state.c       work lists, counters and scratch buffers
+ *   state.c       the lookup of a VIP, work lists, counters and scratch buffers
  *   publish.c     the desired sets for the dataplane thread
  *   candidates.c  the candidate list of a VIP
  *   vips.c        the table of VIPs
@@ -17,13 +17,15 @@
  * link_health.c has its own header and calls none of these files. */
 #include <sys/queue.h>
 
-#include "common/base/table.h"
+#include "common/base/tree.h"
 #include "common/election/claim.h"
 #include "common/election/spread.h"
 #include "speaker/failover/ifset.h"
 #include "speaker/view/view.h"
 
-#define VIEW_UNCOUNTED ELECT_N_REASONS /* In place of a reason: not counted in view_counts.reasons. */
+#define VIEW_UNCOUNTED      ELECT_N_REASONS /* In place of a reason: not counted in view_counts.reasons. */
+#define VIEW_CANDIDATES_MAX 3 /* view_counts.candidates does not distinguish larger numbers. */
+#define VIEW_NOT_ELECTED    UINT8_MAX /* In place of a number of candidates: the VIP has no election result. */
 
 struct view_endpointslice_ref { /* One EndpointSlice of a Service. */
         struct view_endpointslice_ref *next;
@@ -35,11 +37,11 @@ struct view_claim { /* A claim: one IP address in the status of one Service. */
         struct view_claim *next_in_vip;
         struct view_service *s;
         struct view_vip *vip; /* NULL if the Service no longer has this address. */
-        struct ip ip;
         /* The interfaces last reported to on_change, the callback of view_run(). */
         struct ifset *reported_interfaces;
-        enum view_state state; /* The state last reported to on_change. */
-        enum elect_reason reason; /* The result of the election, or the reason why the claim was dropped. */
+        struct ip ip;
+        enum view_state state : 8; /* The state last reported to on_change. */
+        enum elect_reason reason : 8; /* The result of the election, or why the claim was dropped. */
         /* The reason last reported to on_change, under which view_counts.reasons counts this claim. */
         enum elect_reason counted;
         /* The value of view_address.local_reason last reported to on_change. */
@@ -48,7 +50,7 @@ struct view_claim { /* A claim: one IP address in the status of one Service. */
 
 /* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. */
 struct view_service {
-        UT_hash_handle hh; /* Keyed by "<ns>\0<name>". */
+        struct tree_node node; /* Ordered by namespace and name. */
         const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
         struct view_endpointslice_ref *endpointslices;
         struct view_claim *claims;
@@ -66,35 +68,35 @@ struct view_service {
         enum elect_reason counted;
         enum elect_reason reported_reason; /* The value of `counted` last reported to on_change. */
         const char *name; /* Points into key, after the namespace. */
-        char key[];
+        char key[]; /* "<ns>\0<name>" */
 };
 
 /* One IP address, shared by all Services that claim it. The fields that view_desired() reads for every VIP
  * come first. */
 struct view_vip {
         struct ip ip;
-        bool elected; /* This node won the election. */
+        bool elected : 1; /* This node won the election. */
         /* This node is, or has been, in the VIP's candidate list, so the VIP is part of the desired set. */
-        bool published;
-        bool dirty;
-        bool active; /* Set by view_set_active(). An active VIP is kept even if no Service claims it. */
+        bool published : 1;
+        bool dirty : 1;
+        bool active : 1; /* Set by view_set_active(). An active VIP is kept even if no Service claims it. */
         /* view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
          * owner_name. */
-        bool foreign_owner;
+        bool foreign_owner : 1;
+        /* Whether this node was a candidate in the election, and if not, why. */
+        enum elect_node_status local_reason : 8;
+        uint8_t n_candidates; /* Number of eligible nodes, up to VIEW_CANDIDATES_MAX; or VIEW_NOT_ELECTED. */
         uint16_t tcp_port; /* See desired_vip.tcp_port. */
         /* Set only with view_conf.use_candidate_lists, and only if `published` is set. */
         struct candidate_list *candidates;
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
          * a handover. */
         struct ifset *interfaces;
-        UT_hash_handle hh;
+        TAILQ_ENTRY(view_vip) link;
         struct view_claim *claims;
         struct view_vip *next_dirty;
         /* Index of the elected node; SIZE_MAX if there is none. Valid only while the VIP is not dirty. */
         size_t chosen;
-        /* Whether this node was a candidate in the election, and if not, why. */
-        enum elect_node_status local_reason;
-        size_t n_candidates; /* Number of eligible nodes; SIZE_MAX until the first election. */
         /* The owner reported by view_set_inactive(), stored as a set that contains only the node's name. */
         struct ifset *owner_name;
 };
@@ -117,11 +119,9 @@ struct view {
         struct elect *elect;
         struct spread_groups spread_groups;
         bool use_spread_groups;
-        struct view_service *services;
-        struct view_vip *vips;
-        /* The same VIPs sorted by IP address. Iterating over this array is faster than following the hash
-         * table's pointers. */
-        struct view_vip **sorted;
+        struct tree services;
+        TAILQ_HEAD(, view_vip) vips; /* Oldest first. */
+        struct view_vip **sorted; /* The same VIPs, sorted by IP address. */
         size_t n_sorted, cap_sorted;
         struct candidate_list_table candidate_lists;
         struct ifset_table interfaces, owner_names;
@@ -147,6 +147,9 @@ struct view {
 
 /* ---- state.c ---- */
 
+/* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
+size_t view_vip_position(const struct view *v, const struct ip *ip);
+struct view_vip *view_find_vip(const struct view *v, const struct ip *ip); /* NULL if there is no entry. */
 /* Grows @s to hold @n items of @size bytes. Returns 0 or -ENOMEM. */
 int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size) MUST_CHECK;
 /* These functions add an item to the work list of step 1, 2 and 3 respectively, unless the item is already on

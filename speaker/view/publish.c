@@ -78,10 +78,9 @@ int view_desired(const struct view *v, struct desired **ret)
 
 static int add_change(const struct view *v, struct desired *d, const struct ip *ip)
 {
-        const struct view_vip *vip;
+        const struct view_vip *vip = view_find_vip(v, ip);
         int at;
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
         if (vip && is_published(v, vip))
                 return add_vip(d, vip);
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });

@@ -1,10 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The bookkeeping that all steps of the view share: work lists, counters and scratch buffers.
+/* The bookkeeping that all steps of the view share: the lookup of a VIP, work lists, counters and scratch buffers.
  * Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "speaker/view/internal.h"
+
+size_t view_vip_position(const struct view *v, const struct ip *ip)
+{
+        size_t lo = 0, hi = v->n_sorted;
+
+        while (lo < hi) {
+                size_t mid = lo + (hi - lo) / 2;
+
+                if (ip_cmp(&v->sorted[mid]->ip, ip) < 0)
+                        lo = mid + 1;
+                else
+                        hi = mid;
+        }
+        return lo;
+}
+
+struct view_vip *view_find_vip(const struct view *v, const struct ip *ip)
+{
+        size_t at = view_vip_position(v, ip);
+
+        return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : NULL;
+}
 
 int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
 {
@@ -62,12 +84,13 @@ void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason 
 
 void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
 {
-        assert(vip->n_candidates == SIZE_MAX || v->counts.candidates[MIN(vip->n_candidates, (size_t)3)] > 0);
-        if (vip->n_candidates != SIZE_MAX)
-                v->counts.candidates[MIN(vip->n_candidates, (size_t)3)]--;
-        vip->n_candidates = now;
+        assert(vip->n_candidates == VIEW_NOT_ELECTED || v->counts.candidates[vip->n_candidates] > 0);
+        if (vip->n_candidates != VIEW_NOT_ELECTED)
+                v->counts.candidates[vip->n_candidates]--;
+        vip->n_candidates =
+                now == SIZE_MAX ? VIEW_NOT_ELECTED : (uint8_t)MIN(now, (size_t)VIEW_CANDIDATES_MAX);
         if (now != SIZE_MAX)
-                v->counts.candidates[MIN(now, (size_t)3)]++;
+                v->counts.candidates[vip->n_candidates]++;
 }
 
 void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Size of the buffer for a hash key: a namespace plus a name. The API server allows 63 and 253 characters. */
+/* Size limit of a key: a namespace plus a name. The API server allows 63 and 253 characters. */
 #define KEY_MAX 1024
 
 /* ---- setup and teardown ---- */
@@ -27,6 +27,7 @@ int view_new(struct view **ret, const struct view_conf *conf)
 
         if (!v)
                 return -ENOMEM;
+        TAILQ_INIT(&v->vips);
         TAILQ_INIT(&v->grace_queue);
         v->grace_ms = conf->grace_ms;
         v->use_candidate_lists = conf->use_candidate_lists;
@@ -49,7 +50,7 @@ int view_new(struct view **ret, const struct view_conf *conf)
 
 static void service_free(struct view *v, struct view_service *s)
 {
-        HASH_DEL(v->services, s);
+        tree_remove(&v->services, &s->node);
         for (struct view_endpointslice_ref *ref = s->endpointslices, *next; ref; ref = next) {
                 next = ref->next;
                 free(ref);
@@ -62,15 +63,12 @@ static void service_free(struct view *v, struct view_service *s)
 
 struct view *view_free(struct view *v)
 {
-        struct view_service *s, *next;
-        struct view_vip *vip, *after;
-
         if (!v)
                 return NULL;
-        HASH_ITER (hh, v->services, s, next)
-                service_free(v, s);
-        HASH_ITER (hh, v->vips, vip, after)
-                view_free_vip(v, vip);
+        while (v->services.root)
+                service_free(v, container_of(v->services.root, struct view_service, node));
+        while (v->n_sorted > 0)
+                view_free_vip(v, v->sorted[v->n_sorted - 1]);
         cluster_free(v->cluster);
         elect_free(v->elect);
         spread_groups_fini(&v->spread_groups);
@@ -94,38 +92,46 @@ struct view *view_free(struct view *v)
 
 /* ---- updates ---- */
 
-/* True if @ns and @name together fit in a hash key of KEY_MAX bytes. The API server rejects names that do not
+/* True if @ns and @name together fit in a key of KEY_MAX bytes. The API server rejects names that do not
  * fit; the view would ignore an object with such a name. */
 static bool key_fits(const char *ns, const char *name)
 {
         return strlen(ns) + strlen(name) + 2 <= KEY_MAX;
 }
 
+static int compare_key(const void *key, struct tree_node *node)
+{
+        const struct view_service *s = container_of(node, struct view_service, node);
+        const char *const *names = key; /* The namespace, then the name. */
+        int order = strcmp(names[0], s->key);
+
+        return order != 0 ? order : strcmp(names[1], s->name);
+}
+
+static int compare_services(struct tree_node *a, struct tree_node *b)
+{
+        const struct view_service *s = container_of(a, struct view_service, node);
+
+        return compare_key((const char *[]){ s->key, s->name }, b);
+}
+
 /* Returns the entry for a Service, and creates a missing entry if @create is set. Returns NULL if there is no
  * entry or allocation fails. */
 static struct view_service *get_service(struct view *v, const char *ns, const char *name, bool create)
 {
-        size_t ns_len = strlen(ns), len = ns_len + strlen(name) + 2;
+        struct tree_node *node = tree_find(&v->services, (const char *[]){ ns, name }, compare_key);
+        size_t ns_size = strlen(ns) + 1, name_size = strlen(name) + 1;
         struct view_service *s;
-        char key[KEY_MAX];
 
-        assert(len <= sizeof(key)); /* Callers check key_fits(). */
-        memcpy(key, ns, ns_len + 1);
-        memcpy(key + ns_len + 1, name, len - ns_len - 1);
-        HASH_FIND(hh, v->services, key, len, s);
-        if (s || !create)
-                return s;
-        s = calloc(1, sizeof(*s) + len);
+        if (node || !create)
+                return node ? container_of(node, struct view_service, node) : NULL;
+        s = calloc(1, sizeof(*s) + ns_size + name_size);
         if (!s)
                 return NULL;
-        memcpy(s->key, key, len);
-        s->name = s->key + ns_len + 1;
+        memcpy(s->key, ns, ns_size);
+        s->name = memcpy(s->key + ns_size, name, name_size);
         s->counted = s->reported_reason = VIEW_UNCOUNTED;
-        HASH_ADD_KEYPTR(hh, v->services, s->key, len, s);
-        if (!s->hh.tbl) {
-                free(s);
-                return NULL;
-        }
+        (void)tree_insert(&v->services, &s->node, compare_services); /* The key is not in the tree. */
         return s;
 }
 
@@ -133,9 +139,8 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
 static void mark_member(void *ctx, const struct spread_member *m)
 {
         struct view *v = ctx;
-        struct view_vip *vip;
+        struct view_vip *vip = view_find_vip(v, &m->key);
 
-        HASH_FIND(hh, v->vips, &m->key, sizeof(m->key), vip);
         for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
                 for (const struct view_claim *own = c->s->claims; own; own = own->next)
                         view_mark_vip(v, own->vip);
@@ -248,7 +253,7 @@ void view_use_spread_groups(struct view *v, bool use)
  * or answers. */
 static void mark_local_vips_for_report(struct view *v)
 {
-        for (struct view_vip *vip = v->vips; vip; vip = vip->hh.next)
+        for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
                 for (struct view_claim *c = vip->claims; c && (vip->elected || vip->active);
                         c = c->next_in_vip)
                         view_mark_report(v, c->s);
@@ -284,9 +289,8 @@ int view_set_active(struct view *v, const struct ip *ip)
 
 void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign)
 {
-        struct view_vip *vip;
+        struct view_vip *vip = view_find_vip(v, ip);
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
         if (!vip)
                 return;
         view_clear_owner(v, vip);
@@ -427,7 +431,7 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
                 if (r < 0)
                         return r;
                 update_node_eligibility(v);
-                for (struct view_vip *vip = v->vips; vip; vip = vip->hh.next)
+                for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
                         view_mark_vip(v, vip);
         }
         update_node_draining(v);
@@ -460,7 +464,7 @@ size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
 {
         size_t n = 0;
 
-        for (const struct view_vip *vip = v->vips; vip && n < max; vip = vip->hh.next)
+        for (const struct view_vip *vip = TAILQ_FIRST(&v->vips); vip && n < max; vip = TAILQ_NEXT(vip, link))
                 if (vip->claims && !vip->active && vip->ip.family == IP_V4)
                         ips[n++] = vip->ip;
         return n;
@@ -469,9 +473,8 @@ size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
 void view_each_service_of(struct view *v, const struct ip *ip,
         void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx)
 {
-        struct view_vip *vip;
+        struct view_vip *vip = view_find_vip(v, ip);
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
         for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
                         fn(ctx, &(struct view_service_ref){ c->s->key, c->s->name, c->s->o->meta.uid });
@@ -511,8 +514,8 @@ bool view_is_announced(struct view *v, const char *ns, const char *name, const s
 void view_count(const struct view *v, struct view_counts *ret)
 {
         *ret = v->counts;
-        ret->services = HASH_COUNT(v->services);
+        ret->services = v->services.n;
         ret->nodes = cluster_tables(v->cluster)->n_nodes;
-        ret->addresses = HASH_COUNT(v->vips);
+        ret->addresses = v->n_sorted;
         ret->own_nodes = cluster_tables(v->cluster)->self_index != SIZE_MAX;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates, resets and frees the view's VIP entries. Each entry is both in a hash table and in an array
+/* Creates, resets and frees the view's VIP entries. Each entry is both in a list and in an array
  * sorted by IP address. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
@@ -8,41 +8,23 @@
 #include "common/base/array.h"
 #include "speaker/view/internal.h"
 
-/* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
-static size_t sorted_index_of(const struct view *v, const struct ip *ip)
-{
-        size_t lo = 0, hi = v->n_sorted;
-
-        while (lo < hi) {
-                size_t mid = lo + (hi - lo) / 2;
-
-                if (ip_cmp(&v->sorted[mid]->ip, ip) < 0)
-                        lo = mid + 1;
-                else
-                        hi = mid;
-        }
-        return lo;
-}
-
 static void remove_vip(struct view *v, struct view_vip *vip)
 {
-        size_t at = sorted_index_of(v, &vip->ip);
+        size_t at = view_vip_position(v, &vip->ip);
 
         assert(at < v->n_sorted && v->sorted[at] == vip);
-        HASH_DEL(v->vips, vip);
+        TAILQ_REMOVE(&v->vips, vip, link);
         v->n_sorted--;
         memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
 }
 
 static int add_vip(struct view *v, struct view_vip *vip)
 {
-        size_t at = sorted_index_of(v, &vip->ip);
+        size_t at = view_vip_position(v, &vip->ip);
 
         if (ARRAY_RESERVE(v->sorted, v->cap_sorted, v->n_sorted + 1) < 0)
                 return -ENOMEM;
-        HASH_ADD(hh, v->vips, ip, sizeof(vip->ip), vip);
-        if (!vip->hh.tbl)
-                return -ENOMEM;
+        TAILQ_INSERT_TAIL(&v->vips, vip, link);
         memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct view_vip *));
         v->sorted[at] = vip;
         v->n_sorted++;
@@ -51,16 +33,16 @@ static int add_vip(struct view *v, struct view_vip *vip)
 
 struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
 {
-        struct view_vip *vip;
+        struct view_vip *vip = view_find_vip(v, ip);
 
-        HASH_FIND(hh, v->vips, ip, sizeof(*ip), vip);
         if (vip)
                 return vip;
         vip = calloc(1, sizeof(*vip));
         if (!vip)
                 return NULL;
         vip->ip = *ip;
-        vip->chosen = vip->n_candidates = SIZE_MAX;
+        vip->chosen = SIZE_MAX;
+        vip->n_candidates = VIEW_NOT_ELECTED;
         if (add_vip(v, vip) < 0) {
                 free(vip);
                 return NULL;

@@ -120,9 +120,8 @@ static struct ip ip_of(unsigned n, bool v6)
 static unsigned owner(unsigned n, bool v6)
 {
         const struct ip ip = ip_of(n, v6);
-        struct view_vip *vip;
+        struct view_vip *vip = view_find_vip(w.view, &ip);
 
-        HASH_FIND(hh, w.view->vips, &ip, sizeof(ip), vip);
         return vip && vip->chosen != SIZE_MAX
                 ? (unsigned)strtoul(cluster_tables(w.view->cluster)->nodes[vip->chosen].name + 1, NULL, 10)
                 : 0;
@@ -348,7 +347,7 @@ static void assert_model_agrees(void)
         for (const struct view_script_object *o = w.objects; o < w.objects + w.n; o++)
                 borrowed[o->kind][snap.lists[kinds[o->kind]].n++] = o->o;
         ck_assert(snapshot_seal(&snap) == 0 && model_init(&m, &snap) == 0);
-        for (const struct view_vip *vip = w.view->vips; vip; vip = vip->hh.next) {
+        for (const struct view_vip *vip = TAILQ_FIRST(&w.view->vips); vip; vip = TAILQ_NEXT(vip, link)) {
                 struct model_election e;
 
                 if (model_elect(&m, model_find_address(&m, &vip->ip), NULL, &e) < 0 ||
