@@ -26,8 +26,8 @@
 struct series {
         struct metrics_family *family;
         _Atomic double value; /* For a histogram, the sum of all observations. */
-        size_t key_len;
-        /* Histograms only: one count per bound, then one for +Inf. The counts are not cumulative. */
+        /* In a histogram: one count per bound, then one for +Inf; the counts are not cumulative. In a counter
+         * group: the counters after the first. */
         _Atomic uint64_t buckets[];
 };
 
@@ -39,6 +39,9 @@ struct metrics_family {
         size_t n_labels;
         const double *bounds;
         size_t n_bounds, n_buckets;
+        /* For the counters of a group after the first: the family that has the series, and the row's index. */
+        struct metrics_family *group;
+        size_t index;
         pthread_mutex_t lock;
         struct series **table; /* Sorted by key. */
         size_t n_series, cap;
@@ -155,35 +158,75 @@ struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, 
         return registered;
 }
 
+struct metrics_family *metrics_counter_group(struct metrics *m, const struct metric_def *defs, size_t n)
+{
+        struct metrics_family *group = NULL;
+
+        assert(n > 0 && defs[0].labels[0]);
+        for (size_t i = 0; m && i < n; i++) {
+                CLEANUP(family_freep)
+                struct metrics_family *f =
+                        family_new(METRIC_COUNTER, defs[i].name, defs[i].help, defs[0].labels);
+                struct metrics_family *registered;
+
+                if (!f)
+                        return NULL;
+                f->n_buckets = n - 1;
+                f->group = group;
+                f->index = i;
+                registered = family_insert(m, f);
+                if (registered == f)
+                        f = NULL;
+                if (!registered || registered->n_buckets != n - 1)
+                        return NULL;
+                if (i == 0)
+                        group = registered;
+        }
+        return group;
+}
+
 /* Returns the size of a series in bytes, not counting its key. */
 static size_t series_size(const struct metrics_family *f)
 {
         return sizeof(struct series) + f->n_buckets * sizeof(uint64_t);
 }
 
-/* Returns the key of a series: its label values, each with a terminating NUL. memcmp() on such keys sorts
- * label by label. */
+/* Returns the key of a series: its label values, each with a terminating NUL. */
 static const char *key_of(const struct series *s)
 {
         return (const char *)s + series_size(s->family);
 }
 
-static int key_cmp(const char *a, size_t a_len, const char *b, size_t b_len)
+static size_t key_size(const struct series *s)
 {
-        int order = memcmp(a, b, MIN(a_len, b_len));
+        size_t size = 0;
 
-        return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
+        for (size_t i = 0; i < s->family->n_labels; i++)
+                size += strlen(key_of(s) + size) + 1;
+        return size;
+}
+
+/* Compares the key of @s with @key, label by label. */
+static int key_cmp(const struct series *s, const char *key)
+{
+        for (size_t i = 0, at = 0; i < s->family->n_labels; i++, at += strlen(key + at) + 1) {
+                int order = strcmp(key_of(s) + at, key + at);
+
+                if (order != 0)
+                        return order;
+        }
+        return 0;
 }
 
 /* Returns the index of the first series whose key is >= @key. The caller must hold the family's lock. */
-static size_t table_find(const struct metrics_family *f, const char *key, size_t len, bool *ret_equal)
+static size_t table_find(const struct metrics_family *f, const char *key, bool *ret_equal)
 {
         size_t lo = 0, hi = f->n_series;
 
         *ret_equal = false;
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
-                int order = key_cmp(key_of(f->table[mid]), f->table[mid]->key_len, key, len);
+                int order = key_cmp(f->table[mid], key);
 
                 if (order == 0)
                         *ret_equal = true;
@@ -221,7 +264,7 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         size_t at;
 
         pthread_mutex_lock(&f->lock);
-        at = table_find(f, key_of(s), s->key_len, &equal);
+        at = table_find(f, key_of(s), &equal);
         if (equal) {
                 s = f->table[at];
         } else if (!table_grow(f)) {
@@ -244,6 +287,7 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
         struct series *s;
         char *p;
 
+        assert(!f->group);
         for (n = 0; values && values[n]; n++)
                 len += strlen(values[n]) + 1;
         if (n != f->n_labels)
@@ -252,7 +296,6 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
         if (!s)
                 return NULL;
         s->family = f;
-        s->key_len = len;
         p = (char *)s + series_size(f);
         for (size_t i = 0; i < n; i++)
                 p = stpcpy(p, values[i]) + 1;
@@ -297,7 +340,7 @@ void metrics_remove(struct metrics_family *f, const char *const *values)
         if (!lookup_key)
                 return;
         pthread_mutex_lock(&f->lock);
-        at = table_find(f, key_of(lookup_key), lookup_key->key_len, &equal);
+        at = table_find(f, key_of(lookup_key), &equal);
         if (equal) {
                 removed = f->table[at];
                 f->n_series--;
@@ -323,6 +366,15 @@ void series_add(struct series *s, double by)
         if (s->family->type == METRIC_COUNTER && !(by >= 0))
                 return; /* Prometheus would interpret a decreasing counter as a restart. */
         value_add(s, by);
+}
+
+void series_count(struct series *s, size_t index)
+{
+        assert(!s || (s->family->type == METRIC_COUNTER && index <= s->family->n_buckets));
+        if (s && index > 0)
+                atomic_fetch_add_explicit(&s->buckets[index - 1], 1, memory_order_relaxed);
+        else
+                series_add(s, 1);
 }
 
 void series_set(struct series *s, double to)
@@ -426,10 +478,9 @@ static void print_escaped(struct buf *out, const char *text, bool quoted)
 }
 
 /* Appends one sample line: name_suffix{a="x",le="0.5"} value. If @le is NULL, the le label is omitted. */
-static void print_sample(
-        struct buf *out, const struct series *s, const char *suffix, const char *le, double value)
+static void print_sample(struct buf *out, const struct metrics_family *f, const struct series *s,
+        const char *suffix, const char *le, double value)
 {
-        const struct metrics_family *f = s->family;
         const char *sep = "{", *v = key_of(s);
         char text[NUMBER_LEN];
 
@@ -456,24 +507,28 @@ static void print_sample(
         buf_addc(out, '\n');
 }
 
-static void print_series(struct buf *out, const struct series *s)
+static void print_series(struct buf *out, const struct metrics_family *f, const struct series *s)
 {
-        const struct metrics_family *f = s->family;
         uint64_t cumulative = 0;
         char le[NUMBER_LEN];
 
+        if (f->group) {
+                print_sample(out, f, s, "", NULL,
+                        (double)atomic_load_explicit(&s->buckets[f->index - 1], memory_order_relaxed));
+                return;
+        }
         if (f->type != METRIC_HISTOGRAM) {
-                print_sample(out, s, "", NULL, series_value(s));
+                print_sample(out, f, s, "", NULL, series_value(s));
                 return;
         }
         for (size_t i = 0; i <= f->n_bounds; i++) {
                 cumulative += atomic_load_explicit(&s->buckets[i], memory_order_relaxed);
-                print_sample(out, s, "_bucket", i < f->n_bounds ? format_number(f->bounds[i], le) : "+Inf",
+                print_sample(out, f, s, "_bucket", i < f->n_bounds ? format_number(f->bounds[i], le) : "+Inf",
                         (double)cumulative);
         }
-        print_sample(out, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
+        print_sample(out, f, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
         /* The count always equals the +Inf bucket. */
-        print_sample(out, s, "_count", NULL, (double)cumulative);
+        print_sample(out, f, s, "_count", NULL, (double)cumulative);
 }
 
 static void print_family_header(struct buf *out, const struct metrics_family *f)
@@ -493,26 +548,27 @@ static void print_family_header(struct buf *out, const struct metrics_family *f)
 
 /* Prints up to PRINT_BATCH series: from the start if *@first is set, otherwise after the key in @last.
  * Returns true if more series remain, and then stores the last printed key in @last. */
-static bool print_batch(struct buf *out, struct metrics_family *f, struct buf *last, bool *first)
+static bool print_batch(struct buf *out, struct metrics_family *printed, struct buf *last, bool *first)
 {
+        struct metrics_family *f = printed->group ? printed->group : printed;
         bool equal = false, more;
         size_t at = 0, end;
 
         pthread_mutex_lock(&f->lock);
         if (!*first) {
-                at = table_find(f, last->p, last->len, &equal);
+                at = table_find(f, last->p, &equal);
                 at += equal;
         }
         if (*first && (f->n_series > 0 || f->n_labels == 0))
-                print_family_header(out, f);
+                print_family_header(out, printed);
         *first = false;
         end = MIN(at + PRINT_BATCH, f->n_series);
         more = end < f->n_series;
         for (size_t i = at; i < end; i++)
-                print_series(out, f->table[i]);
+                print_series(out, printed, f->table[i]);
         if (more) {
                 buf_reset(last);
-                buf_add(last, key_of(f->table[end - 1]), f->table[end - 1]->key_len);
+                buf_add(last, key_of(f->table[end - 1]), key_size(f->table[end - 1]));
                 more = buf_ok(last) && buf_ok(out);
                 out->failed |= last->failed;
         }

@@ -45,6 +45,11 @@ struct metric_def { /* One row of a module's table of metrics. See metrics_famil
  * to NULL; a module that works without its metrics can ignore that. */
 int metrics_register(struct metrics *m, const struct metric_def *defs, size_t n);
 
+/* Registers @n counters that always have the same label values, such as those of one IP address. A single series
+ * holds all @n values, which saves memory. Only the names and help texts are taken from the rows after the first.
+ * Returns the family for metrics_series() and metrics_remove(), or NULL if @m is NULL or memory is short. */
+struct metrics_family *metrics_counter_group(struct metrics *m, const struct metric_def *defs, size_t n);
+
 /* Returns the series with the given label values, and creates the series if needed. @values is
  * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family
  * would exceed 20,000 series, if the number of values is wrong, or if @f is NULL. */
@@ -54,6 +59,8 @@ void metrics_remove(struct metrics_family *f, const char *const *values);
 
 /* The series_* functions accept a NULL series and then do nothing. */
 void series_add(struct series *s, double by); /* For a counter, @by must be >= 0. */
+/* Adds 1 to the counter of row @index, in a series of metrics_counter_group(). */
+void series_count(struct series *s, size_t index);
 void series_set(struct series *s, double to);
 void series_observe(struct series *s, double value);
 /* Returns the value, the observation count for a histogram, or 0 for NULL. */

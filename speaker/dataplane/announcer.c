@@ -119,7 +119,8 @@ static bool engine_send_announcement(struct engine *e, const struct announce_ite
                         arp_build_announcement(out, &item->ip, iface->mac,
                                 form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
                 r = packet_socket_send(iface->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
-                series_add(vip->metrics.gratuitous, r == 0);
+                if (r == 0)
+                        series_count(vip->counters, DATAPLANE_VIP_GRATUITOUS);
         }
         if (r == 0 && iface->shared &&
                 segment_record_sent(

@@ -16,8 +16,8 @@ static void start_announcing(struct engine *e, size_t vip)
         const struct ip *ip = &e->desired->vips[vip].ip;
         struct engine_vip *v = &e->vips[vip];
 
-        if (!v->metrics.requests)
-                v->metrics = dataplane_metrics_vip(&e->metrics, ip);
+        if (!v->counters)
+                v->counters = dataplane_metrics_vip(&e->metrics, ip);
         if (announce_add(e->announce, ip) < 0)
                 e->schedule_failed = true;
 }
@@ -254,7 +254,7 @@ void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, con
         engine_selftest_on_reply(iface, vip, info);
         if (failover_is_foreign_host(e->failover, vip, info->sender_mac, uv_now(e->loop))) {
                 dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
-                series_add(e->vips[vip].metrics.conflicts, 1);
+                series_count(e->vips[vip].counters, DATAPLANE_VIP_CONFLICTS);
         }
         e->vips[vip].claim_ifindex = iface->index;
         failover_on_claim(e->failover, vip, info->sender_mac, info->eth_src, uv_now(e->loop));

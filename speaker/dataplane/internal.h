@@ -77,7 +77,7 @@ struct engine_iface {
 };
 
 struct engine_vip { /* The engine's state for the VIP at the same index in desired->vips. */
-        struct dataplane_vip_metrics metrics;
+        struct series *counters; /* See dataplane_metrics_vip(). */
         unsigned claim_ifindex; /* The interface on which another host last claimed the VIP; 0 if none. */
         bool answering; /* This node answers for the VIP. Otherwise this node is only a candidate. */
         bool proxying; /* This node answers on behalf of the owner, whose speaker is away. */

@@ -22,22 +22,23 @@ static const char *const reasons[DATAPLANE_N_DROP_REASONS] = {
         [DATAPLANE_DROP_SEND] = "send",
 };
 
+static const struct metric_def vip_counters[] = {
+        [DATAPLANE_VIP_REQUESTS] = { METRIC_COUNTER, "metallb_layer2_requests_received",
+                "ARP requests and neighbor solicitations received for an IP that this node announces",
+                .labels = { "ip" } },
+        [DATAPLANE_VIP_RESPONSES] = { METRIC_COUNTER, "metallb_layer2_responses_sent",
+                "ARP and NDP replies sent for an IP that this node announces", .labels = { "ip" } },
+        [DATAPLANE_VIP_GRATUITOUS] = { METRIC_COUNTER, "metallb_layer2_gratuitous_sent",
+                "Gratuitous ARP frames and unsolicited neighbor advertisements sent for an IP",
+                .labels = { "ip" } },
+        [DATAPLANE_VIP_CONFLICTS] = { METRIC_COUNTER, "metallb_layer2_conflicts_total",
+                "Frames in which another host claims an IP that this node announces", .labels = { "ip" } },
+};
+
 void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
 {
         struct metrics_family *drops = NULL;
         const struct metric_def defs[] = {
-                { METRIC_COUNTER, "metallb_layer2_requests_received",
-                        "ARP requests and neighbor solicitations received for an IP that this node announces",
-                        .labels = { "ip" }, .family = &s->requests },
-                { METRIC_COUNTER, "metallb_layer2_responses_sent",
-                        "ARP and NDP replies sent for an IP that this node announces", .labels = { "ip" },
-                        .family = &s->responses },
-                { METRIC_COUNTER, "metallb_layer2_gratuitous_sent",
-                        "Gratuitous ARP frames and unsolicited neighbor advertisements sent for an IP",
-                        .labels = { "ip" }, .family = &s->gratuitous },
-                { METRIC_COUNTER, "metallb_layer2_conflicts_total",
-                        "Frames in which another host claims an IP that this node announces",
-                        .labels = { "ip" }, .family = &s->conflicts },
                 { METRIC_GAUGE, "metallb_layer2_interface_up",
                         "1 if the interface is up and has a carrier, for each Ethernet interface that is not "
                         "excluded",
@@ -66,7 +67,8 @@ void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
                         .series = &s->shared },
         };
 
-        *s = (struct dataplane_metrics){ .requests = NULL };
+        *s = (struct dataplane_metrics){ .vips = metrics_counter_group(
+                                                 reg, vip_counters, ARRAY_LEN(vip_counters)) };
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
         for (unsigned i = 0; i < DATAPLANE_N_DROP_REASONS; i++) {
                 if (!reasons[i])
@@ -89,32 +91,18 @@ void dataplane_metrics_stall(struct dataplane_metrics *s, double seconds)
         series_set(s->stall, seconds);
 }
 
-struct dataplane_vip_metrics dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip)
+struct series *dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip)
 {
         char text[IP_TEXT_MAX];
 
-        if (!s->requests)
-                return (struct dataplane_vip_metrics){ .requests = NULL };
-        (void)ip_format(ip, text);
-        return (struct dataplane_vip_metrics){
-                metrics_with(s->requests, text),
-                metrics_with(s->responses, text),
-                metrics_with(s->gratuitous, text),
-                metrics_with(s->conflicts, text),
-        };
+        return metrics_with(s->vips, ip_format(ip, text));
 }
 
 void dataplane_metrics_remove_vip(struct dataplane_metrics *s, const struct ip *ip)
 {
         char text[IP_TEXT_MAX];
 
-        if (!s->requests)
-                return;
-        (void)ip_format(ip, text);
-        metrics_drop(s->requests, text);
-        metrics_drop(s->responses, text);
-        metrics_drop(s->gratuitous, text);
-        metrics_drop(s->conflicts, text);
+        metrics_drop(s->vips, ip_format(ip, text));
 }
 
 void dataplane_metrics_link(struct dataplane_metrics *s, const char *name, bool exists, bool up)

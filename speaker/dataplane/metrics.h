@@ -31,15 +31,18 @@ enum dataplane_drop_reason {
 };
 
 struct dataplane_metrics {
-        struct metrics_family *requests, *responses, *gratuitous, *conflicts; /* Labeled by IP address. */
+        struct metrics_family *vips; /* A counter group, labeled by IP address. */
         struct metrics_family *links, *selftests;
         struct series *drops[2][DATAPLANE_N_DROP_REASONS]; /* Indexed by [is IPv6][reason]. */
         struct series *latency, *stall, *reopened, *lost, *owned, *shared;
         double stall_max_s;
 };
 
-struct dataplane_vip_metrics { /* The series of one VIP. All of them may be NULL. */
-        struct series *requests, *responses, *gratuitous, *conflicts;
+enum { /* The counters of one VIP, for series_count(). */
+        DATAPLANE_VIP_REQUESTS,
+        DATAPLANE_VIP_RESPONSES,
+        DATAPLANE_VIP_GRATUITOUS,
+        DATAPLANE_VIP_CONFLICTS,
 };
 
 /* Registers the metrics. If @reg is NULL, nothing is counted. */
@@ -47,7 +50,8 @@ void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg);
 void dataplane_metrics_drop(struct dataplane_metrics *s, bool ipv6, enum dataplane_drop_reason why);
 /* Records how long the loop was busy without polling its sockets. The gauge keeps the maximum. */
 void dataplane_metrics_stall(struct dataplane_metrics *s, double seconds);
-struct dataplane_vip_metrics dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip);
-/* Removes all series of the VIP. */
+/* Returns the series that holds the counters of the VIP; may be NULL. */
+struct series *dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip);
+/* Removes the counters of the VIP. */
 void dataplane_metrics_remove_vip(struct dataplane_metrics *s, const struct ip *ip);
 void dataplane_metrics_link(struct dataplane_metrics *s, const char *name, bool exists, bool up);

@@ -201,12 +201,12 @@ static void handle_request(
         }
         /* Update the metrics last, so that they do not delay the reply. */
         if (why == 0 || why >= DATAPLANE_DROP_RATE)
-                series_add(vip->metrics.requests, 1);
+                series_count(vip->counters, DATAPLANE_VIP_REQUESTS);
         if (why != 0) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)why);
                 return;
         }
-        series_add(vip->metrics.responses, 1);
+        series_count(vip->counters, DATAPLANE_VIP_RESPONSES);
         log_reply(iface, family, info, mac);
         now = now_ns();
         series_observe(e->metrics.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);

@@ -64,7 +64,7 @@ static void forget_vip(struct engine *e, size_t vip)
         assert(!e->vips[vip].answering); /* The failover state machine has already withdrawn the VIP. */
         assert(e->n_vips[engine_family_index(ip)] > 0);
         e->n_vips[engine_family_index(ip)]--;
-        if (e->vips[vip].metrics.requests)
+        if (e->vips[vip].counters)
                 dataplane_metrics_remove_vip(&e->metrics, ip);
 }
 

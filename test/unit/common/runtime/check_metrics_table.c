@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the registration of a table of metrics. */
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/runtime/metrics.h"
@@ -63,6 +64,64 @@ START_TEST(every_failed_allocation_is_reported)
 }
 END_TEST
 
+static const struct metric_def group_defs[] = {
+        { METRIC_COUNTER, "b", "B.", .labels = { "ip" } },
+        { METRIC_COUNTER, "a", "A.", .labels = { "ip" } },
+        { METRIC_COUNTER, "c", "C.", .labels = { "ip" } },
+};
+
+/* 150 series are printed in several batches. */
+START_TEST(counter_group_prints_like_separate_counters)
+{
+        CLEANUP(metrics_freep) struct metrics *grouped = NULL, *separate = NULL;
+        CLEANUP(buf_fini) struct buf got = BUF_INIT, want = BUF_INIT;
+        struct metrics_family *group;
+
+        ck_assert_int_eq(metrics_new(&grouped), 0);
+        ck_assert_int_eq(metrics_new(&separate), 0);
+        group = metrics_counter_group(grouped, group_defs, ARRAY_LEN(group_defs));
+        ck_assert_ptr_eq(metrics_counter_group(grouped, group_defs, ARRAY_LEN(group_defs)), group);
+        for (size_t row = 0; row < ARRAY_LEN(group_defs); row++) {
+                const struct metric_def *d = &group_defs[row];
+                struct metrics_family *f =
+                        metrics_family(separate, d->type, d->name, d->help, d->labels, NULL, 0);
+
+                for (size_t i = 0; i < 150; i++) {
+                        char ip[32];
+
+                        (void)snprintf(ip, sizeof(ip), "192.0.2.%zu", i);
+                        series_add(metrics_with(f, ip), (double)(row + 1 + i % 3));
+                        for (size_t k = 0; k < row + 1 + i % 3; k++)
+                                series_count(metrics_with(group, ip), row);
+                }
+                metrics_drop(f, "192.0.2.7");
+        }
+        metrics_drop(group, "192.0.2.7");
+        metrics_print(grouped, &got);
+        metrics_print(separate, &want);
+        ck_assert(strcmp(buf_str(&got), buf_str(&want)) == 0);
+}
+END_TEST
+
+START_TEST(counter_group_is_null_after_a_failed_allocation)
+{
+        bool failed = true;
+
+        ck_assert_ptr_null(metrics_counter_group(NULL, group_defs, ARRAY_LEN(group_defs)));
+        series_count(NULL, 1);
+        for (unsigned n = 0; failed; n++) {
+                CLEANUP(metrics_freep) struct metrics *m = NULL;
+                struct metrics_family *group;
+
+                ck_assert_int_eq(metrics_new(&m), 0);
+                alloc_fault_arm(n);
+                group = metrics_counter_group(m, group_defs, ARRAY_LEN(group_defs));
+                failed = alloc_fault_disarm();
+                ck_assert_int_eq(!group, failed);
+        }
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("metrics_table");
@@ -70,6 +129,8 @@ int main(void)
 
         tcase_add_test(tc, table_fills_the_handles);
         tcase_add_test(tc, every_failed_allocation_is_reported);
+        tcase_add_test(tc, counter_group_prints_like_separate_counters);
+        tcase_add_test(tc, counter_group_is_null_after_a_failed_allocation);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
