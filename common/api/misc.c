@@ -82,6 +82,15 @@ static int fill_l2status(struct object *o, const cJSON *json)
         return 0;
 }
 
+int l2status_decode_brief(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = {
+                .size = sizeof(struct l2status), .minimal_metadata = true, .fill = fill_l2status
+        };
+
+        return object_build(ret, &kind, json);
+}
+
 int l2status_decode(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = { .size = sizeof(struct l2status), .fill = fill_l2status };

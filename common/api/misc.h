@@ -32,6 +32,8 @@ struct l2status {
 };
 
 int l2status_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+/* Like l2status_decode(), but without the uid, labels and annotations, which are half of the object. */
+int l2status_decode_brief(struct object **ret, const cJSON *json) MUST_CHECK;
 static inline const struct l2status *l2status_of(const struct object *o)
 {
         return (const struct l2status *)o;

@@ -830,7 +830,7 @@ static int open_informer(struct announced_status *a)
 {
         const struct informer_conf conf = { .type = &resource_l2statuses,
                 .ns = a->conf.ns,
-                .decode = l2status_decode,
+                .decode = l2status_decode_brief,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,

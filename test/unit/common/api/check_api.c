@@ -94,6 +94,7 @@ static const struct {
         { "Node", node_decode, node_json },
         { "Pod", pod_decode, pod_json },
         { "ServiceL2Status", l2status_decode, l2status_json },
+        { "ServiceL2Status, brief", l2status_decode_brief, l2status_json },
         { "IPAddressPool", pool_decode, pool_json },
         { "L2Advertisement", l2adv_decode, l2adv_json },
         { "L2Advertisement, broken", l2adv_decode,
