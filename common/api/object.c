@@ -60,6 +60,20 @@ void object_set_error(const char **error, struct arena *a, const char *fmt, ...)
         *error = arena_dup(a, text);
 }
 
+/* Like object_text(), but does not copy a text that thousands of cached objects have in common. */
+static const char *common_text(struct arena *a, const cJSON *obj, const char *key)
+{
+        static const char *const known[] = { "metallb-system", "True", "False", "metallb.io/IPAllocated",
+                "IPAllocated", "metallb.io/Announced", "Announced" };
+        const char *text = "";
+
+        (void)json_str(obj, key, &text);
+        for (size_t i = 0; i < ARRAY_LEN(known); i++)
+                if (strcmp(text, known[i]) == 0)
+                        return known[i];
+        return object_text(a, obj, key);
+}
+
 static int64_t get_time(const cJSON *obj, const char *key)
 {
         const char *text = "";
@@ -75,7 +89,7 @@ static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *
         int64_t generation = json_int_clamped(meta, "generation", 0);
         const char *text;
 
-        o->ns = object_text(o->arena, meta, "namespace");
+        o->ns = common_text(o->arena, meta, "namespace");
         o->name = object_text(o->arena, meta, "name");
         o->uid = minimal_metadata ? "" : object_text(o->arena, meta, "uid");
         o->resource_version = object_text(o->arena, meta, "resourceVersion");
@@ -141,9 +155,9 @@ struct condition_list condition_list_from(struct arena *a, const cJSON *json)
                 if (!json_str_at(item, "type", NULL))
                         continue;
                 l.v[l.n++] = (struct condition){
-                        .type = object_text(a, item, "type"),
-                        .status = object_text(a, item, "status"),
-                        .reason = object_text(a, item, "reason"),
+                        .type = common_text(a, item, "type"),
+                        .status = common_text(a, item, "status"),
+                        .reason = common_text(a, item, "reason"),
                         .message = object_text(a, item, "message"),
                         .observed_generation = json_int_clamped(item, "observedGeneration", 0),
                         .last_transition_s = get_time(item, "lastTransitionTime"),

@@ -24,7 +24,7 @@ struct service {
         bool local_policy; /* spec.externalTrafficPolicy is Local. */
         bool publish_not_ready; /* spec.publishNotReadyAddresses. */
         bool ipv6_first; /* spec.ipFamilies[0] is IPv6. */
-        enum service_ip_policy ip_policy;
+        enum service_ip_policy ip_policy : 8;
         uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
         const char *lb_ip; /* spec.loadBalancerIP; "" if absent. */

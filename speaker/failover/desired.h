@@ -14,8 +14,8 @@ struct desired_vip {
         /* If true, a VIP that is not announced yet is announced only if no other host on the LAN answers a
          * probe for it, even if conflict probes are disabled. May be changed until desired_seal() is
          * called. */
-        bool probe_first;
-        bool removed; /* In a partial set: remove this VIP. */
+        bool probe_first : 1;
+        bool removed : 1; /* In a partial set: remove this VIP. */
         /* A TCP port of a Service that has the VIP, for the forwarding check; 0 if there is none. */
         uint16_t tcp_port;
         uint32_t n_interfaces; /* 0 means all interfaces. */

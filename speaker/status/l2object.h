@@ -10,17 +10,17 @@
 struct l2object { /* A stored ServiceL2Status. The label list and the strings of the status are not kept. */
         struct object meta;
         const char *service_ns, *service_name; /* Taken from the labels; "" if absent. */
-        bool has_status;
         /* Hash of status.node, serviceName and serviceNamespace, which are immutable once set. */
         uint64_t identity_hash;
+        uint64_t interfaces_hash; /* Order-independent hash of status.interfaces. */
+        /* Hash of the UID in ownerReferences; 0 unless that list has exactly one entry. */
+        uint64_t owner_hash;
+        bool has_status;
         /* The status has serviceName and serviceNamespace. The CRD of MetalLB 0.14 lacks these fields;
          * identity_hash then uses the labels. */
         bool status_names_service;
-        uint64_t interfaces_hash; /* Order-independent hash of status.interfaces. */
         /* status.interfaces is sorted and has no duplicates, as this speaker would write it. */
         bool is_sorted;
-        /* Hash of the UID in ownerReferences; 0 unless that list has exactly one entry. */
-        uint64_t owner_hash;
 };
 
 int l2object_decode(struct object **ret, const cJSON *json) MUST_CHECK;
