@@ -15,6 +15,20 @@
 
 #define TAKEOVER_MS 1000 /* The longest outage after a node has died. */
 
+/* Removing a VIP moves the last VIP to its index, which here is in another block of 64. */
+START_TEST(vip_keeps_its_deadline_when_it_moves_to_another_block)
+{
+        failover_fixture_init(&w, 1, failover_fixture_many(64, "n0"));
+        w.partial = true;
+        failover_fixture_start_all(&w, 5000);
+        failover_fixture_set_all(&w, failover_fixture_many(65, "n0"));
+        failover_fixture_run(&w, 10);
+        failover_fixture_set_all(&w, strchr(failover_fixture_many(65, "n0"), ' ') + 1);
+        failover_fixture_run(&w, 300);
+        ck_assert_int_eq(failover_fixture_owner(&w, "10.1.0.64", 1), 0);
+}
+END_TEST
+
 START_TEST(first_use_is_probed)
 {
         failover_fixture_init(&w, 2, CANDIDATES);
@@ -825,6 +839,7 @@ static Suite *suite(void)
         TCase *t = tcase_create("failover");
 
         tcase_add_checked_fixture(t, NULL, teardown);
+        tcase_add_test(t, vip_keeps_its_deadline_when_it_moves_to_another_block);
         tcase_add_test(t, first_use_is_probed);
         tcase_add_test(t, no_probe_when_disabled);
         tcase_add_test(t, killed_owner_is_replaced);

@@ -494,6 +494,36 @@ START_TEST(stale_objects_of_other_nodes_are_deleted_once)
 }
 END_TEST
 
+static void expect_sweep_of(struct fixture *r, const char *first, const char *second)
+{
+        (void)snprintf(r->read, sizeof(r->read), "%%28%s%%2C%s%%29", first, second);
+        r->want_reads = 1;
+        ck_assert(fake_run_until(&r->loop, has_read, r));
+}
+
+START_TEST(sweep_names_only_the_newly_announced_services)
+{
+        struct fixture r;
+
+        fixture_init(&r, "n1");
+        fixture_start(&r);
+        announce(&r, "web", NULL);
+        announce(&r, "gone", NULL);
+        announce(&r, "api", NULL);
+        l2status_withdraw(r.writer, "default", "gone");
+        l2status_start(r.writer);
+        expect_sweep_of(&r, "api", "web");
+        announce(&r, "zoo", NULL);
+        announce(&r, "db", NULL);
+        expect_sweep_of(&r, "db", "zoo");
+        l2status_withdraw(r.writer, "default", "zoo");
+        announce(&r, "zoo", NULL);
+        announce(&r, "mail", NULL);
+        expect_sweep_of(&r, "mail", "zoo");
+        fixture_fini(&r);
+}
+END_TEST
+
 START_TEST(failed_sweep_is_retried)
 {
         struct fixture r;
@@ -787,6 +817,7 @@ int main(void)
         tcase_add_test(tc, drift_is_reverted);
         tcase_add_test(tc, slow_watch_causes_no_duplicate_writes);
         tcase_add_test(tc, stale_objects_of_other_nodes_are_deleted_once);
+        tcase_add_test(tc, sweep_names_only_the_newly_announced_services);
         tcase_add_test(tc, failed_sweep_is_retried);
         tcase_add_test(tc, handles_many_services_at_once);
         tcase_add_test(tc, long_node_names);
