@@ -89,6 +89,12 @@ static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *
         int64_t generation = json_int_clamped(meta, "generation", 0);
         const char *text;
 
+        /* Arrays come before strings, because an array after a string needs padding. */
+        if (!minimal_metadata) {
+                o->labels = kv_list_from(o->arena, json_at(meta, "labels"));
+                o->annotations = kv_list_from_prefixed(
+                        o->arena, json_at(meta, "annotations"), object_annotation_prefixes);
+        }
         o->ns = common_text(o->arena, meta, "namespace");
         o->name = object_text(o->arena, meta, "name");
         o->uid = minimal_metadata ? "" : object_text(o->arena, meta, "uid");
@@ -96,11 +102,6 @@ static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *
         o->generation = generation > 0 && generation <= UINT32_MAX ? (uint32_t)generation : 0;
         o->created_s = get_time(meta, "creationTimestamp");
         o->deleting = json_str(meta, "deletionTimestamp", &text) == 0;
-        if (minimal_metadata)
-                return;
-        o->labels = kv_list_from(o->arena, json_at(meta, "labels"));
-        o->annotations =
-                kv_list_from_prefixed(o->arena, json_at(meta, "annotations"), object_annotation_prefixes);
 }
 
 static int build_in_arena(

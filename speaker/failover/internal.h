@@ -167,9 +167,9 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint16_t replies; /* Bit i is set if `mac` replied after probe i. */
         uint8_t mac[6];
         uint8_t proxy_macs[2][6]; /* Hosts that answer for the VIP without having it. */
-        bool foreign; /* `mac` is known to be a foreign host. */
-        bool pinged; /* `mac` answered a ping for the VIP. */
-        bool reported; /* The event for the block or the delayed handover has been emitted. */
+        bool foreign : 1; /* `mac` is known to be a foreign host. */
+        bool pinged : 1; /* `mac` answered a ping for the VIP. */
+        bool reported : 1; /* The event for the block or the delayed handover has been emitted. */
 };
 #define UNCHECKED_SYNS 3
 

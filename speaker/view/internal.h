@@ -15,6 +15,7 @@
  *   view.c        updates, queries, and the loop that runs the three steps
  *
  * link_health.c has its own header and calls none of these files. */
+#include <string.h>
 #include <sys/queue.h>
 
 #include "common/base/tree.h"
@@ -53,23 +54,29 @@ struct view_service {
         struct tree_node node; /* Ordered by namespace and name. */
         const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
         struct view_endpointslice_ref *endpointslices;
+        /* Storage for one element of that list, because most Services have only one. Free if its `o` is NULL. */
+        struct view_endpointslice_ref embedded_ref;
         struct view_claim *claims;
         /* Claims on addresses that the Service has lost, until the loss is reported. */
         struct view_claim *dropped;
         struct view_service *next_dirty, *next_report;
         TAILQ_ENTRY(view_service) grace_link;
-        /* The Service is on the list for step 1, for step 3, or of running grace periods, respectively. */
-        bool dirty, needs_report, in_grace;
-        bool any_endpoint; /* Election input: the Service has a usable endpoint, or is in its grace period. */
-        bool had_endpoint; /* The value of any_endpoint at the last evaluation. */
         uint64_t grace_until_ms; /* End of the endpoint grace period; 0 if no grace period is running. */
+        /* The Service is on the list for step 1, for step 3, or of running grace periods, respectively. */
+        bool dirty : 1, needs_report : 1, in_grace : 1;
+        bool any_endpoint : 1; /* Election input: the Service has a usable endpoint, or is in its grace period. */
+        bool had_endpoint : 1; /* The value of any_endpoint at the last evaluation. */
+        enum elect_reason reported_reason : 8; /* The value of `counted` last reported to on_change. */
         /* The reason why the Service claims no address. VIEW_UNCOUNTED if the Service has a claim or is not
          * handled by this load balancer. */
         enum elect_reason counted;
-        enum elect_reason reported_reason; /* The value of `counted` last reported to on_change. */
-        const char *name; /* Points into key, after the namespace. */
         char key[]; /* "<ns>\0<name>" */
 };
+
+static inline const char *view_service_name(const struct view_service *s)
+{
+        return s->key + strlen(s->key) + 1;
+}
 
 /* One IP address, shared by all Services that claim it. The fields that view_desired() reads for every VIP
  * come first. */

@@ -94,7 +94,7 @@ static void record_reported(struct view *v, struct view_claim *c, const struct v
 int view_report_service(struct view *v, struct view_service *s,
         void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
 {
-        struct view_change change = { .ns = s->key, .name = s->name, .service = s->o };
+        struct view_change change = { .ns = s->key, .name = view_service_name(s), .service = s->o };
         struct view_address *addresses;
         bool different = false, reasons = s->counted != s->reported_reason;
         size_t n = 0;

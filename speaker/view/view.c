@@ -48,12 +48,20 @@ int view_new(struct view **ret, const struct view_conf *conf)
         return 0;
 }
 
+static void release_ref(struct view_service *s, struct view_endpointslice_ref *ref)
+{
+        if (ref == &s->embedded_ref)
+                ref->o = NULL;
+        else
+                free(ref);
+}
+
 static void service_free(struct view *v, struct view_service *s)
 {
         tree_remove(&v->services, &s->node);
         for (struct view_endpointslice_ref *ref = s->endpointslices, *next; ref; ref = next) {
                 next = ref->next;
-                free(ref);
+                release_ref(s, ref);
         }
         view_free_claims(v, s->claims);
         view_free_claims(v, s->dropped);
@@ -105,14 +113,14 @@ static int compare_key(const void *key, struct tree_node *node)
         const char *const *names = key; /* The namespace, then the name. */
         int order = strcmp(names[0], s->key);
 
-        return order != 0 ? order : strcmp(names[1], s->name);
+        return order != 0 ? order : strcmp(names[1], view_service_name(s));
 }
 
 static int compare_services(struct tree_node *a, struct tree_node *b)
 {
         const struct view_service *s = container_of(a, struct view_service, node);
 
-        return compare_key((const char *[]){ s->key, s->name }, b);
+        return compare_key((const char *[]){ s->key, view_service_name(s) }, b);
 }
 
 /* Returns the entry for a Service, and creates a missing entry if @create is set. Returns NULL if there is no
@@ -129,7 +137,7 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
         if (!s)
                 return NULL;
         memcpy(s->key, ns, ns_size);
-        s->name = memcpy(s->key + ns_size, name, name_size);
+        memcpy(s->key + ns_size, name, name_size);
         s->counted = s->reported_reason = VIEW_UNCOUNTED;
         (void)tree_insert(&v->services, &s->node, compare_services); /* The key is not in the tree. */
         return s;
@@ -201,12 +209,12 @@ int view_update_endpointslice(struct view *v, const struct object *old, const st
                 *at = ref->next;
         if (from)
                 view_mark_service(v, from);
-        if (!to) {
-                free(ref);
+        if (ref && (!to || ref == &from->embedded_ref))
+                release_ref(from, TAKE(ref));
+        if (!to)
                 return wanted ? -ENOMEM : 0;
-        }
         if (!ref)
-                ref = malloc(sizeof(*ref));
+                ref = to->embedded_ref.o ? malloc(sizeof(*ref)) : &to->embedded_ref;
         view_mark_service(v, to);
         if (!ref)
                 return -ENOMEM;
@@ -477,7 +485,9 @@ void view_each_service_of(struct view *v, const struct ip *ip,
 
         for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
-                        fn(ctx, &(struct view_service_ref){ c->s->key, c->s->name, c->s->o->meta.uid });
+                        fn(ctx,
+                                &(struct view_service_ref){
+                                        c->s->key, view_service_name(c->s), c->s->o->meta.uid });
 }
 
 void view_each_active_vip(
@@ -493,7 +503,7 @@ void view_each_active_vip(
                 active.n_interfaces = ifset_count(vip->interfaces);
                 for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip) {
                         active.ns = c->s->key;
-                        active.name = c->s->name;
+                        active.name = view_service_name(c->s);
                         if (c->reason == ELECT_ANNOUNCED ||
                                 (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
                                 fn(ctx, &active);
