@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from test.bench import image_binaries
-from test.bench.many_services import cost_growth
+from test.bench.many_services import Cost, cost_growth, steady_cost
 from test.bench.row import MEMORY_TRIM_S, Row
 from test.bench.services import is_service_status, quiet, raw_entries, timestamps
 from test.lab.api import STRATEGIC
@@ -27,18 +27,19 @@ from test.lab.upstream_rbac import install_upstream_roles
 
 SERVICES_PATH = "/api/v1/namespaces/default/services"
 MANY = int(os.environ.get("BENCH_SERVICES", "10000"))
-FEW = min(1000, MANY // 2)
+FEW = min(1000, MANY // 3)
 EDITS = 40
 IDLE_S = 60
 
 
+def create_service(lab: Lab, i: int) -> None:
+    lab.api.create(SERVICES_PATH, lab.service_object(f"s{i:05d}", allocateLoadBalancerNodePorts=False))
+
+
 def create_services(lab: Lab, first: int, end: int) -> None:
     """Creates Services without EndpointSlices, from four threads."""
-    def one(i: int) -> None:
-        lab.api.create(SERVICES_PATH, lab.service_object(f"s{i:05d}", allocateLoadBalancerNodePorts=False))
-
     with ThreadPoolExecutor(4) as pool:
-        list(pool.map(one, range(first, end)))
+        list(pool.map(lambda i: create_service(lab, i), range(first, end)))
 
 
 def disable_announced_condition(lab: Lab) -> None:
@@ -63,6 +64,13 @@ def assign(lab: Lab, first: int, end: int) -> float:
     create_services(lab, first, end)
     wait_assigned(lab, since, end - first)
     return lab.controller.cpu_seconds() - cpu
+
+
+def assign_steadily(lab: Lab, first: int, n: int) -> Cost:
+    assert lab.controller
+    since = lab.audit.mark()
+    return steady_cost({"controller": lab.controller}, n, lambda i: create_service(lab, first + i),
+                       lambda: wait_assigned(lab, since, n))["controller"]
 
 
 def memory_mib(lab: Lab, key: str) -> float:
@@ -170,7 +178,7 @@ def with_upstream_roles() -> Iterator[Row]:
 def bench() -> Iterator[Row]:
     with controller_only_lab() as lab:
         assert lab.controller
-        first = assign(lab, 0, FEW)
+        first = assign_steadily(lab, 0, FEW)
         yield memory(lab, FEW, 9, "assigned")
         writes, detail = restart(lab)
         yield Row(f"writes after a restart with {FEW:,} settled Services, excluding the Lease", writes, 0, "", detail)
@@ -184,13 +192,13 @@ def bench() -> Iterator[Row]:
                   f"{lab.controller.cpu_seconds() - cpu:.2f} s of CPU")
 
         started = time.monotonic()
-        middle = assign(lab, FEW, MANY - FEW)
-        last = assign(lab, MANY - FEW, MANY)
-        took, each = time.monotonic() - started, (middle + last) / max(MANY - FEW, 1)
+        each = assign(lab, FEW, MANY - FEW) / (MANY - 2 * FEW)
+        took = time.monotonic() - started
+        last = assign_steadily(lab, MANY - FEW, FEW)
         bare = bare_cpu_us(lab)
         lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
         yield Row(f"CPU time to assign IPs to {MANY:,} Services as they are created", each * MANY, 5, " s",
-                  f"measured from the {FEW + 1:,}th on; creating them took {took:.0f} s")
+                  f"scaled from Services {FEW + 1:,} to {MANY - FEW:,}; creating them took {took:.0f} s")
         yield Row("CPU for one of them, two requests, against that of a bare PATCH by curl", each * 1e6 / bare, 3.0, "x",
                   f"{each * 1e6:.0f} to {bare:.0f} us")
         yield cost_growth("controller", first, last, FEW, MANY)

@@ -3,26 +3,71 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import dataclass
 
 from test.bench import image_binaries
 from test.bench.arp import make_services
 from test.bench.row import Row
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import NotYet
+from test.lab.process import NotYet, Process
 
 RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first range is on the client's LAN
 QUIET_S, QUIET_WRITES = 5, 25  # more writes than Lease renewals cause, far fewer than thousands of Services do
 MAX_COST_GROWTH = 1.2
+STEADY_RATE = 10  # Services a second, which the API server must sustain with 10,000 Services
+IDLE_S = 30
 
 
-def cost_growth(program: str, first_s: float, last_s: float, batch: int, total: int) -> Row:
-    """Compares a program's CPU time for the last `batch` of `total` new Services with its CPU time for the first `batch`."""
+@dataclass(frozen=True)
+class Cost:
+    """A program's CPU time for each Service of a batch."""
+    change_ms: float  # without idle_ms
+    idle_ms: float  # what the program would have used anyway, such as for refreshing announcements
+    rate: float  # Services created a second
+
+    def __str__(self) -> str:
+        return f"{self.change_ms:.2f} ms and {self.idle_ms:.2f} ms idle at {self.rate:.1f} a second"
+
+
+def steady_cost(programs: dict[str, Process], n: int, create: Callable[[int], None], wait: Callable[[], None]) -> dict[str, Cost]:
+    """Calls create() `n` times at STEADY_RATE, and then wait(). The rate is fixed because the API server slows down as Services are added,
+    and a slower arrival alone raises the cost of a Service: the programs batch less."""
+    def sample() -> tuple[float, dict[str, float]]:
+        return time.monotonic(), {name: p.cpu_seconds() for name, p in programs.items()}
+
+    def create_on_time(i: int) -> None:
+        time.sleep(max(0, started + i / STEADY_RATE - time.monotonic()))
+        create(i)
+
+    started, before = sample()
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(create_on_time, range(n)))
+    rate = n / (time.monotonic() - started)
+    wait()
+    ended, after = sample()
+    time.sleep(IDLE_S)
+    rested, later = sample()
+    idle = {name: (later[name] - after[name]) / (rested - ended) * (ended - started) for name in programs}
+    return {name: Cost((after[name] - before[name] - idle[name]) / n * 1000, idle[name] / n * 1000, rate) for name in programs}
+
+
+def cost_growth(program: str, first: Cost, last: Cost, batch: int, total: int) -> Row:
     return Row(f"{program}'s CPU time for a new Service, the last {batch:,} of {total:,} against the first {batch:,}",
-               last_s / first_s, MAX_COST_GROWTH, "x", f"{last_s / batch * 1000:.2f} to {first_s / batch * 1000:.2f} ms")
+               last.change_ms / first.change_ms, MAX_COST_GROWTH, "x", f"last: {last}; first: {first}")
+
+
+def make_service(lab: Lab, name: str) -> None:
+    """Creates one Service and its EndpointSlice, like those of make_services()."""
+    lab.api.create("/api/v1/namespaces/default/services",
+                   lab.service_object(name, allocateLoadBalancerNodePorts=False, ipFamilies=["IPv4"]))
+    lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", {
+        "addressType": "IPv4", "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
+        "ports": [{"name": "main-tcp", "port": 8080, "protocol": "TCP"}],
+        "endpoints": [{"addresses": ["10.244.1.10"], "nodeName": lab.nodes[0].name, "conditions": {"ready": True}}]})
 
 
 def announced(lab: Lab) -> dict[str, int]:
