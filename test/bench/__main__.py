@@ -23,6 +23,7 @@ from test.bench import (
     links,
     memberlist_cost,
     migrate,
+    placement,
     platforms,
     scale,
     scrape,
@@ -61,6 +62,7 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "boards": platforms.bench,
     "cluster": cluster.bench,
     "dead-pods": dead_pods.bench,
+    "placement": placement.bench,
     "migrate": migrate.bench,
     "soak": soak.bench,
 }
