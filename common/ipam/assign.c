@@ -273,6 +273,9 @@ static void slots_fill(struct ipam *m, struct svc_update *update, const struct i
                 assert(!alloc->owners || (s->group && alloc->owners->svc->group == s->group));
                 slot_attach(m, &s->slot[i], alloc);
                 alloc_set_group(m, alloc, s->group);
+                /* A reservation by an owner blocks no other Service. */
+                if (ipam_reserved_hash(m, &alloc->ip, "") != 0)
+                        ipam_wait_notify_ip(m, alloc->pool, &alloc->ip);
         }
 }
 

@@ -185,6 +185,10 @@ static void check_script(const struct script *s)
 #define IPV6_UNCOVERED(why) \
         "False AllocationFailed: " why "fd00::1 is in no pool. W:AllocationFailed: Failed to allocate IP for \"d/z\": " why \
         "fd00::1 is in no pool."
+#define NOT_AUTO "assigns addresses only on request (autoAssign is false)"
+#define NO_IP(s, reason, why) \
+        s " pending(" reason ") False AllocationFailed: no available IPs: pool \"a\" " why "." \
+        " W:AllocationFailed: Failed to allocate IP for \"d/" s "\": no available IPs: pool \"a\" " why "."
 #define NEW(s, ip)   s " assigned [" ip "] pool=a " ASSIGNED(ip) EVENT(ip) "\n"
 
 static const struct script scripts[] = {
@@ -627,6 +631,11 @@ static const struct script scripts[] = {
           "z pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
           " W:AllocationFailed: Failed to allocate IP for \"d/z\": no available IPs: pool \"a\" has no free IPv4 address.\n"
           "y other quiet\n" NEW("x", "10.0.0.0") "restart quiet\n" },
+        { "an address can be shared again once the Service that lists it in externalIPs has joined its owners",
+          "pool a 10.0.0.0/32 noauto\nsvc y ip=10.0.0.0 key=k ports=80\nplan y\nsvc z key=k ports=82 age=1\nplan z\n"
+          "svc x ext=10.0.0.0 key=k ports=81 age=2\nplan x\npool a 10.0.0.0/32\ndrain",
+          NEW("y", "10.0.0.0") NO_IP("z", "notAuto", NOT_AUTO) "\n" NO_IP("x", "notAuto", NOT_AUTO) EXTERNAL_IP_EVENT("d/y") "\n"
+          "y assigned quiet\n" NO_IP("z", "full", "has no free IPv4 address") "\n" NEW("x", "10.0.0.0") NEW("z", "10.0.0.0") },
         { "a Service named like MetalLB's inner signal is a Service",
           "pool a 10.0.0.0/31\nsvc metallbreload/reload\nplan metallbreload/reload",
           NEW("metallbreload/reload", "10.0.0.0") },
