@@ -3,6 +3,7 @@
 Situations that need the same lab are adjacent, so that they share it."""
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -34,6 +35,13 @@ class Situation:
     @property
     def name(self) -> str:
         return f"{self.GROUP}: {self.what}"
+
+
+class SlowLink(Situation):
+    """Has no row for the outage. A handshake crosses the owner's link four times, so the delay alone can exceed the client's timeout."""
+
+    def rows(self, outcome: Outcome) -> Iterator[Row]:
+        return itertools.islice(super().rows(outcome), 1, None)
 
 
 class Move(Situation):
@@ -82,7 +90,7 @@ SITUATIONS = [
     *(Situation(f"speaker paused for {s:g} s", partial(situations.speaker_pause, seconds=s)) for s in (0.6, 10)),
     Situation("owner's link drops everything for 0.5 s", situations.short_link_loss, None),
     Situation("standby cut off repeatedly", situations.standby_cut_off),
-    *(Situation(f"owner's link delayed by {ms} ms", partial(situations.slow_link, delay=ms / 1000), None) for ms in (150, 300)),
+    *(SlowLink(f"owner's link delayed by {ms} ms", partial(situations.slow_link, delay=ms / 1000), None) for ms in (150, 300)),
     Situation("node rebooted without kube-proxy", situations.reboot_without_kube_proxy),
     Move("failback once kube-proxy runs", failback),
     Move("shutdown, cordoned", partial(situations.shutdown, notice="cordoned")),
