@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs test parts in a child process at low priority, so that they use only the CPU time that the lab leaves.
+"""Runs test parts at the same time: as equals (run_chains), or at low priority beside the lab (run_beside).
 
-nice(2) alone is not enough. With the scheduler's autogroups (see sched(7)) it ranks only the processes of one session, and each process
-of the lab has a session of its own. The child therefore starts a new session and lowers the priority of that session too."""
+For low priority, nice(2) alone is not enough. With the scheduler's autogroups (see sched(7)) it ranks only the processes of one session,
+and each process of the lab has a session of its own. A child process therefore starts a new session and lowers that session's priority."""
 
 import contextlib
 import multiprocessing
 import os
+import queue
 import signal
 import threading
 import time
@@ -34,6 +35,23 @@ def run_part(name: str, part: Part) -> Report:
     except Exception:  # noqa: BLE001 - reported as a failure
         results.append(Result(name, FAIL, traceback.format_exc()))
     return name, results, time.monotonic() - started
+
+
+def run_chains(chains: list[dict[str, Part]], at_once: int) -> Iterator[Report]:
+    """Runs up to `at_once` chains at a time, in the given order, and the parts of a chain one after the other. Yields each part when it
+    ends."""
+    waiting = iter(chains)
+    reports: queue.SimpleQueue[Report] = queue.SimpleQueue()
+
+    def work() -> None:
+        for chain in waiting:
+            for name, part in chain.items():
+                reports.put(run_part(name, part))
+
+    for _ in range(at_once):
+        threading.Thread(target=work, daemon=True).start()  # a ThreadPoolExecutor would run the remaining parts after Ctrl-C
+    for _ in range(sum(map(len, chains))):
+        yield reports.get()
 
 
 def set_session_nice(value: int) -> None:

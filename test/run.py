@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterable
 
 from test import lint, stages
-from test.background import Part, run_beside
+from test.background import Part, run_beside, run_chains
 from test.stages import FAIL, LATE, PASS, SKIP, Result
 
 MAX_RETRIED = 2
@@ -78,6 +78,14 @@ BESIDE_LAB: dict[str, Part] = {
     **{name: part for name, part in GATE.items() if name not in (LAB, "asan", "threads")},
     "build of threads": lambda: stages.build_units("tsan", only=stages.THREADS),
 }
+# The order of the long parts. They mostly wait, so two run at a time. More would delay the timers of the tests on a two-core machine.
+LONG_AT_ONCE = 2
+# These parts share build/images and the container store, so they run one after the other. Together they take longest, so they start first.
+WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
+# The other parts run in the order of LONG, except for these. The timed ones run before the images are cross-compiled, and those that only
+# compute run after the labs.
+EARLY = ("failover", "controller", "speaker")
+COMPUTING = ("tsan", "release", "clang", "sim", "model")
 
 
 class Totals:
@@ -130,10 +138,22 @@ def run_gate(total: Totals) -> None:
         count_part(total, name, part())
 
 
+def long_chains() -> list[dict[str, Part]]:
+    others = [name for name in LONG if name not in (*WITH_IMAGES, *EARLY, *COMPUTING)]
+    return [{name: LONG[name] for name in WITH_IMAGES}, *({name: LONG[name]} for name in (*EARLY, *others, *COMPUTING))]
+
+
+def run_long(total: Totals) -> None:
+    count_part(total, "build", stages.built("the labs", "release", "asan", "tsan"))  # so that no part replaces a program that is in use
+    for name, results, took in run_chains(long_chains(), LONG_AT_ONCE):
+        count_part(total, name, results, took)
+
+
 def run(total: Totals, names: list[str]) -> None:
-    if set(GATE) <= set(names):
-        run_gate(total)
-        names = [name for name in names if name not in GATE]
+    for group, run_group in ((GATE, run_gate), (LONG, run_long)):
+        if set(group) <= set(names):
+            run_group(total)
+            names = [name for name in names if name not in group]
     for name in names:
         count_part(total, name, PARTS[name]())
 

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the parts which the gate runs in the background cannot fail unnoticed or outlive the run."""
+"""Checks that parts which run at the same time cannot be omitted, fail unnoticed or outlive the run."""
 from __future__ import annotations
 
 import os
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 
-from test.background import NICE, Part, run_beside
+from test.background import NICE, Part, run_beside, run_chains
+from test.run import LONG, long_chains
 from test.stages import FAIL, PASS, ROOT, Result
 
 
@@ -46,3 +48,28 @@ def test_background_commands_end_with_the_runner() -> None:
         assert runner.stdout and runner.stdout.readline() == "started\n"
         runner.kill()
         runner.communicate(timeout=30)  # returns when the last process has closed the pipe
+
+
+def test_every_long_part_is_in_one_chain() -> None:
+    assert sorted(name for chain in long_chains() for name in chain) == sorted(LONG)
+
+
+def test_chains_overlap_and_keep_their_order() -> None:
+    both = threading.Barrier(2, timeout=30)
+    second_started = threading.Event()
+
+    def meet() -> Iterator[Result]:
+        both.wait()
+        yield Result("meet", FAIL if second_started.wait(0.2) else PASS)
+
+    def second() -> Iterator[Result]:
+        second_started.set()
+        raise RuntimeError("broken")
+
+    def other() -> Iterator[Result]:
+        both.wait()
+        yield Result("other", PASS)
+
+    reports = run_chains([{"first": meet, "second": second, "third": priority}, {"other": other}], 2)
+    assert {name: [r.outcome for r in results] for name, results, _ in reports} == {
+        "first": [PASS], "second": [FAIL], "third": [PASS], "other": [PASS]}
