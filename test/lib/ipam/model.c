@@ -299,7 +299,7 @@ const char *model_missed_allocation(const struct model *m, const struct model_sv
                                 (!model_can_have(m, s, s->ips[i], true) ||
                                         (s->pool != MODEL_NONE && s->pool != model_pool_of(m, s->ips[i]))))
                                 return 0;
-                return "the requested addresses are to be had";
+                return "the requested addresses are available";
         }
         if (want[0] && want[1] && s->policy == MODEL_SINGLE)
                 return 0;
@@ -309,9 +309,9 @@ const char *model_missed_allocation(const struct model *m, const struct model_sv
         }
         if (s->policy == MODEL_REQUIRE)
                 return (can[0] || !missing[0]) && (can[1] || !missing[1])
-                        ? "all missing families are to be had"
+                        ? "all missing families are available"
                         : 0;
-        return can[0] ? "an IPv4 address is to be had" : can[1] ? "an IPv6 address is to be had" : 0;
+        return can[0] ? "an IPv4 address is available" : can[1] ? "an IPv6 address is available" : 0;
 }
 
 bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b)

@@ -78,7 +78,7 @@ static void PRINTF_LIKE(2, 3) run_command(struct run *r, const char *fmt, ...)
         (void)vsnprintf(text, sizeof(r->log[0]), fmt, ap);
         va_end(ap);
         if (strncmp(text, "--", 2) != 0)
-                MUST_MSG(ipam_fixture_exec(&r->w, text), "no such line: %s", text);
+                MUST_MSG(ipam_fixture_exec(&r->w, text), "unknown command: %s", text);
 }
 
 /* ---- converting model objects to fixture commands ---- */
@@ -228,7 +228,7 @@ static void plan(struct run *r, int i)
         if (r->w.n_writes > before)
                 run_command(r, "-- written: %.200s", buf_str(&r->w.out));
         if (r->written[i] > 4 && !r->lossy)
-                fail_run(r, "%s is written again and again", key);
+                fail_run(r, "%s is written in an endless loop", key);
 }
 
 static void drain(struct run *r)
@@ -237,7 +237,7 @@ static void drain(struct run *r)
 
         for (int n = 0; (key = ipam_next_runnable(r->w.m)); n++) {
                 if (n > 20 * MODEL_SVCS)
-                        fail_run(r, "woken without end");
+                        fail_run(r, "Services are woken in an endless loop");
                 plan(r, index_of(key));
         }
 }
@@ -578,7 +578,7 @@ static void op_status(struct run *r)
                 ipam_fixture_set_status(&r->w, key, NULL);
         } else {
                 (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(r->injected_ip[i], ip));
-                run_command(r, "-- %s: somebody writes %s", model_key_text(i, key), text);
+                run_command(r, "-- %s: another client writes %s", model_key_text(i, key), text);
                 ipam_fixture_set_status(&r->w, key, text);
         }
         plan(r, i);
@@ -651,7 +651,7 @@ static void check_valid(struct run *r, int i)
 
         if ((!model_is_managed(s) || model_keeps_nothing(s)) &&
                 (s->n_now > 0 || s->pool_annotation != MODEL_NONE))
-                fail_run(r, "s%02d still has something", i);
+                fail_run(r, "s%02d still has an IP or annotation", i);
         if (s->n_now == 2 && (s->now[0] >= MODEL_V6) == (s->now[1] >= MODEL_V6))
                 fail_run(r, "s%02d has two addresses of one family", i);
         for (int a = 0; a < s->n_now; a++) {
@@ -670,7 +670,7 @@ static void check_valid(struct run *r, int i)
                 }
                 if (a == 0 && s->pool_annotation != pool_index &&
                         (pool_index != MODEL_NONE || !r->m.pools[s->pool_annotation].is_invalid))
-                        fail_run(r, "s%02d: annotation says p%d, %s is of p%d", i, s->pool_annotation, ip,
+                        fail_run(r, "s%02d: annotation says p%d, %s is in p%d", i, s->pool_annotation, ip,
                                 pool_index);
         }
         if (s->n_now == 0 && model_is_managed(s) && s->pool_annotation != MODEL_NONE)
@@ -794,11 +794,11 @@ static void check_counters(struct run *r)
 
                 (void)snprintf(name, sizeof(name), "p%d", i);
                 if (ipam_pool_get(r->w.m, name, &info) != p->exists)
-                        fail_run(r, "%s is there or is not", name);
+                        fail_run(r, "%s exists in only one of the allocator and the model", name);
                 if (!p->exists)
                         continue;
                 if ((info.error != NULL) != p->is_invalid)
-                        fail_run(r, "%s: bad is %d: %s", name, p->is_invalid, info.error ? info.error : "-");
+                        fail_run(r, "%s: is_invalid is %d: %s", name, p->is_invalid, info.error ? info.error : "-");
                 if (p->is_invalid)
                         continue;
                 for (int k = 0; k < p->n; k++)
@@ -880,7 +880,7 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
                         ipam_audit(r->w.m);
         }
         if (n_ops >= 10000 && (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100))
-                fail_run(r, "an idle run: %zu assigned, %zu moved", r->n_assigned, r->n_moved);
+                fail_run(r, "too few changes: %zu assigned, %zu moved", r->n_assigned, r->n_moved);
         ipam_free(r->standby);
         ipam_fixture_fini(&r->w);
         free(r);

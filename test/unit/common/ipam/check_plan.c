@@ -192,11 +192,11 @@ static void check_script(const struct script *s)
 #define NEW(s, ip)   s " assigned [" ip "] pool=a " ASSIGNED(ip) EVENT(ip) "\n"
 
 static const struct script scripts[] = {
-        { "a pool split in two steps: nothing is written but the name of the new pool",
+        { "a pool is split in two steps: only the name of the new pool is written",
           "orphans 3000\npool a 10.0.0.0/30\nsvc x\nplan x\npool a 10.0.0.2/31\ndrain\nplan x\ntick 1000\npool b 10.0.0.0/32\ndrain\ntick 9000\ndrain",
           NEW("x", "10.0.0.0") "nobody\nx assigned quiet\n"
           "x assigned pool=b True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"b\".\nnobody\n" },
-        { "one wanted address comes while the other waits for a pool: it moves to the one that it asked for",
+        { "one requested IP becomes available while the other waits for a pool: the Service moves to the requested IP",
           "orphans 3000\npool a 10.0.0.0/32 fd00::1/128\nsvc x 46 require\nplan x\nsvc x 46 require ip=10.1.0.0,fd00::1\nplan x\n"
           "pool a 10.0.0.0/32 10.1.0.0/32\ndrain\ntick 3000\ndrain",
           "x assigned [10.0.0.0 fd00::1] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::1\"] from pool \"a\"."
@@ -208,7 +208,7 @@ static const struct script scripts[] = {
           "x degraded(notCovered) [10.1.0.0] False AllocationFailed: keeps IP [\"10.1.0.0\"], but fd00::1 is in no pool."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: fd00::1 is in no pool."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": fd00::1 is in no pool.\n" },
-        { "who has to move while others wait for a pool moves at once, and who is new waits",
+        { "while others wait for a replaced pool, a Service that must move moves at once, and a new Service waits",
           "orphans 3000\npool a 10.0.0.0/32\npool b 10.1.0.0/32\nsvc x\nsvc y\nplan x y\nnopool a\npool b 10.1.0.0/32 ns=team\npool c 10.2.0.0/32\n"
           "drain\npool d 10.3.0.0/32\nsvc n\nplan n\npool a 10.0.0.0/32\ndrain",
           NEW("x", "10.0.0.0")
@@ -217,7 +217,7 @@ static const struct script scripts[] = {
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.1.0.0 is in pool \"b\", which does not "
           "allow the namespace." EVENT("10.2.0.0") "\n" "n pending(full) False AllocationFailed: no available IPs: " DEFERRED_MESSAGE " W:AllocationFailed: Failed to allocate IP for \"d/n\": no available IPs: " DEFERRED_MESSAGE "\n"
           "x assigned quiet\nn assigned [10.3.0.0] pool=d True IPAllocated: Assigned IP [\"10.3.0.0\"] from pool \"d\"." EVENT("10.3.0.0") "\n" },
-        { "who waits to join one of those is told nothing more before it is over",
+        { "a Service that waits to share the IP of a deleted pool gets no further event during the grace period",
           "orphans 3000\npool a 10.0.0.0/32\nsvc x key=k ports=80\nplan x\nnopool a\npool b 10.1.0.0/30\nsvc n key=k ports=81\nsvc m key=j\nplan n m\ndrain\n"
           "tick 3000\ndrain",
           NEW("x", "10.0.0.0") "n pending(withheld) False AllocationFailed: no available IPs: pool \"b\" has no free IPv4 address, the rest is reserved."
@@ -226,18 +226,18 @@ static const struct script scripts[] = {
           "x assigned [10.1.0.1] pool=b True IPAllocated: Assigned IP [\"10.1.0.1\"] from pool \"b\"."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is in no pool, the nearest is pool \"b\"." EVENT("10.1.0.1") "\n"
           "n assigned [10.1.0.1] pool=b True IPAllocated: Assigned IP [\"10.1.0.1\"] from pool \"b\"." EVENT("10.1.0.1") "\n" },
-        { "a start while a pool is replaced: what its annotation names waits for it, and who has none is left alone",
+        { "a restart while a pool is replaced: an annotated Service waits for the pool, and one without the annotation is not written",
           "orphans 3000\npool a 10.0.0.0/31\nsvc x\nsvc y\nplan x y\nnopool a\nwipe y\nstatus y [{'ip':'10.0.0.1'}]\nrestart\ntick 2000\npool a 10.0.0.0/31\ndrain\n"
           "nopool a\nrestart\ntick 3000\ndrain",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.1")
           "restart quiet\nx assigned quiet\ny assigned pool=a " ASSIGNED("10.0.0.1") "\nrestart quiet\n"
           "x pending(noPool) [] pool=- " NO_POOL("x") "\n"
           "y pending(noPool) [] pool=- " NO_POOL("y") "\n" },
-        { "a new Service: address, annotation, condition in one write, one event; then quiet",
+        { "a new Service gets its IP, annotation and condition in one write, and one event",
           "logs\npool a 10.4.11.0_-_10.4.15.254\nsvc x\nplan x x\npools",
           "x assigned [10.4.11.0] pool=a " ASSIGNED("10.4.11.0") EVENT("10.4.11.0") " info<ipAllocated||10.4.11.0|a|>\n"
           "x assigned quiet\na 1/1278\n" },
-        { "no capacity: one event and a condition, said once; freed means offered, oldest first",
+        { "a full pool gives one event and a condition; a released IP goes to the oldest pending Service",
           "pool a 10.0.0.0/32\nsvc x age=1\nsvc y age=3\nsvc z age=2\nplan x y z\nplan y z\nnosvc x\nplan x\ndrain\nplan y",
           NEW("x", "10.0.0.0")
           "y pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
@@ -245,31 +245,31 @@ static const struct script scripts[] = {
           "z pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
           " W:AllocationFailed: Failed to allocate IP for \"d/z\": no available IPs: pool \"a\" has no free IPv4 address.\n"
           "y pending(full) quiet\nz pending(full) quiet\nx other quiet\n" NEW("z", "10.0.0.0") "y pending(full) quiet\n" },
-        { "deleted: freed at once; an unknown one is nothing",
+        { "deleting a Service releases its IP at once; an unknown Service is ignored",
           "logs\npool a 10.0.0.0/31\nsvc x\nplan x\nnosvc x\nplan x x\npools",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0") " info<ipAllocated||10.0.0.0|a|>\n"
           "x other info<serviceDeleted||10.0.0.0|a|> quiet\nx other quiet\na 0/2\n" },
-        { "not a LoadBalancer any more: all of ours is taken off",
+        { "a Service that is no longer a LoadBalancer loses its IP, annotation and condition",
           "logs\npool a 10.0.0.0/31\nsvc x\nplan x\nsvc x type=ClusterIP\nplan x x\npools\nsvc x\nplan x",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0") " info<ipAllocated||10.0.0.0|a|>\n"
           "x other [] pool=- -condition info<clearAssignment|notLoadBalancer|||>\nx other quiet\na 0/2\n"
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0") " info<ipAllocated||10.0.0.0|a|>\n" },
-        { "a copied annotation is stripped from any Service",
+        { "a copied pool annotation is removed from any Service",
           "pool a 10.0.0.0/31\nsvc x type=NodePort note=metallb.io/ip-allocated-from-pool:zz\nplan x",
           "x other pool=-\n" },
-        { "another class: hands off, and nobody else gets what it shows; it leaves our class: the same, nothing is written",
+        { "a Service of another class is never written and its IP is reserved, also after it changed its class",
           "pool a 10.0.0.0/31\nsvc x class=y\nstatus x [{'ip':'10.0.0.0'}]\nplan x\npools\nclass x\nsvc x class=x\nplan x\nsvc x class=z\nplan x\npools\n"
           "svc y\nplan y\nsvc y type=ClusterIP\nplan y",
           "x other quiet\na 0/1-1\nx assigned pool=a " ASSIGNED("10.0.0.0") "\nx other quiet\na 0/1-1\ny other quiet\ny other quiet\n" },
-        { "who waits for an address that another class shows is told by whom, also after a restart, and gets it in the end",
+        { "a request for the IP of another class's Service names that Service, also after a restart, and succeeds later",
           "pool a 10.0.0.0/32\nsvc x class=z\nstatus x [{'ip':'10.0.0.0'},{'ip':'10.0.0.9'}]\nplan x\nsvc y ip=10.0.0.0\nplan y\nrestart\npools\nnosvc x\nplan x\ndrain",
           "x other quiet\ny pending(withheld) False AllocationFailed: 10.0.0.0 is still in the status of Service d/x."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": 10.0.0.0 is still in the status of Service d/x.\n"
           "restart quiet\na 0/0-1\nx other quiet\n" NEW("y", "10.0.0.0") },
-        { "with --lb-class a type change, which drops the class, frees and cleans",
+        { "with --lb-class, a type change drops the class, releases the IP and clears the status",
           "class x\npool a 10.0.0.0/31\nsvc x class=x\nplan x\nsvc x type=ClusterIP\nplan x\npools",
           NEW("x", "10.0.0.0") "x other [] pool=- -condition\na 0/2\n" },
-        { "no pool: cleared, one event that says so and a condition",
+        { "without a pool, the status is cleared, with one event and a condition",
           "logs\nsvc x\nplan x x\npool a 10.0.0.0/31\ndrain\nnopool a\ndrain\npool a 10.0.0.0/31\ndrain",
           "x pending(noPool) " NO_POOL("x") " error<allocationFailed allocateIPs|AllocationFailed|||there is no address pool>\n"
           "x pending(noPool) quiet\n"
@@ -277,7 +277,7 @@ static const struct script scripts[] = {
           "x pending(noPool) [] pool=- " NO_POOL("x") " info<clearAssignment|noConfig|||>"
           " error<allocationFailed allocateIPs|AllocationFailed|||there is no address pool>\n"
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0") " info<ipAllocated||10.0.0.0|a|>\n" },
-        { "no cluster IPs yet: cleared without an event",
+        { "without cluster IPs, the status is cleared without an event",
           "logs\npool a 10.0.0.0/31\nsvc x\nplan x\nsvc x 0\nplan x x\nsvc x\nplan x",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0") " info<ipAllocated||10.0.0.0|a|>\n"
           "x pending(invalid) [] pool=- False NoClusterIPs: the Service has no cluster IP."
@@ -290,7 +290,7 @@ static const struct script scripts[] = {
           "x pending(invalid) [] pool=- False NotEnoughClusterIPs: ipFamilyPolicy RequireDualStack needs two cluster IPs, the Service has one."
           " W:NotEnoughClusterIPs: Service requires dual stack but not enough clusterips: ipFamilyPolicy RequireDualStack needs two cluster IPs, the Service has one.\n"
           "x pending(invalid) quiet\n" },
-        { "cluster IPs without a family: what it has stays",
+        { "a Service whose cluster IPs have no valid family keeps its IP",
           "pool a 10.0.0.0/31\nsvc x\nplan x\nsvc x none\nplan x x\nrestart\npools\nsvc x\nplan x\nsvc y none\nplan y",
           NEW("x", "10.0.0.0")
           "x degraded(invalid) False noclusterIPsIPFamily: keeps IP [\"10.0.0.0\"], but cluster IP \"None\" is not an IP address."
@@ -298,13 +298,13 @@ static const struct script scripts[] = {
           "x degraded(invalid) quiet\nrestart quiet\na 1/1\nx assigned " ASSIGNED("10.0.0.0") "\n"
           "y pending(invalid) False AllocationFailed: cluster IP \"None\" is not an IP address."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": cluster IP \"None\" is not an IP address.\n" },
-        { "status without a family: said, and what can be kept of it is kept",
+        { "a status without a valid family is reported, and its usable IP is kept",
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'10.0.0.3'},{'ip':'10.0.0.4'}]\nplan x x\nsvc y\nstatus y [{'ip':'junk'}]\nplan y",
           "x assigned [10.0.0.3] pool=a " ASSIGNED("10.0.0.3")
           " W:nolbIPsIPFamily: Failed to retrieve LBIPs IPFamily for \"d/x\": the addresses in status are not one of each family.\nx assigned quiet\n"
           "y assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
           TAKEOVER_EVENT("d/y", "junk") EVENT("10.0.0.0") "\n" },
-        { "a request that cannot be read, on an assigned Service and on a waiting one",
+        { "an invalid request, on an assigned Service and on a pending one",
           "pool a 10.0.0.0/31\nsvc x\nsvc y ip=foo\nplan x y\nsvc x ip=foo\nplan x x\nsvc x\nplan x",
           NEW("x", "10.0.0.0")
           "y pending(invalid) False AllocationFailed: requested address \"foo\" is not an IP address."
@@ -312,12 +312,12 @@ static const struct script scripts[] = {
           "x degraded(invalid) False LoadBalancerFailed: keeps IP [\"10.0.0.0\"], but requested address \"foo\" is not an IP address."
           " W:LoadBalancerFailed: invalid requested loadbalancer IPs: requested address \"foo\" is not an IP address.\n"
           "x degraded(invalid) quiet\nx assigned " ASSIGNED("10.0.0.0") "\n" },
-        { "foreign text is made harmless",
+        { "users' text is escaped in messages",
           "pool a 10.0.0.0/31\nsvc x ip=\xc3\xa4\\n\\u0007\nplan x x",
           "x pending(invalid) False AllocationFailed: requested address \"?\?\?\?\" is not an IP address."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": requested address \"?\?\?\?\" is not an IP address.\n"
           "x pending(invalid) quiet\n" },
-        { "another address is asked for: free, then taken",
+        { "a request for another IP, first a free one and then an assigned one",
           "logs\npool a 10.0.0.0/29\nsvc x\nsvc y\nplan x y\nsvc x ip=10.0.0.5\nplan x\nsvc x ip=10.0.0.1\nplan x x\nnosvc y\nplan y\ndrain",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0") " info<ipAllocated||10.0.0.0|a|>\n"
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") EVENT("10.0.0.1") " info<ipAllocated||10.0.0.1|a|>\n"
@@ -329,7 +329,7 @@ static const struct script scripts[] = {
           "x degraded(conflict) quiet\ny other info<serviceDeleted||10.0.0.1|a|> quiet\n"
           "x assigned [10.0.0.1] " ASSIGNED("10.0.0.1") EVENT("10.0.0.1")
           " info<clearAssignment|differentIPRequested|10.0.0.1|a|> info<ipAllocated||10.0.0.1|a|>\n" },
-        { "two ask for each other's address: the younger gives its own up first, and says so",
+        { "two Services request each other's IP: the younger releases its IP first, with an event",
           "logs\npool a 10.0.0.0/31\nsvc x age=2\nsvc y age=1\nplan x y\nsvc x age=2 ip=10.0.0.1\nplan x\nsvc y age=1 ip=10.0.0.0\nplan y\ndrain\nplan x y",
           "x assigned [10.0.0.0] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"a\". N:IPAllocated: Assigned IP [\"10.0.0.0\"]. info<ipAllocated||10.0.0.0|a|>\n"
           "y assigned [10.0.0.1] pool=a True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\". N:IPAllocated: Assigned IP [\"10.0.0.1\"]. info<ipAllocated||10.0.0.1|a|>\n"
@@ -338,19 +338,19 @@ static const struct script scripts[] = {
           "x pending(conflict) [] pool=- False ExchangingAddresses: Swapping IPs with other Services: releasing [\"10.0.0.0\"] before assigning [\"10.0.0.1\"]. N:ExchangingAddresses: Swapping IPs with other Services: releasing [\"10.0.0.0\"] before assigning [\"10.0.0.1\"]. info<clearAssignment|exchangingIPs|||>\n"
           "x assigned [10.0.0.1] pool=a True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\". N:IPAllocated: Assigned IP [\"10.0.0.1\"]. info<ipAllocated||10.0.0.1|a|>\n"
           "x assigned quiet\ny assigned quiet\n" },
-        { "moving away wakes who waits for the old address",
+        { "a move to another IP wakes the Service that waits for the old IP",
           "pool a 10.0.0.0/31\nsvc x\nsvc y ip=10.0.0.0\nplan x\nplan y\nsvc x ip=10.0.0.1\nplan x\ndrain",
           NEW("x", "10.0.0.0")
           "y pending(conflict) False AllocationFailed: 10.0.0.0 is used by Service d/x without a common sharing key."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": 10.0.0.0 is used by Service d/x without a common sharing key.\n"
           "x assigned [10.0.0.1] " ASSIGNED("10.0.0.1") EVENT("10.0.0.1") "\n" NEW("y", "10.0.0.0") },
-        { "who has one of the addresses that it asks for is told as it changes, though the other one is nowhere",
+        { "the message follows the state of one requested IP while the other is in no pool",
           "pool a 10.0.0.0/32\nsvc x\nplan x\nsvc z 46 ip=10.0.0.0,fd00::1\nplan z\nnosvc x\nsvc y\nplan x y\ndrain\nnosvc y\nplan y\ndrain",
           NEW("x", "10.0.0.0")
           "z pending(conflict) " IPV6_UNCOVERED("10.0.0.0 is used by Service d/x without a common sharing key; ") "\nx other quiet\n" NEW("y", "10.0.0.0")
           "z pending(conflict) " IPV6_UNCOVERED("10.0.0.0 is used by Service d/y without a common sharing key; ") "\ny other quiet\n"
           "z pending(notCovered) " IPV6_UNCOVERED("") "\n" },
-        { "another pool is asked for; a full or unknown one changes nothing; the request goes: it stays",
+        { "a request for a full or unknown pool changes nothing, and neither does removing the request",
           "pool a 10.0.0.0/31\npool b 10.1.0.0/32\nsvc x\nsvc y pool=b\nplan x y\nsvc x pool=b\nplan x\nsvc x pool=nope\nplan x\nsvc x\nplan x\n"
           "svc x pool=b\nplan x\nsvc y pool=a\nplan y\ndrain\nsvc x\nplan x",
           NEW("x", "10.0.0.0")
@@ -365,7 +365,7 @@ static const struct script scripts[] = {
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") EVENT("10.0.0.1") "\n"
           "x assigned [10.1.0.0] pool=b True IPAllocated: Assigned IP [\"10.1.0.0\"] from pool \"b\"." EVENT("10.1.0.0") "\n"
           "x assigned quiet\n" },
-        { "a requested address is withheld, a family is nowhere: each in its words",
+        { "a reserved IP and a missing family each have their own message",
           "pool a 10.0.0.0/29 reserve=10.0.0.1\nnodes 10.0.0.5\nsvc x ip=10.0.0.1\nsvc y ip=10.0.0.5\nsvc z 6\nsvc s 46\nplan x y z s",
           "x pending(withheld) False AllocationFailed: 10.0.0.1 is reserved in pool \"a\"."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": 10.0.0.1 is reserved in pool \"a\".\n"
@@ -375,48 +375,48 @@ static const struct script scripts[] = {
           " W:AllocationFailed: Failed to allocate IP for \"d/z\": no available IPs: pool \"a\" has no IPv6 range.\n"
           "s pending(invalid) False AllocationFailed: no available IPs: the Service has cluster IPs of both families, but ipFamilyPolicy is SingleStack."
           " W:AllocationFailed: Failed to allocate IP for \"d/s\": no available IPs: the Service has cluster IPs of both families, but ipFamilyPolicy is SingleStack.\n" },
-        { "families of the request must be those of the Service",
+        { "the requested IPs must match the families of the Service",
           "pool a 10.0.0.0/31 fd00::/127\nsvc x 46 prefer ip=10.0.0.1\nplan x x",
           "x pending(invalid) False AllocationFailed: the request is for an IPv4 address, but the Service is dual-stack."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": the request is for an IPv4 address, but the Service is dual-stack.\n"
           "x pending(invalid) quiet\n" },
         /* Statuses that other clients have modified. */
-        { "ipMode VIP, which the API server adds, is no difference; other fields stay while the address does",
+        { "the API server's default ipMode causes no write; other ingress fields stay as long as the IP does",
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'10.0.0.3','ipMode':'Proxy','hostname':'h.example','ports':[{'port':80,'protocol':'TCP'}]},{'hostname':'only.example'}]\n"
           "plan x x\nsvc x ip=10.0.0.4\nplan x x",
           "x assigned pool=a " ASSIGNED("10.0.0.3") "\nx assigned quiet\n"
           "x assigned [10.0.0.4] " ASSIGNED("10.0.0.4") EVENT("10.0.0.4") "\nx assigned quiet\n" },
-        { "host names that others left beside a foreign address go with it; one that is added beside ours is left alone",
+        { "host names are removed together with another load balancer's IP, but kept beside an assigned IP",
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'192.0.2.1'},{'hostname':'old.example'}]\nrestart\n"
           "status x [{'ip':'10.0.0.0'},{'hostname':'new.example'}]\nplan x\nrestart\nsvc y\nstatus y [{'hostname':'old.example'}]\nplan y",
           "restart\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
           TAKEOVER_EVENT("d/x", "192.0.2.1, old.example") EVENT("10.0.0.0") "\nx assigned quiet\nrestart quiet\n"
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEOVER_EVENT("d/y", "old.example") EVENT("10.0.0.1") "\n" },
-        { "the other half of a pair goes: the entry that stays keeps its fields",
+        { "when one IP of a pair is released, the other entry keeps its fields",
           "pool a 10.0.0.0/29 fd00::/125\nsvc x 46 require\nstatus x [{'ip':'10.0.0.3','ipMode':'Proxy'},{'ip':'fd00::3'}]\nplan x\nsvc x 4\nplan x",
           "x assigned pool=a True IPAllocated: Assigned IP [\"10.0.0.3\" \"fd00::3\"] from pool \"a\".\n"
           "x assigned [10.0.0.3/Proxy] " ASSIGNED("10.0.0.3") "\n" },
-        { "a wiped status is restored, not renumbered; the same is not said again",
+        { "a cleared status is restored with the same IP and without a second event",
           "pool a 10.0.0.0/29\nsvc x\nsvc y\nplan x y\nnosvc x\nplan x\nwipe y\nplan y y",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.1") "x other quiet\ny assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") "\ny assigned quiet\n" },
         { "a stale cache changes nothing and repeats nothing",
           "pool a 10.0.0.0/29\nsvc x\nsvc y\nplan x\nstale\nplan y y\nnosvc x\nplan x\nplan y\nfresh\nplan y y",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.1") "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") "\nx other quiet\n"
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") "\ny assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") "\ny assigned quiet\n" },
-        { "somebody writes an address that is not ours: back to what it was",
+        { "an IP that another client writes is replaced by the assigned IP",
           "pool a 10.0.0.0/29\nsvc x\nplan x\nstatus x [{'ip':'192.0.2.1'}]\nplan x x",
           NEW("x", "10.0.0.0") "x assigned [10.0.0.0]\nx assigned quiet\n" },
-        { "an address of another load balancer, at the start: replaced, with a word about the two",
+        { "at startup, another load balancer's IP is replaced, with a warning",
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'192.0.2.1'}]\nrestart",
           "restart\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEOVER_EVENT("d/x", "192.0.2.1") EVENT("10.0.0.0") "\n" },
-        { "it is named where that shows",
+        { "the warning names the other load balancer if it can be identified",
           "pool a 10.0.0.0/29\nnodes 192.0.2.1 192.0.2.2\nsvc x\nstatus x [{'ip':'192.0.2.1'},{'ip':'192.0.2.2'}]\n"
           "svc y label=implementation:kube-vip\nstatus y [{'ip':'192.0.2.2'}]\nsvc z\nstatus z [{'ip':'192.0.2.1'},{'hostname':'lb.example'}]\nplan x y z",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
           TAKEOVER_EVENT_BY("d/x", "192.0.2.1, 192.0.2.2", "another client, probably k3s ServiceLB, which writes node IPs") EVENT("10.0.0.0") "\n"
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEOVER_EVENT_BY("d/y", "192.0.2.2", "kube-vip") EVENT("10.0.0.1") "\n"
           "z assigned [10.0.0.2] pool=a " ASSIGNED("10.0.0.2") TAKEOVER_EVENT("d/z", "192.0.2.1, lb.example") EVENT("10.0.0.2") "\n" },
-        { "addresses of nodes that somebody wrote are nobody's, though a pool has them, unless the annotation says that it gave them",
+        { "a node's IP that another client wrote is not claimed, even if it is in a pool, unless the annotation names that pool",
           "pool a 10.0.0.0/29\nnodes 10.0.0.2 10.0.0.3\nsvc x\nstatus x [{'ip':'10.0.0.2'},{'ip':'10.0.0.3'}]\nsvc y key=k\nstatus y [{'ip':'10.0.0.3'}]\n"
           "svc z note=metallb.universe.tf/ip-allocated-from-pool:a\nstatus z [{'ip':'10.0.0.2'}]\nplan x y z\n"
           "pool a 10.0.0.0/29 noauto\nsvc w\nstatus w [{'ip':'10.0.0.3'}]\nplan w",
@@ -425,76 +425,76 @@ static const struct script scripts[] = {
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1")
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.0.0.3 belongs to a node." EVENT("10.0.0.1") "\n"
           "z assigned pool=a " ASSIGNED("10.0.0.2") "\nw left quiet\n" },
-        { "nor are they, after a start, where they were written over what the condition says; if it names them, they are its own",
+        { "after a restart, a node's IP is claimed only if the condition names it",
           "pool a 10.0.0.0/29\nsvc x\nsvc y ip=10.0.0.3\nplan x y\nnodes 10.0.0.2 10.0.0.3\nstatus x [{'ip':'10.0.0.2'}]\nrestart",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.3") "restart\nx assigned [10.0.0.0]" EVENT("10.0.0.0") "\n" },
-        { "a node's address that the condition names is its own after a start, though the object was replaced without the annotation",
+        { "a node's IP that the condition names is claimed after a restart, although the annotation was dropped",
           "pool a 10.0.0.0/29\nsvc x\nsvc y ip=10.0.0.3\nplan x y\nnodes 10.0.0.0 10.0.0.3\nsvc x lbip=10.1.1.1\nplan x\nreplace x\nreplace y\nrestart",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.3")
           "x degraded(notCovered) False AllocationFailed: keeps IP [\"10.0.0.0\"], but 10.1.1.1 is in no pool, the nearest is pool \"a\"."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": 10.1.1.1 is in no pool, the nearest is pool \"a\".\n"
           "restart\ny assigned pool=a\nx degraded(notCovered) pool=a\n" },
-        { "MetalLB gave it the node's address after it had got none here: it stays, as the annotation says",
+        { "a node's IP that MetalLB assigned to a pending Service stays, because the annotation names its pool",
           "pool a 10.0.0.0/32\nnodes 10.0.0.0\nsvc x\nplan x\nsvc x note=metallb.universe.tf/ip-allocated-from-pool:a\nstatus x [{'ip':'10.0.0.0'}]\nrestart",
           "x pending(withheld) False AllocationFailed: " FULL_BY_NODE ". W:AllocationFailed: Failed to allocate IP for \"d/x\": " FULL_BY_NODE ".\n"
           "restart\nx assigned pool=a " ASSIGNED("10.0.0.0") "\n" },
-        { "it comes while there is nothing here for its Service: hands off, until a pool serves",
+        { "another load balancer's IP is left in place until a pool can serve the Service",
           "pool a 10.0.0.0/31 noauto\nsvc x\nplan x\nstatus x [{'ip':'192.0.2.1'},{'ip':'192.0.2.2'}]\nplan x x\nrestart\nnopool a\ndrain\n"
           "svc x none\nplan x\nsvc x\nplan x\npool a 10.0.0.0/31\ndrain",
           "x pending(notAuto) False AllocationFailed: no available IPs: pool \"a\" assigns addresses only on request (autoAssign is false)."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": no available IPs: pool \"a\" assigns addresses only on request (autoAssign is false).\n"
           "x left -condition\nx left quiet\nrestart quiet\nx left quiet\nx left quiet\nx left quiet\n"
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEOVER_EVENT("d/x", "192.0.2.1, 192.0.2.2") EVENT("10.0.0.0") "\n" },
-        { "it waits behind those that have none, though older",
+        { "a Service with another load balancer's IP waits behind younger Services without an IP",
           "pool a 10.0.0.0/32 noauto\nsvc x age=1\nstatus x [{'ip':'192.0.2.1'}]\nsvc y age=2\nplan x y\npool a 10.0.0.0/32\ndrain\nnosvc y\nplan y\ndrain",
           "x left quiet\ny pending(notAuto) False AllocationFailed: no available IPs: pool \"a\" assigns addresses only on request (autoAssign is false)."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"a\" assigns addresses only on request (autoAssign is false).\n"
           NEW("y", "10.0.0.0") "x left quiet\ny other quiet\n"
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") TAKEOVER_EVENT("d/x", "192.0.2.1") EVENT("10.0.0.0") "\n" },
-        { "but who asks us is told why there is nothing",
+        { "a Service with another load balancer's IP is told why its requested pool cannot be used",
           "pool a 10.0.0.0/31 noauto\nsvc x pool=b\nstatus x [{'ip':'192.0.2.1'}]\nplan x",
           "x pending(noPool) [] False AllocationFailed: pool \"b\" does not exist."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 192.0.2.1 is in no pool, the nearest is pool \"a\"."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": pool \"b\" does not exist.\n" },
-        { "nor is one with our class left to others",
+        { "a Service of this controller's class is not left to another load balancer",
           "class x\nsvc x class=x\nstatus x [{'ip':'192.0.2.1'}]\nplan x", "x pending(noPool) [] " NO_POOL("x") "\n" },
-        { "one address in two statuses: the older Service keeps it, whatever the order; the other is told",
+        { "one IP in two statuses: the older Service keeps it in any order, and the other gets an event",
           "pool a 10.0.0.0/29\nsvc x age=9\nsvc y age=4\nstatus x [{'ip':'10.0.0.1'}]\nstatus y [{'ip':'10.0.0.1'}]\nrestart 1\nrestart 2\nrestart 7",
           "restart\ny assigned pool=a " ASSIGNED("10.0.0.1") "\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.1 is used by Service d/y without a common sharing key."
           EVENT("10.0.0.0") "\nrestart quiet\nrestart quiet\n" },
-        { "a move that was decided but not written: who has the address by now keeps it, though younger",
+        { "a move was planned but not written: the younger Service that now has the IP keeps it",
           "pool a 10.0.0.0/29\nsvc x age=1\nsvc y age=2\nplan x\nsvc x ip=10.0.0.5\nstale\nplan x\nfresh\nplan y\nrestart",
           NEW("x", "10.0.0.0") "x assigned [10.0.0.5] " ASSIGNED("10.0.0.5") EVENT("10.0.0.5") "\n" NEW("y", "10.0.0.0")
           "restart\nx assigned [10.0.0.5] " ASSIGNED("10.0.0.5")
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is used by Service d/y without a common sharing key."
           EVENT("10.0.0.5") "\n" },
-        { "the second address of a pair stays when its pool is bad at the start",
+        { "the second IP of a pair stays if its pool is invalid at startup",
           "pool a 10.0.0.0/29\npool b fd00::/125\nsvc x 46 require\nplan x\npool b broken\nrestart\npool b fd00::/125\ndrain\nrestart",
           "x assigned [10.0.0.0 fd00::] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pools \"a\" and \"b\"."
           " N:IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"].\nrestart quiet\nx assigned quiet\nrestart quiet\n" },
-        { "nor when that pool got other ranges, too, and is bad because they are another's",
+        { "the second IP also stays if its pool is invalid because its new ranges overlap another pool",
           "pool a 10.0.0.0/29\npool b fd00::/125 age=5\nsvc x 46 require\nplan x\npool c fd01::/125 age=1\npool b fd01::/126 age=5\ndrain\nrestart\n"
           "svc y 46 require\nstatus y [{'ip':'10.0.0.5'},{'ip':'fd09::'}]\nplan y",
           "x assigned [10.0.0.0 fd00::] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pools \"a\" and \"b\". N:IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"].\n"
           "x assigned quiet\nrestart quiet\n"
           "y assigned [10.0.0.5 fd01::] pool=a True IPAllocated: Assigned IP [\"10.0.0.5\" \"fd01::\"] from pools \"a\" and \"c\". N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: fd09:: is in no pool, the nearest is pool \"c\". N:IPAllocated: Assigned IP [\"10.0.0.5\" \"fd01::\"].\n" },
-        { "who waits, and then asks for nonsense, waits no more",
+        { "a pending Service stops waiting when its request becomes invalid",
           "pool a 10.0.0.0/32\nsvc x\nplan x\nsvc y\nplan y\nsvc y ip=nonsense\nplan y\nnosvc x\nplan x\ndrain",
           NEW("x", "10.0.0.0") "y pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"a\" has no free IPv4 address.\n"
           "y pending(invalid) False AllocationFailed: requested address \"nonsense\" is not an IP address."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": requested address \"nonsense\" is not an IP address.\n"
           "x other quiet\nnobody\n" },
-        { "of two bad pools that hold it at the start the annotation says which",
+        { "if two invalid pools contain an IP at startup, the annotation selects the pool",
           "pool b 10.0.0.0/29\nsvc x\nplan x\nnopool b\npool a 10.0.0.0/28 broken\npool b broken\nrestart",
           "x assigned [10.0.0.0] pool=b True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"b\"." EVENT("10.0.0.0") "\nrestart quiet\n" },
-        { "what an old leader slips in later loses to what is held",
+        { "a late write of the previous leader does not displace an assigned IP",
           "pool a 10.0.0.0/29\nsvc x age=9\nplan x\nsvc y age=1\nstatus y [{'ip':'10.0.0.0'}]\nplan y x",
           NEW("x", "10.0.0.0") "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1")
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is used by Service d/x without a common sharing key."
           EVENT("10.0.0.1") "\nx assigned quiet\n" },
-        { "claims come before anything new, whatever waits",
+        { "at startup, existing IPs are claimed before any pending Service is served",
           "pool a 10.0.0.0/30\nsvc w1\nsvc w2\nsvc w3 46 prefer\nsvc h age=99\nstatus h [{'ip':'10.0.0.0'}]\nsvc p 46 prefer age=98\nstatus p [{'ip':'10.0.0.1'}]\nrestart 3",
           "restart\nh assigned pool=a " ASSIGNED("10.0.0.0") "\n"
           "p assigned pool=a True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\", without the second family: pool \"a\" has no IPv6 range."
@@ -504,14 +504,14 @@ static const struct script scripts[] = {
           "w3 pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address; pool \"a\" has no IPv6 range."
           " W:AllocationFailed: Failed to allocate IP for \"d/w3\": no available IPs: pool \"a\" has no free IPv4 address; pool \"a\" has no IPv6 range.\n" },
         /* IP families. */
-        { "PreferDualStack and one family only: one address, said once, also after a restart",
+        { "PreferDualStack with one available family: one IP and one event, also after a restart",
           "pool a 10.0.0.0/30\nsvc x 46 prefer\nplan x x x\nrestart\npool b fd00::/126\ndrain\nrestart",
           "x assigned [10.0.0.0] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"a\", without the second family: pool \"a\" has no IPv6 range."
           EVENT("10.0.0.0") " N:AdditionalAssignFailed: cannot assign additional IP in PreferDualStack: pool \"a\" has no IPv6 range.\n"
           "x assigned quiet\nx assigned quiet\nrestart quiet\n"
           "x assigned [10.0.0.0 fd00::] True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pools \"a\" and \"b\"."
           " N:IPAllocated: Assigned additional IP \"fd00::\".\nrestart quiet\n" },
-        { "the order of a pair: primary family first, as asked for, and never turned",
+        { "a pair is ordered by primary family or as requested, and is never reordered",
           "pool a 10.0.0.0/29 fd00::/125\nsvc x 64 require\nplan x x\nrestart\nsvc y 46 ip=fd00::3,10.0.0.3\nplan y y\nrestart\nsvc y 46\nplan y\nsvc y 46 ip=10.0.0.3,fd00::3\nplan y y",
           "x assigned [fd00:: 10.0.0.0] pool=a True IPAllocated: Assigned IP [\"fd00::\" \"10.0.0.0\"] from pool \"a\". N:IPAllocated: Assigned IP [\"fd00::\" \"10.0.0.0\"].\n"
           "x assigned quiet\nrestart quiet\n"
@@ -523,7 +523,7 @@ static const struct script scripts[] = {
           NEW("o", "10.0.0.0") NEW("x", "10.0.0.1") "o other quiet\n"
           "x assigned [10.0.0.1 fd00::] True IPAllocated: Assigned IP [\"10.0.0.1\" \"fd00::\"] from pool \"a\". N:IPAllocated: Assigned additional IP \"fd00::\".\n"
           "x assigned [10.0.0.1] " ASSIGNED("10.0.0.1") "\nx assigned quiet\n" },
-        { "a dual pool loses one family: the other address stays",
+        { "a dual-stack pool loses one family: the other IP stays",
           "pool a 10.0.0.0/29 fd00::/125\nsvc o\nsvc x 46 prefer\nplan o x\nnosvc o\nplan o\npool a 10.0.0.0/29\ndrain",
           NEW("o", "10.0.0.0")
           "x assigned [10.0.0.1 fd00::] pool=a True IPAllocated: Assigned IP [\"10.0.0.1\" \"fd00::\"] from pool \"a\". N:IPAllocated: Assigned IP [\"10.0.0.1\" \"fd00::\"].\n"
@@ -531,17 +531,17 @@ static const struct script scripts[] = {
           "x assigned [10.0.0.1] True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\", without the second family: pool \"a\" has no IPv6 range."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: fd00:: is in no pool."
           " N:AdditionalAssignFailed: cannot assign additional IP in PreferDualStack: pool \"a\" has no IPv6 range.\n" },
-        { "the family of the Service changed: another address, no complaint",
+        { "the family of the Service changes: it gets another IP without a warning",
           "pool a 10.0.0.0/29 fd00::/125\nsvc x 6\nstatus x [{'ip':'10.0.0.1'}]\nplan x\npools",
           "x assigned [fd00::] pool=a True IPAllocated: Assigned IP [\"fd00::\"] from pool \"a\". N:IPAllocated: Assigned IP [\"fd00::\"].\na 0/8 1/7\n" },
         /* Pool changes. */
-        { "deleted: from another pool if there is one, else cleared; renamed: the address stays",
+        { "a pool is deleted: the Service gets an IP from another pool, or its status is cleared",
           "pool a 10.0.0.0/31\nsvc x\nplan x\npool b 10.1.0.0/31\nnopool a\ndrain\nnopool b\ndrain",
           NEW("x", "10.0.0.0")
           "x assigned [10.1.0.0] pool=b True IPAllocated: Assigned IP [\"10.1.0.0\"] from pool \"b\"."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is in no pool, the nearest is pool \"b\"." EVENT("10.1.0.0") "\n"
           "x pending(noPool) [] pool=- " NO_POOL("x") "\n" },
-        { "renamed, the new one first: the old one serves until it goes, then everybody is the new one's",
+        { "a pool is renamed by creating the new one first: the old pool serves until it is deleted",
           "pool a 10.0.0.0/30 age=1\nsvc x\nplan x\npool b 10.0.0.0/30 age=2\ndrain\npools\nsvc y\nsvc z pool=b\nplan y z\nnopool a\ndrain\npools",
           NEW("x", "10.0.0.0") "nobody\n"
           "a 1/3; b 0/0 BAD: CIDR 10.0.0.0-10.0.0.3 overlaps with already defined CIDR 10.0.0.0-10.0.0.3 of the older pool \"a\"\n" NEW("y", "10.0.0.1") "z pending(badPool) False AllocationFailed: pool \"b\" has an invalid configuration."
@@ -549,12 +549,12 @@ static const struct script scripts[] = {
           "x assigned pool=b True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"b\".\n"
           "y assigned pool=b True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"b\".\n"
           "z assigned [10.0.0.2] pool=b True IPAllocated: Assigned IP [\"10.0.0.2\"] from pool \"b\"." EVENT("10.0.0.2") "\nb 3/1\n" },
-        { "autoAssign=false: users keep their address, nobody new comes",
+        { "autoAssign=false: assigned Services keep their IPs, and new Services get none",
           "pool a 10.0.0.0/31\nsvc x\nplan x\npool a 10.0.0.0/31 noauto\ndrain\nsvc y\nplan y",
           NEW("x", "10.0.0.0") "x assigned quiet\n"
           "y pending(notAuto) False AllocationFailed: no available IPs: pool \"a\" assigns addresses only on request (autoAssign is false)."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"a\" assigns addresses only on request (autoAssign is false).\n" },
-        { "serviceAllocation takes the Service out: it moves, or is cleared",
+        { "serviceAllocation excludes the Service: it moves, or its status is cleared",
           "pool a 10.0.0.0/31\npool b 10.1.0.0/32\nsvc x\nsvc y\nplan x y\npool a 10.0.0.0/31 ns=team\ndrain",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.1")
           "x assigned [10.1.0.0] pool=b True IPAllocated: Assigned IP [\"10.1.0.0\"] from pool \"b\"."
@@ -562,41 +562,41 @@ static const struct script scripts[] = {
           "y pending(full) [] pool=- False AllocationFailed: no available IPs: pool \"b\" has no free IPv4 address; pool \"a\" does not allow the namespace."
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.0.0.1 is in pool \"a\", which does not allow the namespace."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"b\" has no free IPv4 address; pool \"a\" does not allow the namespace.\n" },
-        { "a bad pool: who is there stays, also over a restart; nobody new; then it is good again",
+        { "an invalid pool keeps its Services, also over a restart, and assigns IPs again once it is valid",
           "pool a 10.0.0.0/31\nsvc x\nplan x\npool a 10.0.0.0/31 broken\ndrain\nrestart\nsvc y\nplan y\npools\npool a 10.0.0.0/31\ndrain",
           NEW("x", "10.0.0.0") "x assigned quiet\nrestart quiet\n"
           "y pending(badPool) False AllocationFailed: no available IPs: pool \"a\" has an invalid configuration."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"a\" has an invalid configuration.\n"
           "a 1/0 BAD: invalid CIDR \"10.0.0.0/99\": the prefix length must be 0 to 32\n" 
           "x assigned quiet\n" NEW("y", "10.0.0.1") },
-        { "avoidBuggyIPs switched on moves who has such an address",
+        { "turning on avoidBuggyIPs moves a Service that has such an IP",
           "pool a 10.0.0.0/31\nsvc x\nplan x\npool a 10.0.0.0/31 buggy\ndrain",
           NEW("x", "10.0.0.0") "x assigned [10.0.0.1] " ASSIGNED("10.0.0.1")
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is excluded by avoidBuggyIPs of pool \"a\"." EVENT("10.0.0.1") "\n" },
-        { "labels of the namespace change",
+        { "the labels of the namespace change",
           "ns d env:prod\npool a 10.0.0.0/31 nssel=env:prod\nsvc x\nplan x\nns d env:dev\nplan x\nns d env:prod\nplan x",
           NEW("x", "10.0.0.0")
           "x pending(notAllowed) [] pool=- False AllocationFailed: no available IPs: pool \"a\" does not allow the namespace."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is in pool \"a\", which does not allow the namespace."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": no available IPs: pool \"a\" does not allow the namespace.\n" NEW("x", "10.0.0.0") },
         /* Sharing. */
-        { "ports dropped on a shared address are offered to who waits for them",
+        { "a port that is removed from a shared IP is offered to the Service that waits for it",
           "pool a 10.0.0.0/32\nsvc x key=k ports=80,81\nsvc y key=k ports=81\nplan x y\nsvc x key=k ports=80\nplan x\ndrain",
           NEW("x", "10.0.0.0")
           "y pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address; 10.0.0.0 has port TCP 81 in use by Service d/x."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": no available IPs: pool \"a\" has no free IPv4 address; 10.0.0.0 has port TCP 81 in use by Service d/x.\n"
           "x assigned quiet\n" NEW("y", "10.0.0.0") },
-        { "keys changed on a shared address: the changed one is told and moves",
+        { "a Service on a shared IP changes its sharing key: it gets an event and moves",
           "pool a 10.0.0.0/31\nsvc x key=k ports=80\nsvc y key=k ports=81\nplan x y\nsvc y key=j ports=81\nplan y",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.0")
           "y assigned [10.0.0.1] " ASSIGNED("10.0.0.1")
           " N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is used by Service d/x with another sharing key." EVENT("10.0.0.1") "\n" },
-        { "old annotations: every one is named when something is written",
+        { "each deprecated annotation is reported with the next write",
           "pool a 10.0.0.0/31\nsvc x note=metallb.universe.tf/address-pool:a note=metallb.universe.tf/foo:bar\nplan x x",
           "x assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0") EVENT("10.0.0.0")
           " W:deprecatedAnnotation: Service uses deprecated annotation metallb.universe.tf/address-pool, use the prefix metallb.io/ instead."
           " W:deprecatedAnnotation: Service uses deprecated annotation metallb.universe.tf/foo, use the prefix metallb.io/ instead.\nx assigned quiet\n" },
-        { "loadBalancerIP without the s: one event says so, whenever it comes, also after a restart",
+        { "the misspelled annotation loadBalancerIP gives one event whenever it appears, also after a restart",
           "pool a 10.0.0.0/31\nsvc x note=metallb.universe.tf/loadBalancerIP:10.0.0.1\nplan x x\nrestart\nsvc y\nplan y\n"
           "svc y note=metallb.io/loadBalancerIP:10.0.0.0\nplan y y\nsvc y note=metallb.io/loadBalancerIP:10.0.0.0 ip=10.0.0.1\nplan y\n"
           "svc y note=metallb.io/addressPool:b\nplan y",
@@ -606,13 +606,13 @@ static const struct script scripts[] = {
           "y assigned quiet\ny assigned " ASSIGNED("10.0.0.1") "\n"
           "y assigned True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\"; annotation addressPool is ignored: did you mean metallb.io/address-pool?."
           " W:unknownAnnotation: annotation addressPool is ignored: did you mean metallb.io/address-pool?.\n" },
-        { "the old name of the pool's annotation, which MetalLB wrote, goes without a word, as does the new one",
+        { "the pool annotation is removed without an event, under both its old and its new name",
           "pool a 10.0.0.0/31\nsvc x\nplan x\nsvc x note=metallb.universe.tf/ip-allocated-from-pool:a\nplan x x\n"
           "svc y type=ClusterIP note=metallb.universe.tf/ip-allocated-from-pool:a\nplan y y",
           NEW("x", "10.0.0.0") "x assigned pool=a\nx assigned quiet\n"
           "y other pool=-\ny other quiet\n" },
         /* spec.externalIPs. */
-        { "an address in externalIPs of any Service: for nobody else, unless by name and for other ports",
+        { "an IP in any Service's externalIPs is reserved, except on request and for other ports",
           "pool a 10.0.0.0/30\nsvc e type=ClusterIP ext=10.0.0.0 ports=80\nplan e\nsvc x\nplan x\nsvc y ip=10.0.0.0 ports=80\nplan y y\n"
           "svc z ip=10.0.0.0 ports=81\nplan z\npools\nnosvc z\nplan z\npools\nsvc e type=ClusterIP ext=10.0.0.0 ports=82\nplan e\ndrain\n"
           "nosvc y\nplan y\nnosvc e\nplan e\npools",
@@ -620,10 +620,10 @@ static const struct script scripts[] = {
           "y pending(withheld) False AllocationFailed: 10.0.0.0 is in spec.externalIPs of Service d/e."
           " W:AllocationFailed: Failed to allocate IP for \"d/y\": 10.0.0.0 is in spec.externalIPs of Service d/e.\ny pending(withheld) quiet\n"
           NEW("z", "10.0.0.0") "a 2/2\nz other quiet\na 1/2-1\ne other quiet\n" NEW("y", "10.0.0.0") "y other quiet\ne other quiet\na 1/3\n" },
-        { "whoever has it keeps it, and the one that lists it is warned, once",
+        { "an assigned IP stays when another Service lists it in externalIPs, and that Service gets one warning",
           "pool a 10.0.0.0/30\nsvc x\nplan x\nsvc e type=ClusterIP ext=10.0.0.0\nplan e e x\nrestart\nplan e",
           NEW("x", "10.0.0.0") "e other" EXTERNAL_IP_EVENT("d/x") "\ne other quiet\nx assigned quiet\nrestart\ne other" EXTERNAL_IP_EVENT("d/x") "\ne other quiet\n" },
-        { "its own it may have in both ways",
+        { "a Service can be assigned an IP from its own externalIPs",
           "pool a 10.0.0.0/32\nsvc y\nplan y\nsvc x ext=10.0.0.0\nplan x\nsvc z\nplan z\nnosvc y\nplan y\ndrain\nrestart",
           NEW("y", "10.0.0.0")
           "x pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
@@ -636,7 +636,7 @@ static const struct script scripts[] = {
           "svc x ext=10.0.0.0 key=k ports=81 age=2\nplan x\npool a 10.0.0.0/32\ndrain",
           NEW("y", "10.0.0.0") NO_IP("z", "notAuto", NOT_AUTO) "\n" NO_IP("x", "notAuto", NOT_AUTO) EXTERNAL_IP_EVENT("d/y") "\n"
           "y assigned quiet\n" NO_IP("z", "full", "has no free IPv4 address") "\n" NEW("x", "10.0.0.0") NEW("z", "10.0.0.0") },
-        { "a Service named like MetalLB's inner signal is a Service",
+        { "a Service named like MetalLB's internal reload key is an ordinary Service",
           "pool a 10.0.0.0/31\nsvc metallbreload/reload\nplan metallbreload/reload",
           NEW("metallbreload/reload", "10.0.0.0") },
 };
@@ -715,7 +715,7 @@ START_TEST(out_of_memory_is_retryable)
                 ck_assert_str_eq(assigned_text(w, key), assigned_text(reference, key));
                 ck_assert_msg(
                         p.n_events == q.n_events && p.state == q.state && p.needs_write == q.needs_write,
-                        "%s: another plan", failing[i]);
+                        "%s: the plans differ", failing[i]);
                 ipam_fixture_plan(w, key);
                 ipam_fixture_plan(reference, key);
         }
