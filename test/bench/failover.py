@@ -58,8 +58,7 @@ def power_loss(labs: Labs) -> Iterator[Row]:
             yield Row(f"power loss, worst outage: {what} / {keepalived.label(interval_ms)}", outage / baseline, 1 if must_win else None,
                       "x", f"{outage * 1000:.0f} / {baseline * 1000:.0f} ms")
     # The rounds can leave half-open connections in the Pod. A later attempt that is masqueraded to the port of one of them fails.
-    labs.scenario().reusable = False
-    labs.end_scenario()
+    labs.discard_lab()
 
 
 class QuietPeriod:

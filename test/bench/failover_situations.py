@@ -3,7 +3,6 @@
 Situations that need the same lab are adjacent, so that they share it."""
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -13,11 +12,16 @@ from test.lab import lan, situations
 from test.lab.scenario import CONNECTIONS, NEVER, Labs, Outcome
 
 
-def impact_rows(what: str, outcome: Outcome, outage_ms: float | None, moves: int) -> Iterator[Row]:
-    """Yields the figures of the worst IP. A move resets all established connections, so resets have a goal only if the IP must stay."""
-    yield Row(f"{what}: outage", outcome.worst("outage") * 1000, outage_ms, " ms", f"ARP silence {outcome.worst('silence') * 1000:.0f} ms")
+def move_rows(what: str, outcome: Outcome, moves: int) -> Iterator[Row]:
+    """A move resets all established connections, so resets have a goal only if the IP must stay."""
     yield Row(f"{what}: moves", outcome.worst("moves"), moves)
     yield Row(f"{what}: resets", outcome.worst("resets"), None if moves else 0, "", f"of {CONNECTIONS}")
+
+
+def impact_rows(what: str, outcome: Outcome, outage_ms: float | None, moves: int) -> Iterator[Row]:
+    """Yields the figures of the worst IP."""
+    yield Row(f"{what}: outage", outcome.worst("outage") * 1000, outage_ms, " ms", f"ARP silence {outcome.worst('silence') * 1000:.0f} ms")
+    yield from move_rows(what, outcome, moves)
 
 
 @dataclass(frozen=True)
@@ -41,7 +45,7 @@ class SlowLink(Situation):
     """Has no row for the outage. A handshake crosses the owner's link four times, so the delay alone can exceed the client's timeout."""
 
     def rows(self, outcome: Outcome) -> Iterator[Row]:
-        return itertools.islice(super().rows(outcome), 1, None)
+        return move_rows(self.name, outcome, 0)
 
 
 class Move(Situation):

@@ -246,6 +246,10 @@ class Labs:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.discard_lab()
+
+    def discard_lab(self) -> None:
+        """Ends the scenario and closes its lab, so that the next scenario gets a fresh one."""
         if self._scenario:
             self._scenario.reusable = False
         self.end_scenario()
