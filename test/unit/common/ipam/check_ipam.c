@@ -10,10 +10,10 @@ static const struct script choosing[] = {
           "pool a 10.0.0.8/31 10.0.0.0-10.0.0.1\nsvc x\nsvc y\nsvc z\nsvc u\nsvc v\n"
           "alloc x\nalloc y\nalloc z\nalloc u\nalloc v\npools",
           "x 10.0.0.8@a\ny 10.0.0.9@a\nz 10.0.0.0@a\nu 10.0.0.1@a\nv - full: pool \"a\" has no free IPv4 address\na 4/0\n" },
-        { "again: the same",
+        { "allocating again returns the same address",
           "pool a 10.0.0.0/30\nsvc x\nalloc x\nalloc x\nclaim x 10.0.0.0\nalloc x\npools",
           "x 10.0.0.0@a\nx 10.0.0.0@a\nx 10.0.0.0@a\nx 10.0.0.0@a\na 1/3\n" },
-        { "a freed address is the lowest again, spans grow together",
+        { "a released address is reused first, and adjacent free ranges merge",
           "pool a 10.0.0.0/29\nsvc x\nsvc y\nsvc z\nhold x\nhold y\nhold z\nfree x\nfree z\nfree y\nalloc z\npools",
           "z 10.0.0.0@a\na 1/7\n" },
         { "network and broadcast addresses are ordinary ones",
@@ -42,7 +42,7 @@ static const struct script choosing[] = {
           "1 10.0.4.0@q\n2 10.0.5.0@o\n3 10.0.3.0@p\n4 10.0.1.0@e\n5 10.0.2.0@f\n6 10.0.0.0@a\n"
           "7 - full: pool \"q\" has no free IPv4 address; pool \"o\" has no free IPv4 address; pool \"p\" has no free IPv4 address; "
           "pool \"e\" has no free IPv4 address; pool \"f\" has no free IPv4 address; pool \"a\" has no free IPv4 address\n" },
-        { "a pool pinned with nothing in it takes everybody",
+        { "an empty serviceAllocation allows every Service",
           "pool a 10.0.0.0/32 pin\nsvc x\nalloc x", "x 10.0.0.0@a\n" },
         { "by namespace name; full pinned pools fall back to unpinned ones",
           "pool t 10.0.0.0/32 ns=team,other\npool z 10.9.0.0/30\nsvc team/x\nsvc team/y\nsvc y\nalloc team/x\nalloc team/y\nalloc y\n"
@@ -54,7 +54,7 @@ static const struct script choosing[] = {
           "alloc team/x\nalloc dev/x\nalloc x\nalloc new/x\nns new env:prod\nalloc new/x",
           "team/x 10.0.0.0@t\ndev/x - rejected: pool \"t\" does not allow the namespace\nx 10.0.0.1@t\n"
           "new/x - rejected: pool \"t\" does not allow the namespace\nnew/x 10.0.0.2@t\n" },
-        { "namespace selectors that match nothing open the pool to nobody, also not on request",
+        { "namespace selectors that match nothing allow no Service, even on request",
           "ns team env:prod\npool t 10.0.0.0/29 nssel=env:none\nsvc team/x\nsvc team/y pool=t\nsvc team/z ip=10.0.0.1\n"
           "alloc team/x\nalloc team/y\nalloc team/z\nclaim team/x 10.0.0.2",
           "team/x - rejected: pool \"t\" does not allow the namespace\n"
@@ -78,7 +78,7 @@ static const struct script choosing[] = {
         { "no pool at all",
           "svc x\nalloc x\nsvc y pool=p\nalloc y\nsvc z ip=10.0.0.1\nalloc z",
           "x - missing: there is no address pool\ny - missing: there is no address pool\nz - missing: 10.0.0.1 is in no pool\n" },
-        { "every pool says why, the list is bounded",
+        { "the message gives the reason for each pool, up to a limit",
           "pool a 10.0.0.0/32 noauto\npool b fd00::/127\npool c 10.0.2.0/32 ns=team\npool d 10.0.3.0/32\n"
           "pool e 10.0.4.0/31 reserve=10.0.4.0/31\npool f 10.0.5.0/99\nsvc x\nsvc y\nhold x\nalloc y",
           "y - full: pool \"d\" has no free IPv4 address; pool \"e\" has no free IPv4 address, the rest is reserved; "
@@ -87,7 +87,7 @@ static const struct script choosing[] = {
 };
 
 static const struct script requests[] = {
-        { "an address: exactly that one",
+        { "a request for an address gets exactly that address",
           "pool a 10.0.0.0/24\npool b 10.0.1.0/24\nsvc x ip=10.0.0.77\nalloc x\nsvc y ip=10.0.1.77 pool=a\nalloc y\n"
           "svc y ip=10.0.1.77 pool=b\nalloc y\nsvc z ip=10.0.1.78 pool=c\nalloc z",
           "x 10.0.0.77@a\ny - missing: 10.0.1.77 belongs to pool \"b\", not to the requested pool \"a\"\ny 10.0.1.77@b\n"
@@ -102,7 +102,7 @@ static const struct script requests[] = {
           "svc x\nalloc x\npools",
           "x 10.0.0.0@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key\nx 10.0.0.9@a\n"
           "x 10.0.0.9@a missing: 10.9.0.1 is in no pool, the nearest is pool \"a\"\nx 10.0.0.9@a\na 2/254\n" },
-        { "another pool: the same; full or unknown ones change nothing",
+        { "a request for another pool moves the Service, unless that pool is full or unknown",
           "pool a 10.0.0.0/32\npool b 10.0.1.0/32\nsvc x\nsvc y\nhold x\nhold y\nsvc x pool=b\nalloc x\nsvc x pool=zz\nalloc x\n"
           "free y\nsvc x pool=b\nalloc x\npools",
           "x 10.0.0.0@a full: pool \"b\" has no free IPv4 address\nx 10.0.0.0@a missing: pool \"zz\" does not exist\nx 10.0.1.0@b\na 0/1; b 1/0\n" },
@@ -139,7 +139,7 @@ static const struct script dual[] = {
         { "PreferDualStack: of pinned pools one with both is better than two",
           "pool p 10.0.0.0/30 prio=1\npool q fd00::/126 prio=2\npool r 10.1.0.0/30 fd01::/126 prio=3\nsvc x 46 prefer\nsvc y 46 require\nalloc x\nalloc y",
           "x 10.1.0.0@r,fd01::@r\ny 10.1.0.1@r,fd01::1@r\n" },
-        { "dual without a policy: nothing is chosen for it, what it has stays",
+        { "two families without a policy: no address is chosen, and assigned addresses stay",
           "pool a 10.0.0.0/30 fd00::/126\nsvc x 46\nalloc x\nsvc y 46 ip=10.0.0.1,fd00::1\nalloc y\nsvc y 46\nalloc y",
           "x - rejected: the Service has cluster IPs of both families, but ipFamilyPolicy is SingleStack\n"
           "y 10.0.0.1@a,fd00::1@a\ny 10.0.0.1@a,fd00::1@a\n" },
@@ -175,14 +175,14 @@ static const struct script sharing[] = {
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nsvc y key=k ports=81\nsvc z key=k ports=80\nsvc u key=k ports=80u\nsvc v ports=99\n"
           "alloc x\nalloc y\nalloc z\nalloc u\nalloc v\npools",
           "x 10.0.0.0@a\ny 10.0.0.0@a\nz 10.0.0.1@a\nu 10.0.0.0@a\nv 10.0.0.2@a\na 3/1\n" },
-        { "beside the key also when a lower address is free, and in another pool",
+        { "a Service joins the address with its key, even in another pool and if a lower address is free",
           "pool a 10.0.0.0/30\npool b 10.1.0.0/30\nsvc x key=k ports=80 ip=10.1.0.3\nsvc y key=k ports=81\nalloc x\nalloc y",
           "x 10.1.0.3@b\ny 10.1.0.3@b\n" },
-        { "but not in a pool that it may not use by itself",
+        { "a Service does not join an address in a pool that it may not use",
           "pool a 10.0.0.0/30\npool b 10.1.0.0/30 noauto\npool c 10.2.0.0/30 ns=team\nsvc x key=k ports=80 pool=b\nsvc y key=k ports=81\n"
           "svc team/x key=k ports=82\nalloc x\nalloc y\nalloc team/x\nsvc z key=k ports=83 pool=b\nalloc z",
           "x 10.1.0.0@b\ny 10.0.0.0@a\nteam/x 10.0.0.0@a\nz 10.1.0.0@b\n" },
-        { "no key shares with nobody; keys of other names neither",
+        { "a Service without a key, or with another key, cannot share",
           "pool a 10.0.0.0/32\nsvc x key=k ports=80\nhold x\nsvc y ports=81 ip=10.0.0.0\nalloc y\nsvc z key=kk ports=82 ip=10.0.0.0\nalloc z\n"
           "svc u key=k ports=80 ip=10.0.0.0\nalloc u\nsvc v key=k ports=83 local sel=a:b ip=10.0.0.0\nalloc v\n"
           "svc w key=k ports=84 local ip=10.0.0.0\nalloc w",
@@ -200,7 +200,7 @@ static const struct script sharing[] = {
         { "the only user changes its key and ports as it likes",
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nhold x\nsvc x ports=81\nalloc x\nsvc x key=z ports=80,81\nalloc x\nsvc y key=z ports=82\nalloc y",
           "x 10.0.0.0@a\nx 10.0.0.0@a\ny 10.0.0.0@a\n" },
-        { "one of several that changes its key or ports has to go",
+        { "a Service that shares an address must move if its key or ports become incompatible",
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nsvc y key=k ports=81\nhold x\nhold y\nsvc y key=k ports=80,81\nalloc y\n"
           "svc y key=k ports=82\nsvc z key=k ports=83\nalloc z\nsvc x key=j ports=80\nalloc x",
           "y 10.0.0.1@a lost: 10.0.0.0 has port TCP 80 in use by Service d/x\nz 10.0.0.0@a\n"
@@ -211,11 +211,11 @@ static const struct script sharing[] = {
         { "no ports at all",
           "pool a 10.0.0.0/31\nsvc x key=k\nsvc y key=k\nalloc x\nalloc y\nfree x\nshow y\npools",
           "x 10.0.0.0@a\ny 10.0.0.0@a\ny 10.0.0.0@a\na 1/1\n" },
-        { "both families beside the same partner, over two pools",
+        { "both families are shared with the same Service, over two pools",
           "pool a 10.0.0.0/30\npool b fd00::/126\nsvc x 46 require key=k ports=80\nhold x\npool c 10.2.0.0/30 fd02::/126\n"
           "svc y 46 require key=k ports=81\nalloc y\nsvc z 46 require\nalloc z",
           "y 10.0.0.0@a,fd00::@b\nz 10.2.0.0@c,fd02::@c\n" },
-        { "beside the partner with one family, rather than alone in a pool that comes first",
+        { "sharing one family is preferred to a pool of higher priority",
           "pool p 10.0.0.0/30 fd00::/126 pin\npool u 10.1.0.0/30 fd01::/126\nsvc x key=k ports=80 pool=u\nsvc y 46 prefer key=k ports=81\n"
           "alloc x\nalloc y",
           "x 10.1.0.0@u\ny 10.1.0.0@u,fd01::@u\n" },
@@ -225,16 +225,16 @@ static const struct script sharing[] = {
         { "leaving a shared address leaves it to the others",
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nsvc y key=k ports=81\nhold x\nhold y\nfree x\nshow y\npools\nfree y\npools",
           "y 10.0.0.0@a\na 1/3\na 0/4\n" },
-        { "shared addresses that are withheld now take nobody new",
+        { "no new Service joins a shared address that has become reserved",
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nhold x\nnodes 10.0.0.0\nsvc y key=k ports=81\nalloc y\nsvc z key=k ports=82 ip=10.0.0.0\nalloc z",
           "y 10.0.0.1@a\nz - full: 10.0.0.0 belongs to a node\n" },
 };
 
 static const struct script claims[] = {
-        { "what a status says is held, whatever is lower",
+        { "the address in a status is claimed, even if a lower one is free",
           "pool a 10.0.0.0/24\nsvc x\nsvc y\nclaim x 10.0.0.200\nalloc x\nalloc y\npools",
           "x 10.0.0.200@a\nx 10.0.0.200@a\ny 10.0.0.0@a\na 2/254\n" },
-        { "two of one address: the first one has it",
+        { "two Services claim one address: the first gets it",
           "pool a 10.0.0.0/24\nsvc x\nsvc y\nclaim x 10.0.0.1\nclaim y 10.0.0.1\nalloc y",
           "x 10.0.0.1@a\ny - lost: 10.0.0.1 is used by Service d/x without a common sharing key\ny 10.0.0.0@a\n" },
         { "shared ones are claimed in any order",
@@ -246,18 +246,18 @@ static const struct script claims[] = {
         { "outside all pools",
           "pool a 10.0.0.0/24\nsvc x\nclaim x 192.0.2.1\nalloc x",
           "x - lost: 192.0.2.1 is in no pool, the nearest is pool \"a\"\nx 10.0.0.0@a\n" },
-        { "autoAssign does not matter to who is there",
+        { "autoAssign does not affect a claim",
           "pool a 10.0.0.0/24 noauto\nsvc x\nclaim x 10.0.0.5\nalloc x", "x 10.0.0.5@a\nx 10.0.0.5@a\n" },
         { "forgetting everything",
           "pool a 10.0.0.0/24\nsvc x\nsvc y\nhold x\nhold y\nforget\nstats\npools\nclaim y 10.0.0.1\npools",
           "services 0 waiting 0 held 0 cooling 0\na 0/256\ny 10.0.0.1@a\na 1/255\n" },
-        { "made again under the same name, with another age",
+        { "a Service is recreated with the same name and another age",
           "pool a 10.0.0.0/32\nsvc o\nhold o\nsvc x age=5\nsvc y age=3\nalloc x\nalloc y\nsvc x age=1\nalloc x\nfree o\nwoken",
           "x - full: pool \"a\" has no free IPv4 address\ny - full: pool \"a\" has no free IPv4 address\nx - full: pool \"a\" has no free IPv4 address\nwoken d/x d/y\n" },
 };
 
 static const struct script waiting[] = {
-        { "one address freed: the oldest of those who can use it, and nobody else",
+        { "a released address wakes only the oldest Service that can use it",
           "pool a 10.0.0.0/31\npool t 10.1.0.0/32 ns=team\nsvc 1\nsvc 2\nsvc team/1\nhold 1\nhold 2\nhold team/1\n"
           "svc w1 age=30\nsvc w2 age=10\nsvc w3 age=20\nsvc 6w 6 age=1\nsvc team/w age=5\nalloc w1\nalloc w2\nalloc w3\nalloc 6w\nalloc team/w\n"
           "free 1\ndrain\nfree team/1\ndrain\nfree 2\ndrain\nwoken",
@@ -272,7 +272,7 @@ static const struct script waiting[] = {
           "w - full: pool \"a\" has no free IPv4 address; pool \"b\" has no free IPv6 address; pool \"a\" has no IPv6 range; pool \"b\" has no IPv4 range\n"
           "p - full: pool \"a\" has no free IPv4 address; pool \"b\" has no free IPv6 address; pool \"a\" has no IPv6 range; pool \"b\" has no IPv4 range\n"
           "woken d/p\nw 10.0.0.0@a,fd00::@b\n" },
-        { "a half that was there for RequireDualStack is gone when the other comes: nobody is woken",
+        { "RequireDualStack is not woken if one family is used up before the other is released",
           "pool a 10.0.0.0/32 fd00::/128\nsvc x 6\nhold x\nsvc y 46 require\nalloc y\nsvc z\nhold z\nfree x\nwoken\nfree z\ndrain",
           "y - full: pool \"a\" has no free IPv6 address\nwoken\ny 10.0.0.0@a,fd00::@a\n" },
         { "a request that no freed address can meet waits for the configuration alone",
@@ -297,11 +297,11 @@ static const struct script waiting[] = {
           "v - full: pool \"a\" has no free IPv4 address; 10.0.0.0 is used by Service d/x with another sharing key\n"
           "w 10.0.0.0@a | v - full: pool \"a\" has no free IPv4 address; 10.0.0.0 is used by Service d/w with another sharing key\n"
           "v 10.0.0.0@a\n" },
-        { "an address changes hands: who asked for it is told by whom it is used now, once",
+        { "an address gets a new owner: the Service that requested it is woken once",
           "pool a 10.0.0.0/32\nsvc x\nsvc y\nsvc z ip=10.0.0.0\nhold x\nhold-not y\nalloc z\nfree x\ndrain\nwoken\nfree y\ndrain",
           "z - conflict: 10.0.0.0 is used by Service d/x without a common sharing key\n"
           "y 10.0.0.0@a | z - conflict: 10.0.0.0 is used by Service d/y without a common sharing key\nwoken\nz 10.0.0.0@a\n" },
-        { "of those who share it the oldest leaves: the next one is named, with its port",
+        { "the oldest owner of a shared address leaves: the message names the next owner and its port",
           "pool a 10.0.0.0/32\nsvc x key=k ports=80,81\nsvc y key=k ports=82\nsvc z key=k ip=10.0.0.0 ports=81,82\nhold x\nhold y\n"
           "alloc z\nfree x\ndrain\nwoken",
           "z - conflict: 10.0.0.0 has port TCP 81 in use by Service d/x\n"
@@ -310,22 +310,22 @@ static const struct script waiting[] = {
           "pool a 10.0.0.0/31\nsvc x key=k ports=80 ip=10.0.0.0\nsvc y key=k ports=81 ip=10.0.0.0\nsvc z key=k ports=82 ip=10.0.0.1\n"
           "svc w key=k ports=80 ip=10.0.0.0\nhold x\nhold y\nhold z\nalloc w\nsvc x key=k ports=80 ip=10.0.0.1\nalloc x\ndrain",
           "w - conflict: 10.0.0.0 has port TCP 80 in use by Service d/x\nx 10.0.0.1@a\nw 10.0.0.0@a\n" },
-        { "who is woken frees something for one who is older",
+        { "a woken Service releases an address for an older one",
           "pool a 10.0.0.0/32\npool b 10.1.0.0/32\nsvc w age=2\nhold w\nsvc y pool=b\nhold y\nsvc v pool=a age=1\nhold-not v\n"
           "svc w pool=b age=2\nhold-not w\nfree y\ndrain\nwoken",
           "w 10.1.0.0@b | v 10.0.0.0@a\nwoken\n" },
-        { "something is freed while those whom a change of pools touched are planned: the oldest, who was refused already",
+        { "an address is released while a pool change is planned: the oldest Service gets it, although already rejected",
           "pool a 10.0.0.0/32\nsvc x\nhold x\nsvc w1 age=1\nsvc w2 age=2\nhold-not w1\nhold-not w2\npool b fd00::/126\nstep\nfree x\ndrain\nwoken",
           "w1 - full: pool \"a\" has no free IPv4 address; pool \"b\" has no IPv4 range\n"
           "w1 10.0.0.0@a | w2 - full: pool \"a\" has no free IPv4 address; pool \"b\" has no IPv4 range\nwoken\n" },
-        { "who asked for an address of a node is not woken by what others free",
+        { "a request for a node's address is not woken by other releases",
           "nodes 10.0.0.1\npool a 10.0.0.0/30\nsvc x\nhold x\nsvc y ip=10.0.0.1\nalloc y\nfree x\nwoken\nnodes\ndrain",
           "y - full: 10.0.0.1 belongs to a node\nwoken\ny 10.0.0.1@a\n" },
-        { "nobody is woken for what does not help, or twice for one thing",
+        { "no Service is woken without need, or twice for one release",
           "pool a 10.0.0.0/31\nsvc x\nsvc y\nhold x\nhold y\nsvc w ip=10.0.0.1\nsvc n ip=10.9.9.9\nalloc w\nalloc n\nfree x\nwoken\nfree y\nwoken\nwoken",
           "w - conflict: 10.0.0.1 is used by Service d/y without a common sharing key\nn - missing: 10.9.9.9 is in no pool, the nearest is pool \"a\"\n"
           "woken\nwoken d/w\nwoken\n" },
-        { "gone or given up: no longer waiting",
+        { "a Service that is deleted or stops waiting leaves the queue",
           "pool a 10.0.0.0/32\nsvc x\nhold x\nsvc w\nsvc v\nalloc w\nalloc v\nstats\nfree w\nquit v\nstats\nfree x\nwoken",
           "w - full: pool \"a\" has no free IPv4 address\nv - full: pool \"a\" has no free IPv4 address\nservices 3 waiting 2 held 1 cooling 0\n"
           "services 2 waiting 0 held 1 cooling 0\nwoken\n" },
@@ -335,27 +335,27 @@ static const struct script waiting[] = {
 };
 
 static const struct script explaining[] = {
-        { "full, and the one who holds the key has the port",
+        { "a full pool, and the Service with the same key uses the port",
           "pool p 10.0.0.1/32\nsvc a key=edge ports=443\nhold a\nsvc b key=edge ports=80,443\nalloc b",
           "b - full: pool \"p\" has no free IPv4 address; 10.0.0.1 has port TCP 443 in use by Service d/a\n" },
-        { "full, and the key is mistyped: the one most like it",
+        { "a full pool and a mistyped key: the most similar key is named",
           "pool p 10.0.0.0-10.0.0.2\nsvc a key=dns\nsvc b key=edge\nsvc c key=web\nhold a\nhold b\nhold c\nsvc d key=egde\nalloc d",
           "d - full: pool \"p\" has no free IPv4 address; 10.0.0.1 is used by Service d/b with another sharing key\n" },
         { "full, and the traffic policy differs",
           "pool p 10.0.0.0/31\nsvc a key=edge ports=443\nsvc b key=edgy\nhold b\nhold a\nsvc d key=edge ports=80 local sel=a:b\nalloc d",
           "d - full: pool \"p\" has no free IPv4 address; 10.0.0.1 is used by Service d/a with another traffic policy or selector\n" },
-        { "full, and only those who share with nobody, or in pools for others, hold something",
+        { "a full pool whose owners have no key: keys in other Services' pools are not suggested",
           "pool p 10.0.0.0/31\npool q 10.1.0.0/32 ns=team\nsvc a\nsvc b\nsvc team/c key=edge\nhold a\nhold b\nhold team/c\nsvc d key=edge\nalloc d",
           "d - full: pool \"p\" has no free IPv4 address; pool \"q\" does not allow the namespace\n" },
         { "of two families the one that is missing",
           "pool p 10.0.0.0/30 fd00::/128\nsvc a 6 key=edge ports=443\nhold a\nsvc b 46 prefer key=edge ports=443\nalloc b",
           "b 10.0.0.0@p without: pool \"p\" has no free IPv6 address; fd00:: has port TCP 443 in use by Service d/a\n" },
-        { "who has the port changes: who waits is told, once",
+        { "the owner of a port changes: each waiting Service is woken once",
           "pool p 10.0.0.0/32\nsvc a key=k ports=80\nsvc b key=k ports=81\nhold a\nhold b\nsvc c key=k ports=80 age=1\nsvc d key=k ports=80 age=2\n"
           "alloc d\nfree a\nhold c\ndrain\nwoken",
           "d - full: pool \"p\" has no free IPv4 address; 10.0.0.0 has port TCP 80 in use by Service d/a\n"
           "d - full: pool \"p\" has no free IPv4 address; 10.0.0.0 has port TCP 80 in use by Service d/c\nwoken\n" },
-        { "pools for others are counted, and never hide the one that matters",
+        { "pools that do not allow the Service are counted, and never hide the relevant pool",
           "pool o00 10.9.0.0/32 ns=team\npool o01 10.9.1.0/32 ns=team\npool o02 10.9.2.0/32 ns=team\npool o03 10.9.3.0/32 ns=team\n"
           "pool o04 10.9.4.0/32 ns=team\npool o05 10.9.5.0/32 ns=team\npool o06 10.9.6.0/32 ns=team\npool o07 10.9.7.0/32 ns=team\n"
           "pool o08 10.9.8.0/32 ns=team\npool o09 10.9.9.0/32 ns=team\npool o10 10.9.10.0/32 ns=team\npool o11 10.9.11.0/32 ns=team\n"
@@ -369,11 +369,11 @@ static const struct script explaining[] = {
 };
 
 static const struct script exchanging[] = {
-        { "two ask for each other's: both have it with the second wish",
+        { "two Services request each other's address: the second request swaps them",
           "pool a 10.0.0.0/31\nsvc x\nsvc y\nhold x\nhold y\nsvc x ip=10.0.0.1\nalloc x\nsvc y ip=10.0.0.0\nalloc y\nshow x\ndrain\nwoken\npools",
           "x 10.0.0.0@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key\ny 10.0.0.0@a\nx 10.0.0.1@a\n"
           "x 10.0.0.1@a\nwoken\na 2/0\n" },
-        { "three in a ring, and one outside who wants one of theirs, though older",
+        { "a cycle of three swaps, although an older Service requests one of its addresses",
           "pool a 10.0.0.0-10.0.0.2\nsvc x\nsvc y\nsvc z\nhold x\nhold y\nhold z\nsvc w age=1\nhold-not w\nsvc v ip=10.0.0.1 age=1\nalloc v\n"
           "svc x ip=10.0.0.1\nsvc y ip=10.0.0.2\nsvc z ip=10.0.0.0\nalloc x\nalloc y\nalloc z\ndrain\nwoken",
           "v - conflict: 10.0.0.1 is used by Service d/y without a common sharing key\n"
@@ -385,27 +385,27 @@ static const struct script exchanging[] = {
           "svc y 46 require ip=10.0.0.0,fd00::3\nalloc y\ndrain\npools",
           "x 10.0.0.0@a,fd00::@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key; fd00::1 is used by Service d/y without a common sharing key\n"
           "y 10.0.0.0@a,fd00::3@a\nx 10.0.0.1@a,fd00::1@a\na 2/0 2/2\n" },
-        { "an address that two share: both leave it, or nobody gets it",
+        { "a shared address is swapped only if both owners leave it",
           "pool a 10.0.0.0/31\nsvc x key=k ports=80 ip=10.0.0.0\nsvc y key=k ports=81 ip=10.0.0.0\nsvc z ip=10.0.0.1\nhold x\nhold y\nhold z\n"
           "svc z ip=10.0.0.0\nalloc z\nsvc x key=k ports=80 ip=10.0.0.1\nalloc x\nsvc y key=k ports=81 ip=10.0.0.1\nalloc y\ndrain\npools",
           "z 10.0.0.1@a conflict: 10.0.0.0 is used by Service d/x without a common sharing key\n"
           "x 10.0.0.0@a conflict: 10.0.0.1 is used by Service d/z without a common sharing key\ny 10.0.0.1@a\n"
           "x 10.0.0.1@a | z 10.0.0.0@a\na 2/0\n" },
-        { "two want the same one of a third",
+        { "two Services request the address of a third",
           "pool a 10.0.0.0-10.0.0.2\nsvc x\nsvc y\nsvc z\nhold x\nhold y\nhold z\nsvc y ip=10.0.0.0\nalloc y\nsvc z ip=10.0.0.0\nalloc z\n"
           "svc x ip=10.0.0.2\nalloc x\ndrain",
           "y 10.0.0.1@a conflict: 10.0.0.0 is used by Service d/x without a common sharing key\n"
           "z 10.0.0.2@a conflict: 10.0.0.0 is used by Service d/x without a common sharing key\nx 10.0.0.2@a\n"
           "z 10.0.0.0@a | y 10.0.0.1@a conflict: 10.0.0.0 is used by Service d/z without a common sharing key\n" },
-        { "who no longer asks gives nothing up",
+        { "a Service that has withdrawn its request is not swapped",
           "pool a 10.0.0.0/31\nsvc x\nsvc y\nhold x\nhold y\nsvc x ip=10.0.0.1\nalloc x\nsvc x\nalloc x\nsvc y ip=10.0.0.0\nalloc y\nshow x\nwoken",
           "x 10.0.0.0@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key\nx 10.0.0.0@a\n"
           "y 10.0.0.1@a conflict: 10.0.0.0 is used by Service d/x without a common sharing key\nx 10.0.0.0@a\nwoken\n" },
-        { "nor who asks for something else since, and was not looked at yet",
+        { "a Service whose changed request is not yet planned is not swapped",
           "pool a 10.0.0.0/30\nsvc x\nsvc y\nhold x\nhold y\nsvc x ip=10.0.0.1\nalloc x\nsvc x ip=10.0.0.2\nsvc y ip=10.0.0.0\nalloc y\nalloc x\ndrain",
           "x 10.0.0.0@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key\n"
           "y 10.0.0.1@a conflict: 10.0.0.0 is used by Service d/x without a common sharing key\nx 10.0.0.2@a\ny 10.0.0.0@a\n" },
-        { "a freed address that cools down is no part of it",
+        { "an address in its reuse delay is not used for a swap",
           "delay 1000\npool a 10.0.0.0-10.0.0.2 fd00::/126\nsvc x 46 require\nsvc y 46 require\nhold x\nhold y\nsvc z 6 ip=fd00::2\nhold z\nfree z\n"
           "svc x 46 require ip=10.0.0.1,fd00::2\nalloc x\nsvc y 46 require ip=10.0.0.0,fd00::1\nalloc y\ntick 1000\ndrain\nstats",
           "x 10.0.0.0@a,fd00::@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key; fd00::2 was released recently and is in its cool-down (--reuse-delay)\n"

@@ -798,7 +798,8 @@ static void check_counters(struct run *r)
                 if (!p->exists)
                         continue;
                 if ((info.error != NULL) != p->is_invalid)
-                        fail_run(r, "%s: is_invalid is %d: %s", name, p->is_invalid, info.error ? info.error : "-");
+                        fail_run(r, "%s: is_invalid is %d: %s", name, p->is_invalid,
+                                info.error ? info.error : "-");
                 if (p->is_invalid)
                         continue;
                 for (int k = 0; k < p->n; k++)
