@@ -8,6 +8,7 @@
 
 #define REVERTS_ALLOWED 3 /* Number of times that the same content is rewritten without delay. */
 #define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
+#define FREQUENT_EDITS  6 /* Number of edits in WINDOW_MS from which drift_is_edited_often() is true. */
 /* Period in which CHANGES_ALLOWED applies. The count of reverts also restarts after this long without a
  * write. */
 #define WINDOW_MS 60000
@@ -107,7 +108,7 @@ unsigned drift_check_write(struct drift_tracker *tracker, const struct service *
         if (now_ms - tracker->last_write_ms > WINDOW_MS || inputs_hash != tracker->inputs_hash)
                 tracker->n_reverts = 0;
         if (now_ms - tracker->window_start_ms > WINDOW_MS) {
-                tracker->n_changes = 0;
+                tracker->n_changes = tracker->n_edits = 0;
                 tracker->window_start_ms = now_ms;
         }
         tracker->inputs_hash = inputs_hash;
@@ -126,6 +127,16 @@ void drift_record_write(struct drift_tracker *tracker, uint64_t hash, uint64_t n
                 return;
         tracker->written[1] = tracker->written[0];
         tracker->written[0] = hash;
+}
+
+void drift_record_edit(struct drift_tracker *tracker)
+{
+        tracker->n_edits += tracker->n_edits < UINT8_MAX;
+}
+
+bool drift_is_edited_often(const struct drift_tracker *tracker)
+{
+        return tracker->n_edits >= FREQUENT_EDITS;
 }
 
 bool drift_is_conflict(const struct drift_tracker *tracker)

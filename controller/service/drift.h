@@ -22,6 +22,7 @@ bool drift_is_late_write(
 struct drift_tracker { /* Write history of one Service. Initialize it to zero. */
         uint8_t n_reverts; /* Consecutive writes that repeated reverted content. */
         uint8_t n_changes; /* Writes since @window_start_ms that did not repeat reverted content. */
+        uint8_t n_edits; /* Edits of the Service since @window_start_ms that led to a write. */
         uint64_t window_start_ms, last_write_ms;
         uint64_t inputs_hash; /* drift_hash_inputs() at the last attempt to write. */
         uint64_t written[2]; /* Hashes of the last two different contents written, newest first. */
@@ -35,6 +36,11 @@ unsigned drift_check_write(struct drift_tracker *tracker, const struct service *
         const struct patch_announced *announced, uint64_t hash, uint64_t now_ms);
 /* Records that the content with @hash was written. */
 void drift_record_write(struct drift_tracker *tracker, uint64_t hash, uint64_t now_ms);
+/* Records that a client edited the Service since the last attempt to write. */
+void drift_record_edit(struct drift_tracker *tracker);
+/* True if clients edit the Service so often that they, and not changes of the pools or nodes, are the likely
+ * reason for its many writes. One edit can cause several writes, so the last write alone does not tell. */
+bool drift_is_edited_often(const struct drift_tracker *tracker);
 /* True if drift_check_write() postpones writes because another client reverts the writes, and not because the
  * desired content keeps changing. */
 bool drift_is_conflict(const struct drift_tracker *tracker);

@@ -22,10 +22,12 @@ bool reconciler_throttle_write(struct reconciler_item *item, const struct servic
         struct reconciler *s = item->reconciler;
         /* If the wait ended early, the user has edited the Service. */
         bool is_due = item->was_throttled && reconciler_now(s) >= item->due_ms;
-        uint64_t previous_inputs_hash = item->inputs_hash;
+        uint64_t inputs_hash = reconciler_hash_user_inputs(service);
         unsigned n;
 
-        item->inputs_hash = reconciler_hash_user_inputs(service);
+        if (inputs_hash != item->inputs_hash)
+                drift_record_edit(&item->drift);
+        item->inputs_hash = inputs_hash;
         item->was_throttled = false;
         if (is_due || item->n_rejections > 0) /* Retrying a rejected write does not count as a revert. */
                 return false;
@@ -34,7 +36,7 @@ bool reconciler_throttle_write(struct reconciler_item *item, const struct servic
                 return false;
         series_add(s->metrics.writes_throttled, 1);
         reconciler_metrics_count_result(&s->metrics, RECONCILER_REQUEUE_AFTER, 0);
-        if (n == 1 && (drift_is_conflict(&item->drift) || item->inputs_hash != previous_inputs_hash)) {
+        if (n == 1 && (drift_is_conflict(&item->drift) || drift_is_edited_often(&item->drift))) {
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
                 /* Unless another client reverts the writes, the status may be the controller's own earlier
                  * write, so do not attribute it to another load balancer. */

@@ -547,6 +547,34 @@ START_TEST(own_changes_record_no_conflict_event)
 }
 END_TEST
 
+/* Two clients keep changing the requested IP, and a third renames the pool in between. The cases differ in
+ * which of the two changes exceeds the limit of writes. */
+START_TEST(competing_requests_record_one_conflict_event)
+{
+        const char *pool = "p", *ip = "10.0.0.11";
+        struct controller_fixture s;
+
+        start_with_assigned_s0(&s, "10.0.0.8/29");
+        s.want_name = "keeps reverting";
+        fake_cluster_set_mutator(s.api, count_matching_events, &s);
+        for (int i = _i; i < 40; i++) {
+                if (i % 2) {
+                        const char *requested = strcmp(ip, "10.0.0.11") == 0 ? "10.0.0.12" : "10.0.0.11";
+
+                        put_one(&s, "s0", "LoadBalancer", requested, ip);
+                        ip = requested;
+                } else {
+                        fake_cluster_delete(s.api, "ipaddresspools", "lb", pool);
+                        pool = strcmp(pool, "p") == 0 ? "q" : "p";
+                        controller_fixture_put_pool(&s, pool, "10.0.0.8/29");
+                }
+                fake_run_for(&s.loop, 500);
+        }
+        ck_assert_uint_eq(s.want, 1);
+        controller_fixture_fini(&s);
+}
+END_TEST
+
 /* The pool is created while the controller is idle (case 0), or while it is removing its condition from the
  * Service (case 1). */
 START_TEST(event_names_writer_of_foreign_ip)
@@ -804,6 +832,7 @@ static Suite *suite(void)
         tcase_add_test(tc, unobserved_write_is_tracked_as_pending_release);
         tcase_add_test(tc, long_write_conflict_stays_at_max_backoff);
         tcase_add_test(tc, own_changes_record_no_conflict_event);
+        tcase_add_loop_test(tc, competing_requests_record_one_conflict_event, 0, 2);
         tcase_add_loop_test(tc, event_names_writer_of_foreign_ip, 0, 2);
         suite_add_tcase(s, tc);
         return s;
