@@ -679,11 +679,8 @@ struct loop_timing {
 static void on_loop_iteration(uv_check_t *h)
 {
         struct loop_timing *t = container_of(h, struct loop_timing, check);
-        struct timespec cpu;
-        double now_ms;
+        double now_ms = unit_cpu_s() * 1e3;
 
-        (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
-        now_ms = (double)cpu.tv_sec * 1e3 + (double)cpu.tv_nsec / 1e6;
         if (t->began_ms > 0)
                 t->longest_ms = MAX(t->longest_ms, now_ms - t->began_ms);
         t->began_ms = now_ms;
