@@ -42,6 +42,7 @@ class TcpProber:
         self._sandbox, self._host, self._to, self._ended = sandbox, host, (ip, port), threading.Event()
         self.good: list[float] = []  # start times of the established connections
         self.failed: list[float] = []
+        self.errors: list[str] = []  # for each failed attempt, in the same order
         self.cut = 0  # established connections that were reset immediately
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
@@ -78,12 +79,20 @@ class TcpProber:
         # ECONNRESET means established and then reset: the SYN went to the old owner and the ACK to the new owner, which has no state for
         # the connection. A connection that cannot be established is refused, not reset.
         self.cut += error == errno.ECONNRESET
-        (self.good if error in (0, errno.ECONNRESET) else self.failed).append(key.data)
+        if error in (0, errno.ECONNRESET):
+            self.good.append(key.data)
+        else:
+            self.failed.append(key.data)
+            self.errors.append(errno.errorcode[error])
         s.close()
 
     def outage(self, since: float = 0, until: float = float("inf")) -> float:
         """Returns the longest time between two established connections, in seconds."""
         return longest_gap(self.good, since, until)
+
+    def first_failure(self, since: float) -> str:
+        """Describes the earliest failed attempt, with its start time relative to `since`. Returns "" if none failed."""
+        return next((f"{error} at {at - since:.3f} s" for at, error in sorted(zip(self.failed, self.errors))), "")
 
     def longest_failure(self) -> float:
         """Returns the longest time from a failed attempt to the next successful one, in seconds. Unlike outage(), this is 0 if no attempt

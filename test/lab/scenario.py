@@ -44,7 +44,7 @@ class Responder:
 
 @dataclass(frozen=True)
 class Measurement:
-    """What the client saw of one IP. Times are in seconds. The last four fields are 0 if the client opened no connections."""
+    """What the client saw of one IP. Times are in seconds. The last five fields keep their defaults if the client opened no connections."""
 
     moves: int  # changes of the MAC that the IP resolves to
     silence: float  # longest time without an ARP or NDP reply
@@ -55,11 +55,13 @@ class Measurement:
     failed: int = 0  # connections that could not be opened
     resets: int = 0  # established connections that broke
     hung: int = 0  # established connections that were still waiting for a response at the end
+    first_failure: str = ""  # the error and the start time of the first connection that could not be opened
 
     def __str__(self) -> str:
         who = ", ".join(f"{name} {r.first:.2f}..{r.last:.2f} s ({r.announcements} announcements)" for name, r in self.responders.items())
         return (f"outage {self.outage:.3f} s, {self.moves} moves, {self.resets} resets, {self.hung} hung, silence {self.silence:.3f} s, "
-                f"split brain {self.split_brain:.3f} s; {who or 'no replies'}")
+                f"split brain {self.split_brain:.3f} s; {who or 'no replies'}"
+                + (f"; {self.failed} failed, first {self.first_failure}" if self.failed else ""))
 
 
 @dataclass
@@ -211,7 +213,8 @@ class Scenario:
             responders = {names.get(mac, mac): Responder(r["replies"], r["announcements"], offset + r["first_ms"] / 1000,
                                                          offset + r["last_ms"] / 1000) for mac, r in seen["macs"].items()}
             final = sorted(name for name, r in responders.items() if r.replies and r.last > ended - began - 0.25)
-            clients = (probers[ip].longest_failure(), len(probers[ip].failed), established[ip].resets, hung[ip]) if connect else ()
+            clients = (probers[ip].longest_failure(), len(probers[ip].failed), established[ip].resets, hung[ip],
+                       probers[ip].first_failure(began)) if connect else ()
             outcome.ips[ip] = Measurement(seen["moves"], seen["longest_silence_ms"] / 1000, seen["longest_double_ms"] / 1000, responders,
                                           final, *clients)
         return outcome
