@@ -274,7 +274,7 @@ static void slots_fill(struct ipam *m, struct svc_update *update, const struct i
                 slot_attach(m, &s->slot[i], alloc);
                 alloc_set_group(m, alloc, s->group);
                 /* A reservation by an owner blocks no other Service. */
-                if (ipam_reserved_hash(m, &alloc->ip, "") != 0)
+                if (ipam_has_reservation(m, &alloc->ip))
                         ipam_wait_notify_ip(m, alloc->pool, &alloc->ip);
         }
 }

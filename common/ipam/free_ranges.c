@@ -298,7 +298,7 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
         struct tree_node *n;
 
         if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) ||
-                ipam_pool_check_reserved(m, p, ip) || ipam_reserved_hash(m, ip, "") > 0) {
+                ipam_pool_check_reserved(m, p, ip) || ipam_has_reservation(m, ip)) {
                 free(cell);
                 return;
         }

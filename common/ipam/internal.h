@@ -560,6 +560,8 @@ int ipam_reserved_ip_cmp(struct tree_node *a, struct tree_node *b);
 struct tree_node *ipam_reserved_search(const struct ipam *m, const struct ip *ip);
 /* Returns a hash of the reservations of @ip by Services other than @except, or 0 if there are none. */
 uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const char *except);
+/* True if @ip has a reservation of any kind, even one that blocks no Service. */
+bool ipam_has_reservation(const struct ipam *m, const struct ip *ip);
 /* Returns a reservation of @ip by a Service other than @self, or NULL. */
 const struct ipam_reservation *ipam_reserved_by_other(
         const struct ipam *m, const struct ip *ip, const char *self);

@@ -62,6 +62,11 @@ uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const cha
         return sum;
 }
 
+bool ipam_has_reservation(const struct ipam *m, const struct ip *ip)
+{
+        return ipam_reserved_hash(m, ip, "") != 0;
+}
+
 /* Returns the next reservation of @ip that blocks the Service @self, searching from *@at and advancing *@at
  * past it. Two kinds of reservation are skipped because the sharing rules already cover them: one whose
  * Service also owns the address, and a pending release of an address that has other owners. In the second
