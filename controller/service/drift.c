@@ -8,7 +8,9 @@
 
 #define REVERTS_ALLOWED 3 /* Number of times that the same content is rewritten without delay. */
 #define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
-#define FREQUENT_EDITS  6 /* Number of edits in WINDOW_MS from which drift_is_edited_often() is true. */
+/* Number of edits in WINDOW_MS from which drift_is_edited_often() is true. One edit causes up to about five
+ * writes, so fewer edits do not explain CHANGES_ALLOWED writes. */
+#define FREQUENT_EDITS 6
 /* Period in which CHANGES_ALLOWED applies. The count of reverts also restarts after this long without a
  * write. */
 #define WINDOW_MS 60000

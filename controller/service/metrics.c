@@ -104,7 +104,7 @@ void reconciler_metrics_init(struct reconciler_metrics *metrics, struct metrics 
                         "Number of k8s object updates that failed for some reason.",
                         .series = &metrics->plan_errors },
                 { METRIC_COUNTER, "metallb_controller_writes_held_total",
-                        "Status writes that were delayed because another client reverted the status.",
+                        "Status writes that were delayed because the status was reverted or changed too often.",
                         .series = &metrics->writes_throttled },
                 { METRIC_HISTOGRAM, "metallb_controller_reconcile_seconds",
                         "Seconds from a change of a Service until it is reconciled.",

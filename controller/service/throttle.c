@@ -44,12 +44,13 @@ bool reconciler_throttle_write(struct reconciler_item *item, const struct servic
                 const char *description =
                         is_foreign ? plan_describe_foreign_ips(a, s->conf.ipam, item->key, service) : "";
 
-                log_warn("another client keeps reverting a Service or its status; backing off",
+                log_warn(
+                        "another client keeps reverting a Service's status or changing its request; backing off",
                         F_STR("service", item->key));
                 events_record(s->conf.events, &object, EVENT_WARNING, "StatusConflict",
-                        "another client keeps reverting this Service or its load balancer status, so updates are "
-                        "delayed. Find the client with kubectl get service --show-managed-fields -o yaml, and stop "
-                        "it%s%s",
+                        "another client keeps reverting this Service's load balancer status or changing its request, "
+                        "so updates are delayed. Find the client with kubectl get service --show-managed-fields -o "
+                        "yaml, and stop it%s%s",
                         *description ? ". " : "", description);
         }
         if (drift_is_conflict(&item->drift))

@@ -93,6 +93,29 @@ START_TEST(only_reverts_count_as_conflict)
 }
 END_TEST
 
+START_TEST(six_edits_in_one_minute_are_frequent)
+{
+        const struct patch_announced keep = { .action = PATCH_KEEP };
+        struct object *o =
+                object_make(service_decode, &(struct object_text){ "d", "x", 1, NULL, NULL, NULL });
+        struct drift_tracker f = { 0 };
+
+        for (int i = 0; i < 5; i++)
+                drift_record_edit(&f);
+        ck_assert(!drift_is_edited_often(&f));
+        /* The count must not wrap around. */
+        for (int i = 0; i < 300; i++) {
+                drift_record_edit(&f);
+                ck_assert(drift_is_edited_often(&f));
+        }
+        drift_check_write(&f, service_of(o), &keep, 1, 60000);
+        ck_assert(drift_is_edited_often(&f));
+        drift_check_write(&f, service_of(o), &keep, 2, 60001);
+        ck_assert(!drift_is_edited_often(&f));
+        object_free(o);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("drift");
@@ -102,5 +125,6 @@ int main(void)
         tcase_add_test(tc, inputs_hash_ignores_controller_writes);
         tcase_add_test(tc, plan_hash_covers_only_resulting_content);
         tcase_add_test(tc, only_reverts_count_as_conflict);
+        tcase_add_test(tc, six_edits_in_one_minute_are_frequent);
         return unit_main(s);
 }
