@@ -127,11 +127,11 @@ static const struct {
         { "the order", "n0,n1,n2", 2, -1, -1, -1, 0 },
         { "the second has the link", "n0,n1,n2", 2, 0, -1, -1, 1 },
         { "the second has the subnet", "n0,n1,n2", 2, -1, 0, -1, 1 },
-        { "the last of ours has the link", "n0,n2,n1", 2, 0, -1, -1, 1 },
-        { "one of theirs is first", "n2,n0,n1", 2, -1, -1, -1, 2 },
-        { "one of theirs is first, and has no link", "n2,n0,n1", 2, 2, -1, -1, -1 },
-        { "one of theirs is next after one that gives all away", "n0,n2,n1", 2, -1, -1, 0, 2 },
-        { "one of ours is", "n0,n1,n2", 2, -1, -1, 0, 1 },
+        { "only the last native speaker has the link", "n0,n2,n1", 2, 0, -1, -1, 1 },
+        { "a legacy speaker is first", "n2,n0,n1", 2, -1, -1, -1, 2 },
+        { "a legacy speaker is first, and has no link", "n2,n0,n1", 2, 2, -1, -1, -1 },
+        { "a legacy speaker follows a leaving speaker", "n0,n2,n1", 2, -1, -1, 0, 2 },
+        { "a native speaker follows a leaving speaker", "n0,n1,n2", 2, -1, -1, 0, 1 },
 };
 
 START_TEST(link_state_counts_only_among_native_speakers)

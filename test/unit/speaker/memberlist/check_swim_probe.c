@@ -164,13 +164,13 @@ static const struct probe_case {
         size_t health;
         bool suspected;
 } probe_cases[] = {
-        { "silence all around: it may be us", 4, 0, false, false, 3, true },
-        { "one of three heard us", 4, 1, false, false, 2, true },
-        { "all three say that they failed", 4, 3, false, false, 0, true },
-        { "more nacks than askers", 4, 9, false, false, 0, true },
+        { "no ack and no nack", 4, 0, false, false, 3, true },
+        { "one nack of three", 4, 1, false, false, 2, true },
+        { "three nacks of three", 4, 3, false, false, 0, true },
+        { "more nacks than indirect probes", 4, 9, false, false, 0, true },
         { "only TCP gets through", 4, 0, true, false, 0, false },
-        { "nobody to ask", 0, 0, false, false, 1, true },
-        { "nobody to ask, TCP", 0, 0, true, false, 0, false },
+        { "no peer for indirect probes", 0, 0, false, false, 1, true },
+        { "no peer for indirect probes, TCP", 0, 0, true, false, 0, false },
         { "TCP pings are off", 0, 0, false, true, 1, true },
 };
 
