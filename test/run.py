@@ -78,14 +78,14 @@ BESIDE_LAB: dict[str, Part] = {
     **{name: part for name, part in GATE.items() if name not in (LAB, "asan", "threads")},
     "build of threads": lambda: stages.build_units("tsan", only=stages.THREADS),
 }
-# The order of the long parts. They mostly wait, so two run at a time. More would delay the timers of the tests on a two-core machine.
+# The order of the long parts. Most of them wait on a lab, so two run at a time. More would delay the tests' timers on two cores.
 LONG_AT_ONCE = 2
 # These parts share build/images and the container store, so they run one after the other. Together they take longest, so they start first.
 WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
-# The other parts run in the order of LONG, except for these. The timed ones run before the images are cross-compiled, and those that only
-# compute run after the labs.
-EARLY = ("failover", "controller", "speaker")
-COMPUTING = ("tsan", "release", "clang", "sim", "model")
+# The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
+# CPU-bound ones run after the labs.
+TIMING_SENSITIVE = ("failover", "controller", "speaker")
+CPU_BOUND = ("tsan", "release", "clang", "sim", "model")
 
 
 class Totals:
@@ -139,8 +139,8 @@ def run_gate(total: Totals) -> None:
 
 
 def long_chains() -> list[dict[str, Part]]:
-    others = [name for name in LONG if name not in (*WITH_IMAGES, *EARLY, *COMPUTING)]
-    return [{name: LONG[name] for name in WITH_IMAGES}, *({name: LONG[name]} for name in (*EARLY, *others, *COMPUTING))]
+    others = [name for name in LONG if name not in (*WITH_IMAGES, *TIMING_SENSITIVE, *CPU_BOUND)]
+    return [{name: LONG[name] for name in WITH_IMAGES}, *({name: LONG[name]} for name in (*TIMING_SENSITIVE, *others, *CPU_BOUND))]
 
 
 def run_long(total: Totals) -> None:

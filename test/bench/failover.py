@@ -57,7 +57,7 @@ def power_loss(labs: Labs) -> Iterator[Row]:
             must_win = interval_ms >= (100 if what == FAST else 1000)
             yield Row(f"power loss, worst outage: {what} / {keepalived.label(interval_ms)}", outage / baseline, 1 if must_win else None,
                       "x", f"{outage * 1000:.0f} / {baseline * 1000:.0f} ms")
-    # The rounds can leave half-open connections in the Pod. A later attempt that is masqueraded to the port of one of them fails.
+    # The rounds leave half-open connections in the Pod, so the other measurements start in a fresh lab.
     labs.discard_lab()
 
 
@@ -203,7 +203,7 @@ def first_answer(lab: Lab, name: str, ip: str) -> float:
         maker.start()
         until = time.perf_counter() + 20
         while not s.replies(ip, 0.005, first_only=True):
-            assert time.perf_counter() < until, f"nobody answers for {ip}"
+            assert time.perf_counter() < until, f"no node replies for {ip}"
         answered = time.perf_counter()
     maker.join()
     return answered - created[0]

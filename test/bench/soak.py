@@ -25,11 +25,11 @@ def bench() -> Iterator[Row]:
     what = f"soak of {SECONDS / 60:.0f} minutes, seed {SEED}"
     done = sum(result.done.values())
     yield Row(f"{what}: IPs changed", sum(result.ips_before[n] != result.ips_after[n] for n in result.ips_before), 0, "",
-              f"{done} things done")
-    yield Row(f"{what}: memory of a program since minute {disruptive_s / 60:.0f}", result.growth(), MEASURED.memory, " %",
+              f"{done} operations")
+    yield Row(f"{what}: growth of anonymous memory after minute {disruptive_s / 60:.0f}", result.growth(), MEASURED.memory, " %",
               f"{max(now.resident for now in result.late.values())} KiB at most")
-    yield Row(f"{what}: descriptors more", max(now.descriptors - result.early[pod].descriptors for pod, now in result.late.items()),
-              MEASURED.descriptors)
-    yield Row(f"{what}: nobody answers, the longest", result.worst("longest_silence_ms"), MEASURED.silent_ms, " ms")
-    yield Row(f"{what}: split brain, the longest", result.worst("longest_double_ms"), MEASURED.double_ms, " ms")
-    yield Row(f"{what}: writes for each thing done", sum(result.written.values()) / max(result.calm_count, 1), MEASURED.writes)
+    yield Row(f"{what}: growth in file descriptors",
+              max(now.descriptors - result.early[pod].descriptors for pod, now in result.late.items()), MEASURED.descriptors)
+    yield Row(f"{what}: longest time without a reply", result.worst("longest_silence_ms"), MEASURED.silent_ms, " ms")
+    yield Row(f"{what}: longest split brain", result.worst("longest_double_ms"), MEASURED.double_ms, " ms")
+    yield Row(f"{what}: API writes for each operation", sum(result.written.values()) / max(result.calm_count, 1), MEASURED.writes)

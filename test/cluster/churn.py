@@ -208,10 +208,11 @@ class SoakResult:
 
     def __str__(self) -> str:
         return "\n".join([f"done: {dict(self.done)}", *(
-            f"{ip}: silent for {a['longest_silence_ms']:.0f} ms, two for {a['longest_double_ms']:.0f} ms" for ip, a in self.lan.items()),
+            f"{ip}: no reply for {a['longest_silence_ms']:.0f} ms, split brain for {a['longest_double_ms']:.0f} ms"
+            for ip, a in self.lan.items()),
             *self.timelines,
             *(f"{pod}: {self.early.get(pod)} -> {now}" for pod, now in self.late.items()),
-            f"{sum(self.written.values())} writes for {self.calm_count} things done in {self.calm_s:.0f} s: {dict(self.written)}"])
+            f"{sum(self.written.values())} writes for {self.calm_count} operations in {self.calm_s:.0f} s: {dict(self.written)}"])
 
     def growth(self) -> float:
         """Returns the largest growth of a program's anonymous memory, in percent of its initial resident size. Negative if all shrank."""

@@ -24,7 +24,7 @@ def test_service_is_allocated_announced_and_released(lab: Lab, block: str) -> No
     lab.pool("pool", block)
     ip = lab.wait_address("web")
     assert ip == block.split("-")[0], "the lowest free address comes first"
-    assert not lab.client.who_has(ip), "without an L2Advertisement nobody answers"
+    assert not lab.client.who_has(ip), "no node may reply without an L2Advertisement"
 
     lab.advertisement("all")
     name = owner(lab, ip)

@@ -151,10 +151,10 @@ class Client:
 
     def _only_owner(self, ip: str) -> str | NotYet:
         macs = set(self.who_has(ip))
-        return macs.pop() if len(macs) == 1 else Violation(f"several answer: {macs}") if macs else NotYet("nobody answers")
+        return macs.pop() if len(macs) == 1 else Violation(f"several nodes reply: {macs}") if macs else NotYet("no reply")
 
     def wait_silence(self, ip: str, timeout: float = 20, tails: Any = None) -> None:
-        wait_until(lambda: not (macs := self.who_has(ip)) or Violation(f"{macs} answer"), f"nobody answers ARP for {ip}", timeout,
+        wait_until(lambda: not (macs := self.who_has(ip)) or Violation(f"{macs} answer"), f"no node replies to ARP for {ip}", timeout,
                    tails=tails)
 
     def arping(self, ip: str, count: int = 3) -> str:

@@ -122,7 +122,7 @@ def owner(lab: Lab, ip: str) -> Node:
 
 
 def wait_owner(lab: Lab, ip: str, node: Node, timeout: float = 90) -> None:
-    lab.wait_for(f"{node.name} answers for {ip}, and nobody else",
+    lab.wait_for(f"only {node.name} replies for {ip}",
                  lambda: (m := responders(lab, ip)) == [node.mac] or NotYet(m), timeout)
 
 
