@@ -173,6 +173,7 @@ def test_names_types_and_labels(monitored: MonitoredLab, web: str) -> None:
 def test_metric_values_follow_the_cluster_state(monitored: MonitoredLab, web: str) -> None:
     p, lab = monitored.prometheus, monitored.lab
     owner = lab.node_of_mac(lab.client.wait_owner(web))
+    p.wait_scrape()  # the previous test's Service had the same IP, and its counters were deleted with it
     for name, n in (("addresses", 16), ("ipv4_addresses", 16), ("ipv6_addresses", 0), ("addresses_in_use", 1),
                     ("ipv4_addresses_in_use", 1), ("ipv6_addresses_in_use", 0), ("services_allocated", 1)):
         p.wait_value(f'metallb_allocator_{name}_total{{pool="pool"}}', n)

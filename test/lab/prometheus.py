@@ -8,6 +8,7 @@ tokens come from the TokenRequest API."""
 from __future__ import annotations
 
 import json
+import time
 import urllib.parse
 from pathlib import Path
 from typing import Any
@@ -157,6 +158,10 @@ class Prometheus:
             return [v for _, v in found] == [value] or NotYet(found)
 
         self.lab.wait_for(f"{expression} == {value}", reached, timeout)
+
+    def wait_scrape(self) -> None:
+        """Waits until every target has been scraped again, so that queries return no values from before this call."""
+        self.wait_value(f"min(timestamp(up)) > bool {time.time()}", 1)
 
     def wait_up(self, n: int) -> None:
         def scraped() -> bool | NotYet:
