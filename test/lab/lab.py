@@ -37,9 +37,9 @@ def tools_dir() -> Path:
 
 
 def tool(name: str, kubernetes: str = "") -> str:
-    """Returns the path of a tool. `kubernetes` prefers the "oldest" or the "newest" supported version. `make demo` uses "prebuilt"."""
+    """Returns the path of a tool. `kubernetes` prefers the "oldest" or the "newest" supported version."""
     cache = tools_dir()
-    found = next((str(p) for p in (cache / kubernetes / name, cache / name, cache / "prebuilt" / name) if p.exists()), shutil.which(name))
+    found = next((str(p) for p in (cache / kubernetes / name, cache / name) if p.exists()), shutil.which(name))
     if not found:
         raise RuntimeError(f"{name} is missing: run `make deps`")
     return found
