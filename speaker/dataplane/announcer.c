@@ -69,8 +69,6 @@ void engine_segments_changed(struct engine *e)
 
 /* ---- sending ---- */
 
-/* A VIP that is being handed over is still answered for but no longer announced, because an announcement
- * would suggest that this node is keeping the VIP. */
 bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
 {
         struct engine *e = engine;
@@ -78,7 +76,7 @@ bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
         const struct engine_iface *iface = engine_find_iface(e, ifindex);
 
         return v && iface &&
-                failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE &&
+                failover_may_announce(e->failover, (size_t)(v - e->desired->vips), uv_now(e->loop)) &&
                 engine_can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
 }
 

@@ -98,7 +98,7 @@ void engine_leave(struct engine *e)
                 return;
         e->leaving = true;
         e->leaving_ms = uv_now(e->loop);
-        failover_leave(e->failover, e->leaving_ms);
+        failover_leave(e->failover, true, e->leaving_ms);
         if (e->membership)
                 membership_leave(e->membership, on_membership_left, e);
         else

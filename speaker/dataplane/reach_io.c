@@ -5,11 +5,11 @@
 
 #include "speaker/dataplane/internal.h"
 
-static void on_reply(void *ctx, const uint8_t mac[static 6], uint32_t token)
+static void on_reply(void *ctx, const uint8_t mac[static 6], uint32_t token, bool reset)
 {
         struct engine *e = ctx;
 
-        failover_on_check_reply(e->failover, mac, token, uv_now(e->loop));
+        failover_on_check_reply(e->failover, mac, token, reset, uv_now(e->loop));
         engine_failover_on_input(e);
 }
 

@@ -203,7 +203,10 @@ int desired_put(struct desired *d, const struct desired_vip *v)
                 d->vips[at] = fresh;
         }
         d->vips[at].probe_first = v->probe_first;
+        d->vips[at].probe_only = v->probe_only;
+        d->vips[at].comparable = v->comparable;
         d->vips[at].tcp_port = v->tcp_port;
+        d->vips[at].endpoints_digest = v->endpoints_digest;
         desired_set_candidates(d, &v->ip, candidate_list_ref(v->candidates));
         return (int)at;
 }
@@ -277,7 +280,9 @@ uint64_t desired_digest(const struct desired *d)
 
                 h = fnv_bytes(h, v->ip.b, sizeof(v->ip.b));
                 h = fnv_byte(fnv_byte(h, (uint8_t)v->ip.family), v->probe_first);
+                h = fnv_byte(fnv_byte(h, v->probe_only), v->comparable);
                 h = fnv_bytes(h, &v->tcp_port, sizeof(v->tcp_port));
+                h = fnv_bytes(h, &v->endpoints_digest, sizeof(v->endpoints_digest));
                 h = digest_names(h, v->interfaces, v->n_interfaces);
                 h = fnv_bytes(h, &list_digest, sizeof(list_digest));
         }

@@ -16,8 +16,15 @@ struct desired_vip {
          * called. */
         bool probe_first : 1;
         bool removed : 1; /* In a partial set: remove this VIP. */
+        /* The VIP is new and has no ready endpoints. This node only probes whether another host uses it, and does
+         * not announce it. `candidates` is NULL. */
+        bool probe_only : 1;
+        /* Every node treats the Service of `tcp_port` alike: it has the policy Cluster, and no session affinity,
+         * source ranges or topology hints. Only such a Service can show that a node does not forward. */
+        bool comparable : 1;
         /* A TCP port of a Service that has the VIP, for the forwarding check; 0 if there is none. */
         uint16_t tcp_port;
+        uint16_t endpoints_digest; /* If `comparable`: changes with the endpoints of that Service. */
         uint32_t n_interfaces; /* 0 means all interfaces. */
         /* Names of the interfaces that this node may use, sorted and without duplicates. */
         const char *const *interfaces;

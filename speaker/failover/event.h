@@ -87,6 +87,12 @@ enum failover_event_type {
         FAILOVER_EVENT_PROXY_ARP,
         /* `node` has failed the forwarding check for the VIP. Also emitted with --forwarding-check=warn. */
         FAILOVER_EVENT_NOT_FORWARDING,
+        /* Clients now follow a provisional takeover, whose ACQUIRED event had no `move`. Sets `move`, and `node` to the
+         * previous owner. */
+        FAILOVER_EVENT_MOVED,
+        /* The kernel of `node`, which runs no speaker, answers for the VIP from `mac`. kube-proxy causes that in IPVS
+         * mode without strictARP. This node announces the VIP all the same. */
+        FAILOVER_EVENT_NODE_ANSWERS,
 };
 
 struct failover_event {

@@ -134,6 +134,11 @@ void failover_on_api_result(struct failover *d, bool reachable, uint64_t now_ms)
         failover_wake_all(d);
 }
 
+void failover_on_pod(struct failover *d UNUSED, const char *node UNUSED,
+        const struct failover_pod *pod UNUSED, uint64_t now_ms UNUSED)
+{
+}
+
 void failover_on_links(struct failover *d)
 {
         d->link_gen++;
@@ -166,7 +171,7 @@ void failover_on_stall(struct failover *d, uint64_t now_ms)
         failover_wake_all(d);
 }
 
-void failover_leave(struct failover *d, uint64_t now_ms UNUSED)
+void failover_leave(struct failover *d, bool pod_deleted UNUSED, uint64_t now_ms UNUSED)
 {
         d->leaving = true;
         d->restarting = d->conf.restart_grace_ms > 0 && !d->set->node_draining;

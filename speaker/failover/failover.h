@@ -53,6 +53,15 @@ struct failover_link { /* This node's best interface for one VIP. */
         unsigned lan; /* The interface's index; 0 if the VIP cannot be announced right now. */
         uint8_t mac[6];
         uint8_t fitness; /* The result of fitness_of_links(). A socket that is still opening is usable. */
+        /* The VIP is on the subnet of no interface, and another interface that may announce it has no address. Clients
+         * may be on that interface, where no standby can answer on this node's behalf. */
+        bool ambiguous;
+};
+
+struct failover_pod { /* What the API server says about the speaker Pod of a node. */
+        uint64_t uid; /* A hash of metadata.uid. */
+        uint32_t restart_count; /* Of the speaker's container. */
+        bool ended; /* The kubelet reports that this container has terminated, and has not started it again. */
 };
 
 struct failover_route { /* Where a message goes to, or came from. */
@@ -107,10 +116,16 @@ struct failover_conf { /* Copied by failover_new(). */
         bool (*check)(void *ctx, const struct failover_check *check);
         /* True if @mac belongs to a default gateway on the VIP's LAN, and the VIP is not its address. */
         bool (*is_gateway)(void *ctx, size_t vip, const uint8_t mac[static 6]);
+        /* Returns the name of the Node without a speaker that has @mac on the VIP's LAN, or NULL. The first call for a
+         * MAC address may only start the lookup, which takes less than FAILOVER_PROBE_GAP_MS. May be NULL. */
+        const char *(*find_node)(void *ctx, size_t vip, const uint8_t mac[static 6]);
         /* Sends an ownership message. The carrier must authenticate it, and may lose it. */
         void (*send)(void *ctx, const struct failover_route *to, const uint8_t *bytes, size_t n);
         /* Tests whether the API server is reachable. The result must go to failover_on_api_result(). */
         void (*check_api)(void *ctx);
+        /* Reads the speaker Pod of @node from the API server, not from a cache. If that succeeds, the result must go to
+         * failover_on_pod(). May be NULL. */
+        void (*read_pod)(void *ctx, const char *node);
         void (*event)(void *ctx, const struct failover_event *ev);
         void *ctx;
 };
@@ -146,15 +161,18 @@ void failover_on_fast_ping(struct failover *d, const char *node, bool answered, 
 /* Handles an authenticated ownership message. Invalid, replayed and stale messages change nothing. */
 void failover_on_message(struct failover *d, const struct failover_route *from, const uint8_t *bytes,
         size_t n, uint64_t now_ms);
+/* Handles a reply to a check. @reset is true for a TCP RST, which shows that a kernel runs, but not that it forwards. */
 void failover_on_check_reply(
-        struct failover *d, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms);
+        struct failover *d, const uint8_t mac[static 6], uint32_t token, bool reset, uint64_t now_ms);
+void failover_on_pod(struct failover *d, const char *node, const struct failover_pod *pod, uint64_t now_ms);
 void failover_on_api_result(struct failover *d, bool reachable, uint64_t now_ms);
 /* Reports that the results of failover_conf.get_link may have changed. */
 void failover_on_links(struct failover *d);
 /* Reports that this thread was stalled for failover_stall_ms() or longer. */
 void failover_on_stall(struct failover *d, uint64_t now_ms);
-/* Reports that the speaker is shutting down. It may exit once failover_is_idle() is true. */
-void failover_leave(struct failover *d, uint64_t now_ms);
+/* Reports that the speaker is shutting down. It may exit once failover_is_idle() is true. @pod_deleted is true
+ * if its Pod is being deleted or is gone, which proves that Kubernetes is replacing the speaker. */
+void failover_leave(struct failover *d, bool pod_deleted, uint64_t now_ms);
 /* Reports a frame from @eth_src that maps the VIP to @mac, which must not belong to a local interface. */
 void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 6],
         const uint8_t eth_src[static 6], uint64_t now_ms);
@@ -168,6 +186,8 @@ uint64_t failover_deadline(const struct failover *d);
 /* ---- queries; returned names are valid until the next input ---- */
 
 enum failover_state failover_get_state(const struct failover *d, size_t vip);
+/* True if this node should send the gratuitous ARP or unsolicited neighbor advertisement that is due for the VIP. */
+bool failover_may_announce(const struct failover *d, size_t vip, uint64_t now_ms);
 /* True if this node should reply with its own MAC address to a request from @mac. A mute successor gets no
  * reply, because it waits for this node to stop replying. */
 bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t mac[static 6]);

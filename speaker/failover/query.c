@@ -12,6 +12,11 @@ enum failover_state failover_get_state(const struct failover *d, size_t vip)
         return d->vips[vip].state;
 }
 
+bool failover_may_announce(const struct failover *d, size_t vip, uint64_t now_ms UNUSED)
+{
+        return d->vips[vip].state == FAILOVER_ACTIVE;
+}
+
 bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
         const struct failover_vip *v = &d->vips[vip];

@@ -201,7 +201,8 @@ void failover_on_message(struct failover *d, const struct failover_route *from, 
                 failover_send(d, p, NULL, &reply, now_ms);
 }
 
-void failover_on_check_reply(struct failover *d, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms)
+void failover_on_check_reply(
+        struct failover *d, const uint8_t mac[static 6], uint32_t token, bool reset UNUSED, uint64_t now_ms)
 {
         struct failover_peer *by = failover_peer_by_mac(d, mac);
         uint32_t verify = token - d->verify_token;

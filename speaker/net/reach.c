@@ -336,7 +336,7 @@ static void handle_ping_reply(struct reach *r, unsigned ifindex, const struct re
 
         if (link && in->token == link->witness_token)
                 on_witness_ping(r, link, in->mac);
-        r->conf.on_reply(r->conf.ctx, in->mac, in->token);
+        r->conf.on_reply(r->conf.ctx, in->mac, in->token, in->kind == REACH_RST);
 }
 
 static void handle_neighbor(struct reach *r, unsigned ifindex, const struct reach_input *in)
@@ -358,7 +358,7 @@ static void handle_neighbor(struct reach *r, unsigned ifindex, const struct reac
         if (link)
                 learn_host(link, in, witness);
         for (size_t i = 0; i < n && !r->closer.closing; i++)
-                r->conf.on_reply(r->conf.ctx, in->mac, tokens[i]);
+                r->conf.on_reply(r->conf.ctx, in->mac, tokens[i], false);
 }
 
 static void handle_input(struct reach *r, unsigned ifindex, const struct reach_input *in)

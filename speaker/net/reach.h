@@ -16,8 +16,9 @@
 struct reach;
 
 struct reach_conf { /* reach_new() copies this struct. */
-        /* Called for each reply. @mac is its Ethernet source, except as described for reach_resolve(). */
-        void (*on_reply)(void *ctx, const uint8_t mac[static 6], uint32_t token);
+        /* Called for each reply. @mac is its Ethernet source, except as described for reach_resolve().
+         * @reset is true for a TCP RST. */
+        void (*on_reply)(void *ctx, const uint8_t mac[static 6], uint32_t token, bool reset);
         /* Called for each message that is addressed to this host. @mac is the sender. */
         void (*on_message)(
                 void *ctx, unsigned ifindex, const uint8_t mac[static 6], const uint8_t *bytes, size_t n);

@@ -310,6 +310,8 @@ void failover_events_report(struct failover_events *fe, struct view *view, const
         case FAILOVER_EVENT_CONFLICT: report_conflict(fe, view, ev); break;
         case FAILOVER_EVENT_PROXY_ARP: report_proxy_arp(fe, view, ev); break;
         case FAILOVER_EVENT_NOT_FORWARDING: report_not_forwarding(fe, view, ev); break;
+        case FAILOVER_EVENT_MOVED: report_move(fe, ev); break;
+        case FAILOVER_EVENT_NODE_ANSWERS:
         case FAILOVER_EVENT_REASSIGNED:
                 break; /* The blocked takeover was reported earlier; its end needs no report. */
         }

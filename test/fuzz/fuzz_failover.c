@@ -297,7 +297,7 @@ static void step(void)
                 break;
         case 6:
                 failover_on_check_reply(
-                        f.d, mac_of(next()), f.tokens[(f.n_tokens - 1 - arg) % TOKENS], f.now_ms);
+                        f.d, mac_of(next()), f.tokens[(f.n_tokens - 1 - arg) % TOKENS], false, f.now_ms);
                 break;
         case 7: failover_on_api_result(f.d, arg % 2, f.now_ms); break;
         case 8:
@@ -308,7 +308,7 @@ static void step(void)
         case 10:
                 f.now_ms += arg == 15 ? 3600000 : 300 * arg;
                 if (arg == 0)
-                        failover_leave(f.d, f.now_ms);
+                        failover_leave(f.d, true, f.now_ms);
                 else
                         failover_on_stall(f.d, f.now_ms);
                 break;

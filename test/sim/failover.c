@@ -72,7 +72,7 @@ static bool on_is_gateway(void *ctx, size_t index UNUSED, const uint8_t mac[stat
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
-                "reassigned", "proxy ARP", "not forwarding" };
+                "reassigned", "proxy ARP", "not forwarding", "moved", "node answers" };
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
@@ -205,7 +205,7 @@ static void send_announcements(struct sim_failover_member *m, uint64_t now_ms)
                 if (a->due_ms && now_ms >= a->due_ms) {
                         unsigned moves = m->cluster->moves[vip];
 
-                        if (failover_get_state(m->failover, i) == FAILOVER_ACTIVE)
+                        if (failover_may_announce(m->failover, i, now_ms))
                                 sim_lan_announce(m, vip);
                         m->cluster->repeated[vip] += a->rounds > 0 ? m->cluster->moves[vip] - moves : 0;
                         a->due_ms = now_ms +
@@ -378,7 +378,7 @@ void sim_failover_set_host(struct sim_failover *d, unsigned k, const struct sim_
                 check_stall(m);
                 m->leaving_ms = now;
                 m->leave_ms = now + HANDOVER_MS;
-                failover_leave(m->failover, now);
+                failover_leave(m->failover, true, now);
         }
         sim_wake(d->s, k);
 }

@@ -165,10 +165,10 @@ WRAP(int, failover_new, struct failover **ret, const struct failover_conf *conf,
 
 /* A node whose speaker is away is taken for dead. */
 WRAP(void, failover_on_check_reply, struct failover *d, const uint8_t mac[static 6], uint32_t token,
-        uint64_t now_ms)
+        bool reset, uint64_t now_ms)
 {
         const struct failover_peer *p = failover_peer_by_mac(d, mac);
 
         if (injected != IGNORE_PING_REPLIES || !p || p->contact == CONTACT_OK)
-                __real_failover_on_check_reply(d, mac, token, now_ms);
+                __real_failover_on_check_reply(d, mac, token, reset, now_ms);
 }

@@ -259,7 +259,7 @@ void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *
                 failover_on_message(
                         m->failover, &route, (const uint8_t *)bytes + sizeof(f), n - sizeof(f), now);
         else if (f.type == CHECK_REPLY)
-                failover_on_check_reply(m->failover, route.mac, f.token, now);
+                failover_on_check_reply(m->failover, route.mac, f.token, false, now);
         else
                 on_arp(m, from, &f);
 }

@@ -8,7 +8,9 @@
 static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
 {
         bool same = a && a->candidates == b->candidates && a->probe_first == b->probe_first &&
-                a->tcp_port == b->tcp_port && a->n_interfaces == b->n_interfaces;
+                a->probe_only == b->probe_only && a->comparable == b->comparable &&
+                a->endpoints_digest == b->endpoints_digest && a->tcp_port == b->tcp_port &&
+                a->n_interfaces == b->n_interfaces;
 
         for (size_t i = 0; same && i < b->n_interfaces; i++)
                 same = desired_vip_allows(a, b->interfaces[i]);

@@ -65,6 +65,8 @@ static void on_event(void *ctx, const struct failover_event *ev)
                 break;
         case FAILOVER_EVENT_PROXY_ARP: n->proxy_warnings++; break;
         case FAILOVER_EVENT_NOT_FORWARDING: n->forwarding_warnings++; break;
+        case FAILOVER_EVENT_MOVED:
+        case FAILOVER_EVENT_NODE_ANSWERS: break;
         case FAILOVER_EVENT_REASSIGNED: n->reassigned++; break;
         }
 }
@@ -406,7 +408,7 @@ void failover_fixture_freeze(struct failover_fixture *w, size_t i, bool frozen)
 void failover_fixture_leave(struct failover_fixture *w, size_t i)
 {
         w->nodes[i].leaving = true;
-        failover_leave(w->nodes[i].failover, w->now_ms);
+        failover_leave(w->nodes[i].failover, true, w->now_ms);
 }
 
 void failover_fixture_send_leave(struct failover_fixture *w, size_t i)

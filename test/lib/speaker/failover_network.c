@@ -453,7 +453,7 @@ static void deliver(struct failover_fixture *w, const struct failover_fixture_pa
         } else if (p->type == FAILOVER_FIXTURE_API_RESULT) {
                 failover_on_api_result(n->failover, p->token, w->now_ms);
         } else if (p->type == FAILOVER_FIXTURE_CHECK_REPLY) {
-                failover_on_check_reply(n->failover, p->mac, p->token, w->now_ms);
+                failover_on_check_reply(n->failover, p->mac, p->token, false, w->now_ms);
         } else {
                 memcpy(from.mac, p->mac, 6);
                 if (p->type == FAILOVER_FIXTURE_DATAGRAM)

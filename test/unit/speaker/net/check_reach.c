@@ -40,7 +40,7 @@ static void on_closed(void *ctx)
         seen.closed = true;
 }
 
-static void on_reply(void *ctx, const uint8_t mac[static 6], uint32_t token)
+static void on_reply(void *ctx, const uint8_t mac[static 6], uint32_t token, bool reset UNUSED)
 {
         (void)ctx;
         seen.n++;
@@ -56,7 +56,7 @@ static void on_message(
         seen.ifindex = ifindex;
         seen.n_message = n;
         memcpy(seen.message, bytes, n);
-        on_reply(ctx, mac, 0);
+        on_reply(ctx, mac, 0, false);
 }
 
 static bool allow_query(void *ctx UNUSED, const struct ip *ip UNUSED)
