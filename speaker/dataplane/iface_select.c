@@ -75,6 +75,35 @@ unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
         return best ? best->index : 0;
 }
 
+const struct ip *engine_iface_address(const struct engine_iface *iface)
+{
+        for (size_t i = 0; i < iface->link->n_addrs; i++)
+                if (!ip_is_link_local(&iface->link->addrs[i].ip))
+                        return &iface->link->addrs[i].ip;
+        return NULL;
+}
+
+static bool is_usable_for(const struct desired_vip *v, const struct engine_iface *iface)
+{
+        return iface->running && !iface->family[engine_family_index(&v->ip)].failed &&
+                engine_vip_allows_iface(v, iface);
+}
+
+/* True if an interface other than @best may announce @v, and has no address. */
+static bool has_unaddressed_iface(
+        const struct engine *e, const struct desired_vip *v, const struct engine_iface *best)
+{
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                const struct engine_iface *iface = e->ifaces[i];
+                const bool is_unaddressed =
+                        iface != best && is_usable_for(v, iface) && !engine_iface_address(iface);
+
+                if (is_unaddressed)
+                        return true;
+        }
+        return false;
+}
+
 void engine_get_link(void *engine, size_t vip, struct failover_link *ret)
 {
         const struct engine *e = engine;
@@ -86,13 +115,14 @@ void engine_get_link(void *engine, size_t vip, struct failover_link *ret)
         for (size_t i = 0; i < e->n_ifaces && !on_subnet; i++) {
                 const struct engine_iface *iface = e->ifaces[i];
 
-                if (!iface->running || iface->family[f].failed || !engine_vip_allows_iface(v, iface))
+                if (!is_usable_for(v, iface))
                         continue;
                 on_subnet = linktab_link_subnet_contains(iface->link, &v->ip);
                 best = !best || on_subnet ? iface : best;
         }
         *ret = (struct failover_link){ .lan = best && engine_can_send(&best->family[f]) ? best->index : 0,
-                .fitness = (uint8_t)fitness_of_links(best, on_subnet, e->conf.require_subnet) };
+                .fitness = (uint8_t)fitness_of_links(best, on_subnet, e->conf.require_subnet),
+                .ambiguous = !on_subnet && has_unaddressed_iface(e, v, best) };
         if (best)
                 memcpy(ret->mac, best->mac, sizeof(ret->mac));
 }

@@ -252,6 +252,8 @@ bool engine_preferred_iface_hears(const struct engine *e, const struct desired_v
  * announce the VIP, prefers one on the VIP's subnet, and then the lowest index. Returns 0 if no interface can
  * announce the VIP. */
 unsigned engine_primary_ifindex(void *engine, const struct ip *ip);
+/* Returns an address of the interface that is not link-local, or NULL. */
+const struct ip *engine_iface_address(const struct engine_iface *iface);
 /* The get_link callback of the failover state machine. */
 void engine_get_link(void *engine, size_t vip, struct failover_link *ret);
 /* True if frames on interface @iface are relevant to the VIP. If the VIP is allowed on a running interface on

@@ -78,15 +78,6 @@ static bool handle_claim(struct engine_iface *iface, unsigned family, const stru
         return true;
 }
 
-/* Returns an address of the interface that is not link-local, or NULL. */
-static const struct ip *address_of(const struct engine_iface *iface)
-{
-        for (size_t i = 0; i < iface->link->n_addrs; i++)
-                if (!ip_is_link_local(&iface->link->addrs[i].ip))
-                        return &iface->link->addrs[i].ip;
-        return NULL;
-}
-
 /* Returns 0 if the request should be answered with the MAC address *ret_mac, otherwise HELD or the reason for
  * dropping the request. */
 static unsigned drop_reason(struct engine_iface *iface, const struct frame_info *info, bool was_held,
@@ -100,10 +91,14 @@ static unsigned drop_reason(struct engine_iface *iface, const struct frame_info 
                 return DATAPLANE_DROP_UNOWNED;
         if (!engine_vip_allows_iface(v, iface))
                 return DATAPLANE_DROP_INTERFACE;
-        *ret_mac = (*ret)->proxying ? failover_get_proxied(e->failover, vip, iface->index, address_of(iface))
-                : failover_should_reply(e->failover, vip, info->eth_src) ? iface->mac
-                                                                         : NULL;
-        if (!*ret_mac || eth_mac_equal(*ret_mac, info->eth_src)) {
+        *ret_mac = failover_on_request(e->failover, vip,
+                &(struct failover_request){ .lan = iface->index,
+                        .lan_mac = iface->mac,
+                        .lan_address = engine_iface_address(iface),
+                        .sender = info->eth_src,
+                        .is_probe = info->sender.family == IP_NONE },
+                uv_now(e->loop));
+        if (!*ret_mac) {
                 if (info->sender.family == IP_NONE)
                         engine_failover_on_probe(iface, vip, info);
                 return DATAPLANE_DROP_UNOWNED;

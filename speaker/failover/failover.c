@@ -6,18 +6,33 @@
 
 #include "speaker/failover/internal.h"
 
-#define FAST_PING_TIMEOUT_MS 80 /* Memberlist reports a missed fast ping after about this time. */
-
 static const struct desired empty_set;
+
+/* A single start is no fault, and does not lengthen the next delay. */
+static void start_failback_delay(struct failover *fo, uint64_t now_ms)
+{
+        bool has_restarted_often;
+
+        failover_recover(fo, NULL, now_ms);
+        has_restarted_often =
+                fo->failback_until_ms != 0 && fo->conf.initial_failback_ms > fo->conf.failback_ms;
+        if (has_restarted_often) {
+                fo->failback_delay_ms = fo->conf.initial_failback_ms;
+                fo->failback_until_ms = now_ms + fo->failback_delay_ms;
+        } else {
+                fo->recovered_ms = 0;
+        }
+}
 
 int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
 {
-        CLEANUP(failover_freep) struct failover *d = calloc(1, sizeof(*d));
+        CLEANUP(failover_freep) struct failover *fo = calloc(1, sizeof(*fo));
 
-        if (!d)
+        if (!fo)
                 return -ENOMEM;
         assert(conf->failover_ms >= 50);
-        *d = (struct failover){ .conf = *conf,
+        *fo = (struct failover){ .conf = *conf,
+                .ms = failover_timing_of(conf->failover_ms),
                 .rng = { conf->seed[0] },
                 .set = &empty_set,
                 .starting = true,
@@ -29,42 +44,36 @@ int failover_new(struct failover **ret, const struct failover_conf *conf, uint64
                 .udp_ms = now_ms,
                 .tokens = PROBE_BURST,
                 .tokens_ms = now_ms };
-        d->witness_token = (uint32_t)rng_next(&d->rng);
-        d->verify_token = (uint32_t)rng_next(&d->rng);
-        d->self = failover_peer_get(d, conf->node);
-        if (!d->self)
+        fo->verify_token = (uint32_t)rng_next(&fo->rng);
+        fo->self = failover_peer_get(fo, conf->node);
+        if (!fo->self)
                 return -ENOMEM;
-        d->conf.node = d->self->name;
-        /* A single start is no fault, and does not lengthen the next delay. */
-        failover_recover(d, NULL, now_ms);
-        if (d->failback_until_ms && conf->initial_failback_ms > conf->failback_ms) {
-                d->failback_delay_ms = conf->initial_failback_ms;
-                d->failback_until_ms = now_ms + d->failback_delay_ms;
-        } else {
-                d->recovered_ms = 0;
-        }
-        *ret = TAKE(d);
+        fo->conf.node = fo->self->name;
+        start_failback_delay(fo, now_ms);
+        *ret = TAKE(fo);
         return 0;
 }
 
-struct failover *failover_free(struct failover *d)
+struct failover *failover_free(struct failover *fo)
 {
         struct failover_peer *p, *next;
 
-        if (!d)
+        if (!fo)
                 return NULL;
-        for (size_t i = 0; i < d->n_vips; i++)
-                failover_free_slots(&d->vips[i]);
-        HASH_ITER (hh, d->peers, p, next)
-                failover_peer_free(d, p);
-        free(d->vips);
-        free(d);
+        for (size_t i = 0; i < fo->n_vips; i++)
+                failover_free_slots(&fo->vips[i]);
+        HASH_ITER (hh, fo->peers, p, next)
+                failover_peer_free(fo, p);
+        free(fo->vips);
+        free(fo);
         return NULL;
 }
 
 /* A node that has just started, or that now runs MetalLB, advertises no links. It keeps its MAC addresses. */
-static void set_meta(struct failover *d, struct failover_peer *p, struct node_meta *meta)
+static void set_meta(struct failover *fo, struct failover_peer *p, struct node_meta *meta)
 {
+        const bool lists_all_links = meta->n_links > 0 && !meta->truncated;
+
         if (p->speaks != meta->ownership) {
                 p->speaks = meta->ownership;
                 p->silent_ms = 0;
@@ -73,195 +82,250 @@ static void set_meta(struct failover *d, struct failover_peer *p, struct node_me
         }
         free(p->meta);
         p->meta = meta;
-        if (meta->n_links > 0 && !meta->truncated)
-                failover_peer_forget_macs(d, p);
+        if (lists_all_links)
+                failover_peer_forget_macs(fo, p);
         for (size_t i = 0; i < meta->n_links; i++)
-                failover_peer_add_mac(d, p, meta->links[i].mac);
+                failover_peer_add_mac(fo, p, meta->links[i].mac);
 }
 
-int failover_update_peer(struct failover *d, const char *node, enum failover_peer_status status,
+static void set_status(
+        struct failover *fo, struct failover_peer *p, enum failover_peer_status status, uint64_t now_ms)
+{
+        /* A saved VIP has no candidate list, so any member may be its owner. */
+        const bool may_own_saved_vip = fo->starting && fo->set->n > 0;
+
+        p->status = status;
+        p->status_ms = now_ms;
+        p->urgent = p->n_slots > 0 || may_own_saved_vip || status == FAILOVER_PEER_DEAD;
+        if (!p->speaks)
+                p->silent_ms = 0;
+}
+
+int failover_update_peer(struct failover *fo, const char *node, enum failover_peer_status status,
         const struct failover_route *address, struct node_meta *meta, uint64_t now_ms)
 {
-        struct failover_peer *p = failover_peer_get(d, node);
+        struct failover_peer *p = failover_peer_get(fo, node);
 
-        if (!p || p == d->self) {
+        if (!p || p == fo->self) {
                 free(meta);
                 return p ? 0 : -ENOMEM;
         }
         p->route.ip = address->ip;
         p->route.port = address->port;
-        if (p->status != status) {
-                p->status = status;
-                p->status_ms = now_ms;
-                /* A saved VIP has no candidate list, so any member may be its owner. */
-                p->urgent = p->n_slots > 0 || (d->starting && d->set->n > 0) || status == FAILOVER_PEER_DEAD;
-                p->silent_ms = p->speaks ? p->silent_ms : 0;
-        }
+        if (p->status != status)
+                set_status(fo, p, status, now_ms);
         if (meta)
-                set_meta(d, p, meta);
-        failover_peer_update_contact(d, p, now_ms);
-        failover_wake_all(d);
+                set_meta(fo, p, meta);
+        failover_peer_update_contact(fo, p, now_ms);
+        failover_wake_all(fo);
         return 0;
 }
 
-void failover_add_peer_macs(struct failover *d, const char *node, const uint8_t (*macs)[6], size_t n)
+void failover_add_peer_macs(struct failover *fo, const char *node, const uint8_t (*macs)[6], size_t n)
 {
-        struct failover_peer *p = failover_peer_find(d, node);
+        struct failover_peer *p = failover_peer_find(fo, node);
 
-        for (size_t i = 0; p && p != d->self && i < n; i++)
-                failover_peer_add_mac(d, p, macs[i]);
+        for (size_t i = 0; p && p != fo->self && i < n; i++)
+                failover_peer_add_mac(fo, p, macs[i]);
 }
 
-void failover_on_fast_ping(struct failover *d, const char *node, bool answered, uint64_t now_ms)
+void failover_on_fast_ping(struct failover *fo, const char *node, bool answered, uint64_t now_ms)
 {
-        struct failover_peer *p = failover_peer_find(d, node);
+        struct failover_peer *p = failover_peer_find(fo, node);
 
-        if (!p || p == d->self || p->speaks)
+        if (!failover_peer_is_mute(p))
                 return;
-        p->sent_ms = now_ms;
-        p->silent_ms = answered ? 0
-                : p->silent_ms  ? p->silent_ms
-                                : now_ms - MIN(now_ms - 1, FAST_PING_TIMEOUT_MS);
-        p->rounds = answered ? 0 : p->rounds;
-        failover_peer_update_contact(d, p, now_ms);
+        if (p == fo->self)
+                return;
+        /* Memberlist reports a miss after about the time that a probe gets. */
+        track_since(&p->silent_ms, !answered, now_ms - MIN(now_ms - 1, FAILOVER_PROBE_GAP_MS));
+        if (answered)
+                p->node.rounds = 0;
+        else
+                p->missed_ms = now_ms;
+        failover_peer_update_contact(fo, p, now_ms);
 }
 
-void failover_on_api_result(struct failover *d, bool reachable, uint64_t now_ms)
+void failover_on_api_result(struct failover *fo, bool reachable, uint64_t now_ms)
 {
-        d->api_reachable = reachable;
-        d->api_ms = now_ms;
-        d->api_asked_ms = 0;
-        failover_wake_all(d);
+        fo->api_reachable = reachable;
+        fo->api_ms = now_ms;
+        fo->api_asked_ms = 0;
+        failover_wake_all(fo);
 }
 
-void failover_on_pod(struct failover *d UNUSED, const char *node UNUSED,
-        const struct failover_pod *pod UNUSED, uint64_t now_ms UNUSED)
+void failover_on_links(struct failover *fo)
 {
+        fo->link_gen++;
+        failover_wake_all(fo);
 }
 
-void failover_on_links(struct failover *d)
+/* This node was not listening, so the peer's silence so far says nothing. */
+static void restart_peer_checks(struct failover_peer *p)
 {
-        d->link_gen++;
-        failover_wake_all(d);
+        const bool was_lost = p->contact == CONTACT_LOST && p->speaks;
+
+        if (!was_lost)
+                p->silent_ms = 0;
+        p->node.rounds = 0;
+        p->urgent = p->n_slots > 0;
+        for (size_t i = 0; i < SCOPES_MAX; i++)
+                p->scopes[i].burst.round = 0;
 }
 
-void failover_on_stall(struct failover *d, uint64_t now_ms)
+static void restart_vip_checks(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        /* This node was not listening, so a peer's silence so far says nothing. */
-        for (struct failover_peer *p = d->peers; p; p = p->hh.next) {
-                p->silent_ms = p->contact == CONTACT_LOST && p->speaks ? p->silent_ms : 0;
-                p->rounds = 0;
-                p->urgent = p->n_slots > 0;
-                for (size_t i = 0; i < SCOPES_MAX; i++)
-                        p->scopes[i].round = 0;
+        switch (v->state) {
+        case FAILOVER_PROBING: v->in.probing.sent = 0; break;
+        case FAILOVER_RECHECKING: v->in.rechecking.sent = 0; break;
+        case FAILOVER_CHECKING_OWNER:
+        case FAILOVER_PROXYING: /* The owner may have been replaced. */
+                failover_enter(fo, v, FAILOVER_CHECKING_OWNER, now_ms);
+                v->in.absence = (struct failover_absence){ .noticed_ms = v->in.absence.noticed_ms,
+                        .since_ms = now_ms };
+                break;
+        default:
+                if (failover_may_be_replaced(fo, v))
+                        failover_enter(fo, v, FAILOVER_RECHECKING, now_ms);
         }
-        d->udp_ms = now_ms;
-        for (struct failover_vip *v = d->vips; v < d->vips + d->set->n; v++) {
-                if (failover_may_be_replaced(d, v))
-                        failover_enter(d, v, FAILOVER_RECHECKING, now_ms);
-                if (v->state == FAILOVER_PROBING || v->state == FAILOVER_RECHECKING)
-                        v->probes_sent = 0;
-                /* Stop answering for an owner that may have been replaced. */
-                if (v->state == FAILOVER_PROXYING || v->state == FAILOVER_CHECKING_OWNER) {
-                        failover_enter(d, v, FAILOVER_CHECKING_OWNER, now_ms);
-                        v->waiting_ms = now_ms;
-                }
-                failover_mark_slots(d, v);
+        failover_mark_slots(fo, v);
+}
+
+void failover_on_stall(struct failover *fo, uint64_t now_ms)
+{
+        for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                restart_peer_checks(p);
+        for (size_t i = 0; i < fo->set->n; i++)
+                restart_vip_checks(fo, &fo->vips[i], now_ms);
+        fo->udp_ms = now_ms;
+        failover_wake_all(fo);
+}
+
+static bool has_mute_candidates(const struct failover *fo)
+{
+        for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
+                const bool is_mute_candidate =
+                        p != fo->self && !p->speaks && p->n_slots > 0 && failover_peer_is_member(fo, p);
+
+                if (is_mute_candidate)
+                        return true;
         }
-        failover_wake_all(d);
+        return false;
 }
 
-void failover_leave(struct failover *d, bool pod_deleted UNUSED, uint64_t now_ms UNUSED)
+/* Rule "Speaker away": without proof that it is being replaced, a speaker hands its VIPs over, as MetalLB's does. */
+void failover_leave(struct failover *fo, bool pod_deleted, uint64_t now_ms)
 {
-        d->leaving = true;
-        d->restarting = d->conf.restart_grace_ms > 0 && !d->set->node_draining;
-        for (const struct failover_peer *p = d->peers; p; p = p->hh.next)
-                d->restarting &=
-                        p == d->self || p->speaks || p->n_slots == 0 || !failover_peer_is_member(d, p);
-        for (size_t i = 0; i < d->set->n; i++)
-                failover_mark_slots(d, &d->vips[i]);
-        failover_wake_all(d);
+        fo->leaving_ms = now_ms;
+        fo->restarting = pod_deleted && fo->conf.restart_grace_ms > 0 && !fo->set->node_draining &&
+                !has_mute_candidates(fo);
+        for (size_t i = 0; i < fo->set->n; i++)
+                failover_mark_slots(fo, &fo->vips[i]);
+        failover_wake_all(fo);
 }
 
-/* This node is cut off if peers reach it only on the LAN and the API server does not answer either. */
-static void update_own_state(struct failover *d, uint64_t now_ms)
+/* Rule "Fitness favors the owner": this node is cut off if peers have reached it only on the LAN for M, and the API
+ * server does not answer either. */
+static void update_cut_off(struct failover *fo, uint64_t now_ms)
 {
-        bool gossip_lost = d->lan_ms > d->udp_ms && now_ms - d->udp_ms >= T_MS(d) &&
-                now_ms - d->lan_ms < 2 * T_MS(d) + SKEW_MS;
-        bool cut_off = gossip_lost && failover_api_is(d, false, SKEW_MS, now_ms);
+        const bool only_on_lan =
+                fo->lan_ms > fo->udp_ms && now_ms - fo->lan_ms < 2 * fo->ms.t + FAILOVER_SKEW_MS;
+        const bool gossip_lost = only_on_lan && now_ms - fo->udp_ms >= fo->ms.m;
+        const bool cut_off = gossip_lost && failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms);
 
-        d->dirty |= cut_off != d->cut_off || now_ms >= d->sweep_ms;
-        d->cut_off = cut_off;
+        fo->dirty |= cut_off != fo->cut_off;
+        fo->cut_off = cut_off;
         if (gossip_lost)
-                failover_wake(d, now_ms + SKEW_MS / 2);
-        if (d->failback_until_ms && now_ms >= d->failback_until_ms) {
-                d->failback_until_ms = 0;
-                d->dirty = true;
+                failover_wake(fo, now_ms + FAILOVER_RETRY_MS);
+}
+
+static void update_own_state(struct failover *fo, uint64_t now_ms)
+{
+        update_cut_off(fo, now_ms);
+        fo->dirty |= now_ms >= fo->sweep_ms;
+        if (fo->failback_until_ms == 0)
+                return;
+        if (now_ms < fo->failback_until_ms) {
+                failover_wake(fo, fo->failback_until_ms);
+                return;
         }
-        if (d->failback_until_ms)
-                failover_wake(d, d->failback_until_ms);
+        fo->failback_until_ms = 0;
+        fo->dirty = true;
 }
 
 /* Evaluates the VIPs of a block that are due, or @all of them, and sets the block's deadline anew. */
-static void evaluate_block(struct failover *d, size_t block, bool all, uint64_t now_ms)
+static void evaluate_block(struct failover *fo, size_t block, bool all, uint64_t now_ms)
 {
-        size_t end = block == BLOCKS_MAX - 1 ? d->set->n : MIN((block + 1) * BLOCK_VIPS, d->set->n);
+        size_t end = block == BLOCKS_MAX - 1 ? fo->set->n : MIN((block + 1) * BLOCK_VIPS, fo->set->n);
 
-        d->block_due_ms[block] = NEVER;
-        for (struct failover_vip *v = d->vips + block * BLOCK_VIPS; v < d->vips + end; v++)
+        fo->block_due_ms[block] = NEVER;
+        for (struct failover_vip *v = fo->vips + block * BLOCK_VIPS; v < fo->vips + end; v++)
                 if (all || v->due_ms <= now_ms)
-                        failover_evaluate(d, v, now_ms);
+                        failover_evaluate(fo, v, now_ms);
                 else
-                        d->block_due_ms[block] = MIN(d->block_due_ms[block], v->due_ms);
+                        fo->block_due_ms[block] = MIN(fo->block_due_ms[block], v->due_ms);
+}
+
+static void evaluate_blocks(struct failover *fo, bool all, uint64_t now_ms)
+{
+        fo->vips_due_ms = NEVER;
+        for (size_t block = 0; block < BLOCKS_MAX && block * BLOCK_VIPS < fo->set->n; block++) {
+                if (all || fo->block_due_ms[block] <= now_ms)
+                        evaluate_block(fo, block, all, now_ms);
+                fo->vips_due_ms = MIN(fo->vips_due_ms, fo->block_due_ms[block]);
+        }
+}
+
+static void forget_needs(struct failover_peer *p)
+{
+        p->watch = WATCH_NONE;
+        p->is_owner = p->awaited = false;
+        for (struct failover_path *path = p->paths; path; path = path->next)
+                path->used = false;
+        for (size_t i = 0; i < SCOPES_MAX; i++)
+                p->scopes[i].wanted = p->scopes[i].decides_failback = false;
 }
 
 /* Evaluating all VIPs also recomputes what this node needs from each peer. */
-static void evaluate_vips(struct failover *d, uint64_t now_ms)
+static void evaluate_all(struct failover *fo, uint64_t now_ms)
 {
-        bool all = d->dirty;
-
-        if (!all && now_ms < d->vips_due_ms)
-                return;
-        for (struct failover_peer *p = d->peers; p && all; p = p->hh.next) {
-                p->watch = WATCH_NONE;
-                p->is_owner = p->awaited = false;
-                for (size_t i = 0; i < SCOPES_MAX; i++)
-                        p->scopes[i].wanted = p->scopes[i].gating = false;
-        }
-        d->n_slow = all ? 0 : d->n_slow;
-        d->dirty = false;
-        d->vips_due_ms = NEVER;
-        for (size_t block = 0; block < BLOCKS_MAX && block * BLOCK_VIPS < d->set->n; block++) {
-                if (all || d->block_due_ms[block] <= now_ms)
-                        evaluate_block(d, block, all, now_ms);
-                d->vips_due_ms = MIN(d->vips_due_ms, d->block_due_ms[block]);
-        }
-        d->sweep_ms = all && d->vips_due_ms == NEVER ? NEVER : all ? now_ms + SKEW_MS : d->sweep_ms;
+        for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                forget_needs(p);
+        fo->n_slow = 0;
+        fo->dirty = false;
+        evaluate_blocks(fo, true, now_ms);
+        for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                failover_drop_unused_paths(p);
+        fo->sweep_ms = fo->vips_due_ms == NEVER ? NEVER : now_ms + FAILOVER_SKEW_MS;
 }
 
-void failover_tick(struct failover *d, uint64_t now_ms)
+void failover_tick(struct failover *fo, uint64_t now_ms)
 {
-        if (now_ms < d->due_ms)
+        if (now_ms < fo->due_ms)
                 return;
-        for (struct failover_peer *p = d->peers; p; p = p->hh.next)
-                failover_peer_update_contact(d, p, now_ms);
-        update_own_state(d, now_ms);
-        evaluate_vips(d, now_ms);
+        for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                failover_peer_update_contact(fo, p, now_ms);
+        update_own_state(fo, now_ms);
+        if (fo->dirty)
+                evaluate_all(fo, now_ms);
+        else if (now_ms >= fo->vips_due_ms)
+                evaluate_blocks(fo, false, now_ms);
         /* The steps below set all deadlines anew. */
-        d->due_ms = NEVER;
-        update_own_state(d, now_ms);
-        for (struct failover_peer *p = d->peers; p; p = p->hh.next) {
-                if (p == d->self)
+        fo->due_ms = NEVER;
+        update_own_state(fo, now_ms);
+        for (struct failover_peer *p = fo->peers; p; p = p->hh.next) {
+                if (p == fo->self)
                         continue;
-                failover_peer_update_contact(d, p, now_ms);
-                failover_forwarding_tick(d, p, now_ms);
-                failover_send_due(d, p, now_ms);
+                failover_peer_update_contact(fo, p, now_ms);
+                failover_forwarding_tick(fo, p, now_ms);
+                failover_ping_tick(fo, p, now_ms);
+                failover_send_due(fo, p, now_ms);
         }
-        failover_wake(d, d->dirty ? now_ms : MIN(d->vips_due_ms, d->sweep_ms));
-        d->due_ms = MAX(d->due_ms, now_ms + 1);
+        failover_wake(fo, fo->dirty ? now_ms : MIN(fo->vips_due_ms, fo->sweep_ms));
+        fo->due_ms = MAX(fo->due_ms, now_ms + 1);
 }
 
-uint64_t failover_deadline(const struct failover *d)
+uint64_t failover_deadline(const struct failover *fo)
 {
-        return d->due_ms;
+        return fo->due_ms;
 }

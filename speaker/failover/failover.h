@@ -17,15 +17,10 @@
 #include "speaker/failover/desired.h"
 #include "speaker/failover/event.h"
 #include "speaker/failover/node_meta.h"
+#include "speaker/failover/timing.h"
 
-#define FAILOVER_TIME_MS         800 /* The default of --failover-time-ms. */
 #define FAILOVER_NO_FAILBACK     UINT32_MAX /* The failback delay for --failback-delay=never. */
 #define FAILOVER_CONFLICT_PROBES 3 /* Number of conflict probes before the first use of a VIP. */
-/* Interval between conflict probes for --conflict-probe=quick. */
-#define FAILOVER_PROBE_GAP_MS 80
-/* Probe interval for --conflict-probe=full. RFC 5227 section 1.1 specifies 1 to 2 s between probes, then a
- * wait of 2 s. */
-#define FAILOVER_RFC5227_GAP_MS 1700
 
 struct failover;
 
@@ -58,6 +53,14 @@ struct failover_link { /* This node's best interface for one VIP. */
         bool ambiguous;
 };
 
+struct failover_request { /* An ARP request or neighbor solicitation for a VIP. */
+        unsigned lan; /* The interface on which it arrived. */
+        const uint8_t *lan_mac; /* That interface's MAC address. */
+        const struct ip *lan_address; /* An address of that interface that is not link-local, or NULL. */
+        const uint8_t *sender; /* The Ethernet source. */
+        bool is_probe; /* The sender has no address. */
+};
+
 struct failover_pod { /* What the API server says about the speaker Pod of a node. */
         uint64_t uid; /* A hash of metadata.uid. */
         uint32_t restart_count; /* Of the speaker's container. */
@@ -77,9 +80,6 @@ enum failover_check_type {
         FAILOVER_CHECK_RESOLVE, /* An ARP request or neighbor solicitation for `ip`, which is not a VIP. */
         FAILOVER_CHECK_WITNESSES, /* Requests to the gateway and other neighbors, to test the local link. */
 };
-
-/* How often a witness that ignores pings must be asked by ARP or NDP, for the failover time @t_ms. */
-#define FAILOVER_WITNESS_QUERY_MS(t_ms) ((t_ms) / 6)
 
 struct failover_check { /* A test on the LAN. Each reply must be passed to failover_on_check_reply(). */
         enum failover_check_type type;
@@ -132,7 +132,7 @@ struct failover_conf { /* Copied by failover_new(). */
 
 /* Creates the state machine and starts the failback delay. Returns 0 or -ENOMEM. */
 int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms) MUST_CHECK;
-struct failover *failover_free(struct failover *d);
+struct failover *failover_free(struct failover *fo);
 DEFINE_CLEANUP(struct failover, failover_free);
 
 /* ---- inputs; each may change failover_deadline() ---- */
@@ -140,75 +140,79 @@ DEFINE_CLEANUP(struct failover, failover_free);
 /* Replaces the desired set. @set is borrowed until the next set is passed. VIPs that are in both sets keep
  * their state. VIPs that are missing from @set are lost immediately, and the callbacks receive their old
  * indexes. All other decisions wait for failover_tick(). Returns 0, or -ENOMEM with nothing changed. */
-int failover_set_desired(struct failover *d, const struct desired *set, uint64_t now_ms) MUST_CHECK;
+int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms) MUST_CHECK;
 /* These four functions update this module's state while the caller merges a partial set (one that holds only
  * changes) into the current desired set. First call failover_begin_partial(), which returns 0 or -ENOMEM.
  * Then, for each VIP of the partial set, call failover_put_vip() after desired_put(), or failover_drop_vip()
  * before desired_drop(). Finally copy the set's flags and call failover_finish_partial(). */
-int failover_begin_partial(struct failover *d, const struct desired *partial) MUST_CHECK;
-void failover_put_vip(struct failover *d, size_t vip, bool is_new, uint64_t now_ms);
-void failover_drop_vip(struct failover *d, size_t vip, uint64_t now_ms);
-void failover_finish_partial(struct failover *d);
+int failover_begin_partial(struct failover *fo, const struct desired *partial) MUST_CHECK;
+void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms);
+void failover_drop_vip(struct failover *fo, size_t vip, uint64_t now_ms);
+void failover_finish_partial(struct failover *fo);
 
 /* Records a node's memberlist status and address. Takes ownership of @meta, which must be releasable with
  * free(); NULL keeps the previous metadata. Returns 0 or -ENOMEM. */
-int failover_update_peer(struct failover *d, const char *node, enum failover_peer_status status,
+int failover_update_peer(struct failover *fo, const char *node, enum failover_peer_status status,
         const struct failover_route *address, struct node_meta *meta, uint64_t now_ms) MUST_CHECK;
 /* Records MAC addresses of a peer that does not advertise its own links. */
-void failover_add_peer_macs(struct failover *d, const char *node, const uint8_t (*macs)[6], size_t n);
+void failover_add_peer_macs(struct failover *fo, const char *node, const uint8_t (*macs)[6], size_t n);
 /* Reports that a fast ping to @node went unanswered, or was answered after a miss. */
-void failover_on_fast_ping(struct failover *d, const char *node, bool answered, uint64_t now_ms);
+void failover_on_fast_ping(struct failover *fo, const char *node, bool answered, uint64_t now_ms);
 /* Handles an authenticated ownership message. Invalid, replayed and stale messages change nothing. */
-void failover_on_message(struct failover *d, const struct failover_route *from, const uint8_t *bytes,
+void failover_on_message(struct failover *fo, const struct failover_route *from, const uint8_t *bytes,
         size_t n, uint64_t now_ms);
 /* Handles a reply to a check. @reset is true for a TCP RST, which shows that a kernel runs, but not that it forwards. */
 void failover_on_check_reply(
-        struct failover *d, const uint8_t mac[static 6], uint32_t token, bool reset, uint64_t now_ms);
-void failover_on_pod(struct failover *d, const char *node, const struct failover_pod *pod, uint64_t now_ms);
-void failover_on_api_result(struct failover *d, bool reachable, uint64_t now_ms);
+        struct failover *fo, const uint8_t mac[static 6], uint32_t token, bool reset, uint64_t now_ms);
+void failover_on_pod(struct failover *fo, const char *node, const struct failover_pod *pod, uint64_t now_ms);
+void failover_on_api_result(struct failover *fo, bool reachable, uint64_t now_ms);
 /* Reports that the results of failover_conf.get_link may have changed. */
-void failover_on_links(struct failover *d);
+void failover_on_links(struct failover *fo);
 /* Reports that this thread was stalled for failover_stall_ms() or longer. */
-void failover_on_stall(struct failover *d, uint64_t now_ms);
+void failover_on_stall(struct failover *fo, uint64_t now_ms);
 /* Reports that the speaker is shutting down. It may exit once failover_is_idle() is true. @pod_deleted is true
  * if its Pod is being deleted or is gone, which proves that Kubernetes is replacing the speaker. */
-void failover_leave(struct failover *d, bool pod_deleted, uint64_t now_ms);
+void failover_leave(struct failover *fo, bool pod_deleted, uint64_t now_ms);
 /* Reports a frame from @eth_src that maps the VIP to @mac, which must not belong to a local interface. */
-void failover_on_claim(struct failover *d, size_t vip, const uint8_t mac[static 6],
+void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static 6],
         const uint8_t eth_src[static 6], uint64_t now_ms);
+/* Returns the MAC address with which this node must answer the request, or NULL. Allocates nothing. */
+const uint8_t *failover_on_request(
+        struct failover *fo, size_t vip, const struct failover_request *request, uint64_t now_ms);
 /* Reports that @mac sent a probe without a sender address for the VIP, which this node did not answer. */
-void failover_on_probe(struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
+void failover_on_probe(struct failover *fo, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
 
-void failover_tick(struct failover *d, uint64_t now_ms); /* Does all work that is due. */
+void failover_tick(struct failover *fo, uint64_t now_ms); /* Does all work that is due. */
 /* Returns when failover_tick() must be called next, or UINT64_MAX. */
-uint64_t failover_deadline(const struct failover *d);
+uint64_t failover_deadline(const struct failover *fo);
 
 /* ---- queries; returned names are valid until the next input ---- */
 
-enum failover_state failover_get_state(const struct failover *d, size_t vip);
+enum failover_state failover_get_state(const struct failover *fo, size_t vip);
 /* True if this node should send the gratuitous ARP or unsolicited neighbor advertisement that is due for the VIP. */
-bool failover_may_announce(const struct failover *d, size_t vip, uint64_t now_ms);
+bool failover_may_announce(const struct failover *fo, size_t vip, uint64_t now_ms);
 /* True if this node should reply with its own MAC address to a request from @mac. A mute successor gets no
  * reply, because it waits for this node to stop replying. */
-bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t mac[static 6]);
+bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t mac[static 6]);
 /* Returns the MAC address with which this node replies on the owner's behalf on interface @lan, or NULL. @own
  * is an address of that interface, or NULL. */
-const uint8_t *failover_get_proxied(const struct failover *d, size_t vip, unsigned lan, const struct ip *own);
+const uint8_t *failover_get_proxied(
+        const struct failover *fo, size_t vip, unsigned lan, const struct ip *own);
 /* True if this node is active for the VIP and @mac, which claims the VIP, belongs to a foreign host. */
 bool failover_is_foreign_host(
-        const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
+        const struct failover *fo, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
 /* True if this node should run the self-test (selftest.h) for the VIP: a healthy peer announces the VIP and
  * this node is the next candidate. Sets *ret_owner to the owner's name. */
-bool failover_should_selftest(const struct failover *d, size_t vip, const char **ret_owner);
+bool failover_should_selftest(const struct failover *fo, size_t vip, const char **ret_owner);
 /* True if @mac belongs to the VIP's owner, or may belong to it. The MAC addresses of legacy speakers are not
  * reliably known. */
-bool failover_is_owner_mac(const struct failover *d, size_t vip, const uint8_t mac[static 6]);
+bool failover_is_owner_mac(const struct failover *fo, size_t vip, const uint8_t mac[static 6]);
 /* True if no VIP depends on this speaker: it owns none, or a standby answers for each on its behalf. */
-bool failover_is_idle(const struct failover *d);
+bool failover_is_idle(const struct failover *fo);
 /* Returns the length of a stall after which another node may have taken over. */
-uint64_t failover_stall_ms(const struct failover *d);
+uint64_t failover_stall_ms(const struct failover *fo);
 /* Returns when the failback delay ends: 0 if none is running, UINT64_MAX if it never ends. */
-uint64_t failover_failback_deadline(const struct failover *d);
+uint64_t failover_failback_deadline(const struct failover *fo);
 
 enum failover_peer_list {
         /* Peers that memberlist should ping at a high rate: mute owners that this node would succeed, and
@@ -220,19 +224,19 @@ enum failover_peer_list {
 };
 /* Stores up to @max names in @names and returns their number. */
 size_t failover_get_peers(
-        const struct failover *d, enum failover_peer_list list, const char **names, size_t max);
+        const struct failover *fo, enum failover_peer_list list, const char **names, size_t max);
 
 struct failover_flags { /* The flags of this node's metadata, for speakers of earlier releases. */
         bool in_failback_delay, leaving, ineligible;
 };
 /* `leaving` is also set before the first desired set arrives, because the node cannot announce VIPs that it
  * does not know. */
-struct failover_flags failover_get_flags(const struct failover *d);
+struct failover_flags failover_get_flags(const struct failover *fo);
 
 /* These three functions store up to @max entries and return their number. Each takes time proportional to the
  * size of the desired set. The entries are described in dataplane_node_status. */
-size_t failover_get_blocked(const struct failover *d, struct failover_blocked_vip *v, size_t max);
-size_t failover_get_unfit(const struct failover *d, struct failover_fitness_entry *v, size_t max);
-size_t failover_get_unchecked(const struct failover *d, struct ip *v, size_t max);
+size_t failover_get_blocked(const struct failover *fo, struct failover_blocked_vip *v, size_t max);
+size_t failover_get_unfit(const struct failover *fo, struct failover_fitness_entry *v, size_t max);
+size_t failover_get_unchecked(const struct failover *fo, struct ip *v, size_t max);
 /* True if the results of those functions may have changed since the last call to this function. */
-bool failover_status_changed(struct failover *d);
+bool failover_status_changed(struct failover *fo);

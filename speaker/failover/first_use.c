@@ -4,330 +4,422 @@
  * a VIP (RFC 5227 section 2.1.1; RFC 4862 section 5.4). Pure: no I/O, clock or logging. */
 #include "speaker/failover/internal.h"
 
-#define CLAIM_WAIT_MS 3000 /* How long a better candidate has to learn of the VIP and to start probing. */
-#define RETRY_MS      UINT64_C(5) /* First delay after a probe could not be sent. */
-#define RETRY_MAX_MS  UINT64_C(250)
-/* A mute speaker gives no signal when it stops answering, so it is probed at short intervals. */
-#define MUTE_PROBES      2
-#define MUTE_GAP_MS      UINT64_C(8)
-#define MUTE_CHECK_MS    UINT64_C(500) /* Longest interval between probes while a mute speaker blocks the VIP. */
-#define UNKNOWN_CHECK_MS 100 /* The same, while the host may be a speaker that is about to stop. */
-#define FOREIGN_CHECK_MS 2000
-#define VERIFY_GAP_MS    110
-#define VERIFY_ROUNDS    9
-#define NEIGHBORS        4
+#define QUICK_PROBES 2
+#define MUTE_CHECK_MS \
+        (FAILOVER_RETRY_MS / 2) /* Longest interval between probes while a mute speaker blocks. */
+
+/* ---- Waiting for other nodes ---- */
 
 /* Returns the mute speaker that may be answering for the VIP, or NULL. A legacy speaker that is next after
  * this node answers until it learns of this node. */
-static struct failover_peer *mute_predecessor(const struct failover *d, const struct failover_vip *v)
+static struct failover_peer *mute_predecessor(const struct failover *fo, const struct failover_vip *v)
 {
         if (v->owner)
                 return v->owner;
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++)
-                if (s->peer != d->self && failover_peer_is_member(d, s->peer))
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+                const bool is_next = s->peer != fo->self && failover_peer_is_member(fo, s->peer);
+
+                if (is_next)
                         return failover_peer_is_legacy(s->peer) ? s->peer : NULL;
+        }
         return NULL;
 }
 
 /* True if the mute speaker @p is expected to stop answering by itself, as opposed to being down. */
-static bool is_stopping(const struct failover *d, const struct failover_peer *p, uint64_t now_ms)
+static bool is_stopping(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
 {
-        return p &&
-                (failover_peer_is_reachable(d, p) ||
-                        (p->status == FAILOVER_PEER_LEFT && now_ms - p->status_ms < SKEW_MS));
+        if (!p)
+                return false;
+        if (failover_peer_is_reachable(fo, p))
+                return true;
+        return p->status == FAILOVER_PEER_LEFT && now_ms - p->status_ms < FAILOVER_SKEW_MS;
+}
+
+static bool is_unaware(const struct failover_slot *s)
+{
+        return s->known && s->fitness == FITNESS_UNKNOWN_VIP;
+}
+
+/* True if the peer works on the VIP, or has not said yet whether it does. */
+static bool is_busy(struct failover *fo, struct failover_vip *v, const struct failover_slot *s, bool ahead,
+        uint64_t now_ms)
+{
+        const bool starts = v->state == FAILOVER_BACKUP;
+        const bool goes_first =
+                ahead && s->role == OWNERSHIP_CLAIMING && (starts || v->rival.blocked_ms != 0);
+        const bool has_dropped_it = starts && is_unaware(s) && s->peer == v->last_owner;
+
+        if (s->role > OWNERSHIP_CLAIMING)
+                return true;
+        if (goes_first)
+                return true;
+        if (!has_dropped_it)
+                return starts && !s->known;
+        /* The former owner's news is probably better, unless this node is up to date. */
+        failover_wake_vip(fo, v, now_ms + FAILOVER_SKEW_MS);
+        return !failover_is_due(fo, v, v->unowned_ms + FAILOVER_SKEW_MS, now_ms) ||
+                !failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms);
+}
+
+/* True if the peer ranks higher, and will probably learn of the new VIP in a moment. */
+static bool is_about_to_claim(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_slot *s)
+{
+        const bool is_leaving = s->peer->meta && s->peer->meta->leaving;
+
+        return is_unaware(s) && s < failover_slot_find(v, fo->self) && !v->last_owner && !is_leaving;
 }
 
 /* True if this node should stay out of the VIP for now. No wait is unlimited, except for a peer that says it
  * is working on the VIP. */
 static bool must_wait(
-        struct failover *d, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
+        struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
 {
-        const struct failover_slot *self = failover_slot_find(v, d->self);
-        bool starts = v->state == FAILOVER_BACKUP, behind = o->self > 0, busy = false;
+        bool behind = o->self > 0, busy = false;
 
-        v->waiting_ms = v->waiting_ms ? v->waiting_ms : now_ms;
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
-                bool ahead = false, unaware = s->known && s->fitness == FITNESS_UNKNOWN_VIP;
+                const bool counts = s->peer->speaks && failover_peer_is_reachable(fo, s->peer);
+                const bool ahead = failover_position(o, s) < o->self;
+                const bool is_waited_for = ahead || s->role > OWNERSHIP_CLAIMING;
 
-                if (!s->peer->speaks || !failover_peer_is_reachable(d, s->peer))
+                if (!counts)
                         continue;
-                for (size_t i = 0; i < o->self; i++)
-                        ahead |= o->v[i] == s;
-                behind |= unaware && s < self && !v->last_owner && !(s->peer->meta && s->peer->meta->leaving);
-                if (ahead || s->role > OWNERSHIP_CLAIMING)
-                        failover_watch(d, s->peer, WATCH_SECOND);
-                busy |= s->role > OWNERSHIP_CLAIMING || (starts && !s->known) ||
-                        (ahead && s->role == OWNERSHIP_CLAIMING && (starts || v->blocked_ms));
-                /* The owner has dropped the VIP. Its news is probably better, unless this node is up to date. */
-                if (unaware && s->peer == v->last_owner && starts) {
-                        busy |= !failover_is_due(d, v, v->waiting_ms + SKEW_MS, now_ms) ||
-                                !failover_api_is(d, true, SKEW_MS, now_ms);
-                        failover_wake_vip(d, v, now_ms + SKEW_MS);
-                }
+                if (is_waited_for)
+                        failover_watch(fo, s->peer, WATCH_SECOND);
+                behind |= is_about_to_claim(fo, v, s);
+                busy |= is_busy(fo, v, s, ahead, now_ms);
         }
-        return busy ||
-                (behind &&
-                        !failover_is_due(
-                                d, v, v->waiting_ms + CLAIM_WAIT_MS + o->self * STAGGER_MS(d), now_ms));
+        if (busy)
+                return true;
+        return behind &&
+                !failover_is_due(
+                        fo, v, v->unowned_ms + FAILOVER_API_TIMEOUT_MS + o->self * fo->ms.stagger, now_ms);
 }
 
-static void block(struct failover *d, struct failover_vip *v, bool report, uint64_t pause_ms, uint64_t now_ms)
-{
-        struct failover_event ev = { .type = FAILOVER_EVENT_CONFLICT, .cause = FAILOVER_CAUSE_FOREIGN_HOST };
+/* ---- Outcomes ---- */
 
-        failover_enter(d, v, FAILOVER_BLOCKED, now_ms);
-        v->next_ms = now_ms + pause_ms;
-        if (!report || v->reported)
+static void block(struct failover *fo, struct failover_vip *v, uint64_t pause_ms, uint64_t now_ms)
+{
+        failover_enter(fo, v, FAILOVER_BLOCKED, now_ms);
+        v->in.blocked.until_ms = now_ms + pause_ms;
+}
+
+static void report_block(struct failover *fo, struct failover_vip *v)
+{
+        struct failover_event ev = { .type = FAILOVER_EVENT_BLOCKED, .cause = FAILOVER_CAUSE_OWNER_DIED };
+        const bool by_owner = !v->rival.foreign && v->owner;
+
+        if (v->rival.reported)
                 return;
-        v->reported = d->status_changed = true;
-        if (!v->foreign && v->owner)
-                ev = (struct failover_event){ .type = FAILOVER_EVENT_BLOCKED,
-                        .cause = failover_peer_is_reachable(d, v->owner) ? FAILOVER_CAUSE_PEER_CONFLICT
-                                                                         : FAILOVER_CAUSE_OWNER_DIED,
-                        .node = v->owner->name };
-        failover_emit(d, v, ev);
+        v->rival.reported = fo->status_changed = true;
+        if (!by_owner) {
+                failover_emit_conflict(fo, v);
+                return;
+        }
+        if (failover_peer_is_reachable(fo, v->owner))
+                ev.cause = FAILOVER_CAUSE_PEER_CONFLICT;
+        ev.node = v->owner->name;
+        memcpy(ev.mac, v->rival.mac, 6);
+        failover_emit(fo, v, ev);
 }
 
-static void take(struct failover *d, struct failover_vip *v, uint64_t now_ms)
+static void end_probe_only(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const struct failover_peer *p = v->last_owner == d->self ? NULL : v->last_owner;
+        v->probed = true;
+        failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+}
+
+static struct failover_event event_for_lost_owner(
+        const struct failover_vip *v, const struct failover_peer *p, uint64_t now_ms)
+{
+        const bool left = p->status == FAILOVER_PEER_LEFT;
+
+        return (struct failover_event){ .cause = left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED,
+                .move = left ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN,
+                .probed_ms = (uint32_t)(now_ms - v->since_ms),
+                .detected_ms = (uint32_t)(now_ms - (p->silent_ms ? p->silent_ms : v->since_ms)) };
+}
+
+static void take(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        const struct failover_peer *p = v->last_owner == fo->self ? NULL : v->last_owner;
+        const bool owner_is_lost = p && !failover_peer_is_reachable(fo, p);
         struct failover_event ev = { .cause = p ? FAILOVER_CAUSE_HANDOVER : FAILOVER_CAUSE_FIRST_USE,
-                .move = failover_handover_move(d, v) };
+                .move = failover_handover_move(fo, v) };
 
-        if (p && !failover_peer_is_reachable(d, p)) {
-                bool left = p->status == FAILOVER_PEER_LEFT;
-
-                ev.cause = left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED;
-                ev.move = left ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN;
-                ev.probed_ms = (uint32_t)(now_ms - v->since_ms);
-                ev.detected_ms = p->silent_ms ? (uint32_t)(now_ms - p->silent_ms) : ev.probed_ms;
-        } else if (v->reported) {
+        if (v->probe_only) {
+                end_probe_only(fo, v, now_ms);
+                return;
+        }
+        if (owner_is_lost)
+                ev = event_for_lost_owner(v, p, now_ms);
+        else if (v->rival.reported)
                 ev.cause = FAILOVER_CAUSE_UNBLOCKED;
-        }
-        failover_acquire(d, v, ev, false, now_ms);
+        failover_acquire(fo, v, ev, false, now_ms);
 }
 
-/* The host v->mac really has the address, or belongs to a mute speaker that only seems to be down. */
-static void on_real_host(struct failover *d, struct failover_vip *v, uint64_t now_ms)
+/* The rival really has the address, or is a mute speaker that only seems to be down. */
+static void on_real_host(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const struct failover_peer *by = failover_peer_by_mac(d, v->mac);
+        const bool owner_seems_down = v->owner && !failover_peer_is_reachable(fo, v->owner) &&
+                v->owner->status != FAILOVER_PEER_LEFT;
+        const bool may_be_speaker = owner_seems_down || failover_peer_by_mac(fo, v->rival.mac);
+        const bool announces_anyway = fo->conf.policy == FAILOVER_POLICY_WARN && !v->probe_first;
 
-        if (by ||
-                (v->owner && !failover_peer_is_reachable(d, v->owner) &&
-                        v->owner->status != FAILOVER_PEER_LEFT)) {
-                block(d, v, true, MUTE_CHECK_MS, now_ms);
+        if (may_be_speaker) {
+                block(fo, v, MUTE_CHECK_MS, now_ms);
+                report_block(fo, v);
                 return;
         }
-        v->foreign = true;
-        if (d->conf.policy != FAILOVER_POLICY_WARN || v->probe_first) {
+        v->rival.foreign = true;
+        if (!announces_anyway) {
                 /* Speakers that cannot talk to each other must not probe at the same moment. */
-                block(d, v, true, rng_jitter(&d->rng, FOREIGN_CHECK_MS, 25), now_ms);
+                block(fo, v, rng_jitter(&fo->rng, 2 * FAILOVER_RETRY_MS, 25), now_ms);
+                report_block(fo, v);
                 return;
         }
-        take(d, v, now_ms);
-        v->defended_ms = now_ms;
-        failover_emit(d, v,
-                (struct failover_event){
-                        .type = FAILOVER_EVENT_CONFLICT, .cause = FAILOVER_CAUSE_FOREIGN_HOST });
+        take(fo, v, now_ms);
+        v->rival.defended_ms = now_ms;
+        if (!v->probe_only)
+                failover_emit_conflict(fo, v);
 }
 
-static void step_probing(struct failover *d, struct failover_vip *v, uint64_t now_ms)
-{
-        const struct failover_peer *mute = mute_predecessor(d, v);
-        bool quick = !v->probe_first && !v->reported && is_stopping(d, mute, now_ms);
-        bool first = !mute && !v->blocked_ms && d->conf.probes > 0;
-        unsigned n = quick ? MUTE_PROBES : first ? d->conf.probes : FAILOVER_CONFLICT_PROBES;
-        uint64_t gap_ms = quick          ? MUTE_GAP_MS
-                : first                  ? d->conf.probe_gap_ms
-                : mute && !v->blocked_ms ? 2 * MUTE_GAP_MS
-                                         : FAILOVER_PROBE_GAP_MS;
+/* ---- PROBING ---- */
 
+struct failover_probe_plan {
+        unsigned n;
+        uint64_t gap_ms;
+        bool quick; /* Clients wait, because the mute owner may have stopped already. */
+};
+
+static struct failover_probe_plan plan_probes(
+        const struct failover *fo, const struct failover_vip *v, uint64_t now_ms)
+{
+        const struct failover_peer *mute = mute_predecessor(fo, v);
+        const bool quick = !v->probe_first && !v->rival.reported && is_stopping(fo, mute, now_ms);
         /* An address that was in use may have been given up because of a conflict, so it is always probed. */
-        if (d->conf.probes == 0 && !mute && !v->probe_first && !v->last_owner)
-                n = 0;
-        if (n > 0 && !failover_is_due(d, v, v->next_ms, now_ms))
-                return;
-        if (v->probes_sent < n && failover_send_probe(d, v, NULL, now_ms)) {
-                /* If many VIPs are being probed, one probe each must do, except with --conflict-probe=full. */
-                bool once = d->tokens < PROBE_BURST / 2 && !v->blocked_ms && gap_ms <= FAILOVER_PROBE_GAP_MS;
+        const bool skips = fo->conf.probes == 0 && !mute && !v->probe_first && !v->last_owner;
+        const struct failover_probe_plan usual = { FAILOVER_CONFLICT_PROBES, FAILOVER_PROBE_GAP_MS, false };
 
-                v->probes_sent = once ? (uint8_t)n : v->probes_sent + 1;
-                v->next_ms = now_ms + gap_ms;
-                failover_wake_vip(d, v, v->next_ms);
-        } else if (v->probes_sent < n && !(quick && d->tokens == 0)) { /* Two answers are better than none. */
-                failover_wake_vip(d, v,
-                        now_ms +
-                                (d->tokens == 0 ? RETRY_MS
-                                                : MIN(MAX((now_ms - v->since_ms) / 8, RETRY_MS),
-                                                          RETRY_MAX_MS)));
-        } else if (v->owner && v->owner->contact == CONTACT_LOST && failover_peer_is_member(d, v->owner) &&
-                !failover_is_witnessed(d, now_ms) && now_ms - v->since_ms < BLIND_MS) {
-                v->probes_sent = 0;
-                failover_wake_vip(d, v, now_ms + 1);
-        } else if (failover_is_confirmed(d, v)) {
-                take(d, v, now_ms);
-        }
+        if (skips)
+                return (struct failover_probe_plan){ 0, 0, false };
+        if (quick)
+                return (struct failover_probe_plan){ QUICK_PROBES, FAILOVER_QUICK_GAP_MS, true };
+        if (v->rival.blocked_ms != 0)
+                return usual;
+        if (mute)
+                return (struct failover_probe_plan){ FAILOVER_CONFLICT_PROBES,
+                        UINT64_C(2) * FAILOVER_QUICK_GAP_MS, false };
+        if (fo->conf.probes > 0)
+                return (struct failover_probe_plan){ fo->conf.probes, fo->conf.probe_gap_ms, false };
+        return usual;
 }
 
-/* Tells a real host from a device that answers for it: a gateway with proxy ARP, or an access point or fabric
- * with a stale entry. A host that answers a ping is real. So is one with a firewall, if it behaves like a
- * host: it answers probes that are sent to its MAC address (rounds 0 to 2), ignores probes for a MAC address
- * that nobody has (rounds 4 to 6), and does not answer for the neighboring addresses too. Round 8 confirms
- * that the host has not simply gone. */
-static void step_verifying(struct failover *d, struct failover_vip *v, uint64_t now_ms)
+/* Returns false if the probe is given up. */
+static bool send_next_probe(
+        struct failover *fo, struct failover_vip *v, const struct failover_probe_plan *plan, uint64_t now_ms)
 {
-        static const uint8_t flips[NEIGHBORS] = { 0x33, 0x55, 0xaa, 0xcc };
-        const struct desired_vip *vip = failover_desired(d, v);
-        struct failover_check c = { FAILOVER_CHECK_ECHO, { vip->ip, vip->tcp_port, v->link.lan, { 0 } },
-                d->verify_token + 2 * (uint32_t)failover_index(d, v) };
-        unsigned round = v->probes_sent;
-        bool proxy;
+        const uint64_t backoff_ms =
+                MIN(MAX((now_ms - v->since_ms) / 8, FAILOVER_QUICK_GAP_MS), FAILOVER_REPLY_MS);
 
-        if (!failover_is_due(d, v, v->next_ms, now_ms))
-                return;
-        if (v->pinged) {
-                on_real_host(d, v, now_ms);
-                return;
+        if (failover_send_probe(fo, v, NULL, now_ms)) {
+                /* If many VIPs are being probed, one probe each must do, except with --conflict-probe=full. */
+                const bool once = fo->tokens < PROBE_BURST / 2 && v->rival.blocked_ms == 0 &&
+                        plan->gap_ms <= FAILOVER_PROBE_GAP_MS;
+
+                v->in.probing.sent = once ? (uint8_t)plan->n : v->in.probing.sent + 1;
+                v->in.probing.next_ms = now_ms + plan->gap_ms;
+                failover_wake_vip(fo, v, v->in.probing.next_ms);
+                return true;
         }
-        if (round < VERIFY_ROUNDS) {
-                if (round % 4 != 3 &&
-                        !failover_send_probe(d, v,
-                                round < 3           ? v->mac
-                                        : round < 7 ? NOBODY_MAC
-                                                    : NULL,
-                                now_ms)) {
-                        failover_wake_vip(d, v, now_ms + VERIFY_GAP_MS);
-                        return;
-                }
-                memcpy(c.to.mac, v->mac, 6);
-                c.type = round % 2 && vip->tcp_port ? FAILOVER_CHECK_SYN : FAILOVER_CHECK_ECHO;
-                (void)d->conf.check(d->conf.ctx, &c);
-                if (round >= 1 && round <= NEIGHBORS) {
-                        c = (struct failover_check){ FAILOVER_CHECK_RESOLVE, c.to, c.token + 1 };
-                        c.to.ip.b[ip_bits(&vip->ip) / 8 - 1] ^= flips[round - 1];
-                        (void)d->conf.check(d->conf.ctx, &c);
-                }
-                (void)d->conf.is_gateway(d->conf.ctx, failover_index(d, v), v->mac); /* Starts the lookup. */
-                v->probes_sent++;
-                v->next_ms = now_ms + VERIFY_GAP_MS;
-                failover_wake_vip(d, v, v->next_ms);
-                return;
+        if (fo->tokens > 0) {
+                failover_wake_vip(fo, v, now_ms + backoff_ms);
+                return true;
         }
-        proxy = !(v->replies & 0x0f) || __builtin_popcount(v->replies & 0xf0) >= 2 ||
-                v->n_resolved >= NEIGHBORS || d->conf.is_gateway(d->conf.ctx, failover_index(d, v), v->mac);
-        if (!proxy && v->replies & 0x100) {
-                on_real_host(d, v, now_ms);
-                return;
-        }
-        if (v->replies & 0x100) {
-                memmove(v->proxy_macs[1], v->proxy_macs[0], 6);
-                memcpy(v->proxy_macs[0], v->mac, 6);
-                failover_emit(d, v, (struct failover_event){ .type = FAILOVER_EVENT_PROXY_ARP });
-        }
-        failover_enter(d, v, FAILOVER_PROBING, now_ms); /* A real host may answer as well. */
+        failover_wake_vip(fo, v, now_ms + FAILOVER_QUICK_GAP_MS);
+        return !plan->quick; /* Two answers are better than none. */
 }
+
+/* Rule "Witness", for a mute owner that memberlist has not declared dead yet. */
+static bool lacks_witness(const struct failover *fo, const struct failover_vip *v, uint64_t now_ms)
+{
+        const bool suspects_owner =
+                v->owner && v->owner->contact == CONTACT_LOST && failover_peer_is_member(fo, v->owner);
+
+        if (!suspects_owner)
+                return false;
+        if (now_ms - v->owner->silent_ms >= fo->ms.m)
+                return false;
+        return failover_witness(failover_lan_evidence(fo, v->link.lan), &fo->ms, now_ms) == WITNESS_NONE;
+}
+
+static void step_probing(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        const struct failover_probe_plan plan = plan_probes(fo, v, now_ms);
+
+        if (!failover_is_due(fo, v, v->in.probing.next_ms, now_ms))
+                return;
+        if (v->in.probing.sent < plan.n && send_next_probe(fo, v, &plan, now_ms))
+                return;
+        if (lacks_witness(fo, v, now_ms)) {
+                v->in.probing.sent = 0;
+                failover_wake_vip(fo, v, now_ms + 1);
+        } else if (failover_is_confirmed(fo, v)) {
+                take(fo, v, now_ms);
+        }
+}
+
+/* ---- Claims ---- */
 
 /* The peer's own statement outranks a frame, which may come from its kernel or from a stale entry. */
-static void on_peer_claim(struct failover *d, struct failover_vip *v, struct failover_peer *by,
+static void on_peer_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
-        struct failover_slot *s = failover_slot_get(d, v, by);
+        struct failover_slot *s = v->probe_only ? NULL : failover_slot_get(fo, v, by);
+        const bool cannot_be_asked = s && !failover_peer_is_reachable(fo, by);
 
-        if (!s || failover_peer_is_reachable(d, by)) {
-                failover_slot_mark(d, v, s);
-                if (v->state != FAILOVER_BACKUP)
-                        failover_enter(d, v, FAILOVER_PROBING, now_ms);
-                return;
-        }
+        if (!cannot_be_asked)
+                failover_slot_mark(fo, v, s);
         if (v->state == FAILOVER_BACKUP)
                 return;
+        if (!cannot_be_asked) {
+                failover_enter(fo, v, FAILOVER_PROBING, now_ms);
+                return;
+        }
         s->known = false;
         memcpy(s->mac, mac, 6);
-        failover_stand_down(d, v, FAILOVER_CAUSE_PEER_CONFLICT, by, now_ms);
+        failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_CONFLICT, by, now_ms);
 }
 
-void failover_first_use_on_claim(struct failover *d, struct failover_vip *v, struct failover_peer *by,
+/* Decides what to do about the rival, which has answered a probe. @by is the mute speaker that it is, or NULL. */
+static void on_answered_probe(struct failover *fo, struct failover_vip *v, const struct failover_peer *by,
+        bool same, uint64_t now_ms)
+{
+        const struct failover_rival *r = &v->rival;
+        const uint64_t age_ms = now_ms - r->blocked_ms;
+        const bool is_recent = age_ms < FAILOVER_SKEW_MS;
+        const bool is_predecessor =
+                !v->probe_first && is_stopping(fo, mute_predecessor(fo, v), now_ms) && (by || is_recent);
+        const bool may_be_stopping = !v->probe_first && !r->foreign && !fo->conf.use_memberlist && is_recent;
+        /* Only a host that answered pings can be seen to go. */
+        const bool is_verified = same && r->reported && !r->pinged && (r->foreign || by);
+
+        if (is_predecessor) {
+                block(fo, v, MIN(MAX(age_ms / 32, FAILOVER_QUICK_GAP_MS), MUTE_CHECK_MS), now_ms);
+                if (!is_recent)
+                        report_block(fo, v);
+        } else if (may_be_stopping) {
+                block(fo, v, FAILOVER_VERIFY_GAP_MS, now_ms);
+        } else if (is_verified) {
+                on_real_host(fo, v, now_ms);
+        } else {
+                v->rival.pinged = false;
+                failover_enter(fo, v, FAILOVER_VERIFYING, now_ms);
+        }
+}
+
+void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
-        bool same = v->blocked_ms && mac_equal(v->mac, mac);
+        const bool same = v->rival.blocked_ms != 0 && mac_equal(v->rival.mac, mac);
+        const bool is_verify_reply = v->state == FAILOVER_VERIFYING && same && v->in.verifying.round > 0;
         struct failover_slot *s;
-        uint64_t age;
 
         if (by && by->speaks) {
                 if (v->state == FAILOVER_BACKUP || v->state == FAILOVER_PROBING)
-                        on_peer_claim(d, v, by, mac, now_ms);
+                        on_peer_claim(fo, v, by, mac, now_ms);
                 return;
         }
-        if (by && (s = failover_slot_get(d, v, by))) {
+        s = by ? failover_slot_get(fo, v, by) : NULL;
+        if (s) {
                 memcpy(s->mac, mac, 6);
                 v->owner = v->last_owner = by;
         }
-        if (v->state == FAILOVER_VERIFYING && same && v->probes_sent > 0)
-                v->replies |= 1u << (v->probes_sent - 1);
+        if (is_verify_reply)
+                v->in.verifying.replies |= 1u << (v->in.verifying.round - 1);
         if (v->state != FAILOVER_PROBING)
                 return;
-        v->blocked_ms = v->blocked_ms ? v->blocked_ms : now_ms;
-        d->status_changed |= !same;
-        v->foreign &= same;
-        v->pinged &= same;
-        memcpy(v->mac, mac, 6);
-        age = now_ms - v->blocked_ms;
-        if (!v->probe_first && is_stopping(d, mute_predecessor(d, v), now_ms) && (by || age < SKEW_MS)) {
-                block(d, v, age >= SKEW_MS, MIN(MAX(age / 32, MUTE_GAP_MS), MUTE_CHECK_MS), now_ms);
-        } else if (!v->probe_first && !v->foreign && !d->conf.use_memberlist && age < SKEW_MS) {
-                block(d, v, false, UNKNOWN_CHECK_MS, now_ms);
-        } else if (same && v->reported && !v->pinged && (v->foreign || by)) {
-                on_real_host(d, v, now_ms); /* Only a host that answered pings can be seen to go. */
-        } else {
-                v->pinged = false;
-                v->n_resolved = 0;
-                if (!by)
-                        failover_send_hello(d, v, now_ms);
-                failover_enter(d, v, FAILOVER_VERIFYING, now_ms);
+        track_since(&v->rival.blocked_ms, true, now_ms);
+        fo->status_changed |= !same;
+        v->rival.foreign &= same;
+        v->rival.pinged &= same;
+        memcpy(v->rival.mac, mac, 6);
+        on_answered_probe(fo, v, by, same, now_ms);
+        if (!by && v->state == FAILOVER_VERIFYING)
+                failover_send_hello(fo, v, now_ms);
+}
+
+/* ---- The step ---- */
+
+/* Returns the best candidate if it is mute. Such a speaker starts answering by itself, and says nothing. */
+static struct failover_peer *best_if_mute(const struct failover_order *o)
+{
+        const bool is_mute = o->n > 0 && o->self != 0 && !o->v[0]->peer->speaks;
+
+        return is_mute ? o->v[0]->peer : NULL;
+}
+
+static void follow_mute_owner(
+        struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
+{
+        struct failover_peer *best = best_if_mute(o);
+        const bool presumes_owner = best && (best != v->owner || v->state != FAILOVER_BACKUP);
+        bool is_suspect;
+
+        if (presumes_owner)
+                failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, best, now_ms);
+        if (!v->owner)
+                return;
+        if (o->ahead != 0)
+                return;
+        is_suspect = v->owner->contact != CONTACT_OK && failover_peer_is_member(fo, v->owner);
+        failover_watch_owner(fo, v, is_suspect ? WATCH_CHECK : WATCH_FAST);
+        if (is_suspect) {
+                failover_ask_witnesses(fo, v, fo->ms.round, now_ms);
+                failover_wake_vip(fo, v, now_ms + fo->ms.round);
         }
 }
 
-/* A mute speaker starts answering when it is the best candidate, and says nothing. */
-static void presume_owner(
-        struct failover *d, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
+static void step_claiming(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        struct failover_peer *best = o->n > 0 && o->self != 0 ? o->v[0]->peer : NULL;
+        struct failover_peer *by = v->rival.blocked_ms != 0 ? failover_peer_by_mac(fo, v->rival.mac) : NULL;
+        const bool rival_is_peer = by && by->speaks && v->state != FAILOVER_PROBING;
+        enum failover_host host;
 
-        if (best && !best->speaks && (best != v->owner || v->state != FAILOVER_BACKUP))
-                failover_stand_down(d, v, FAILOVER_CAUSE_PEER_ELECTED, best, now_ms);
-        if (!v->owner || o->ahead != 0)
+        if (rival_is_peer) {
+                on_peer_claim(fo, v, by, v->rival.mac, now_ms);
                 return;
-        failover_watch_owner(d, v,
-                v->owner->contact != CONTACT_OK && failover_peer_is_member(d, v->owner) ? WATCH_CHECK
-                                                                                        : WATCH_FAST);
+        }
+        switch (v->state) {
+        case FAILOVER_PROBING: step_probing(fo, v, now_ms); break;
+        case FAILOVER_VERIFYING:
+                host = failover_verify(fo, v, now_ms);
+                if (host == HOST_REAL)
+                        on_real_host(fo, v, now_ms);
+                if (host == HOST_NOT_REAL) /* A real host may answer as well. */
+                        failover_enter(fo, v, FAILOVER_PROBING, now_ms);
+                break;
+        case FAILOVER_BLOCKED:
+                if (failover_is_due(fo, v, v->in.blocked.until_ms, now_ms))
+                        failover_enter(fo, v, FAILOVER_PROBING, now_ms);
+                break;
+        default: failover_enter(fo, v, FAILOVER_PROBING, now_ms);
+        }
 }
 
-void failover_step_first_use(struct failover *d, struct failover_vip *v, uint64_t now_ms)
+void failover_step_first_use(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         const struct failover_peer *was = v->owner;
-        const struct failover_order o = failover_get_order(d, v);
-        struct failover_peer *by = v->blocked_ms ? failover_peer_by_mac(d, v->mac) : NULL;
+        const struct failover_order o = failover_get_order(fo, v);
+        const bool may_claim = o.self != SIZE_MAX && !best_if_mute(&o) && !v->probed;
 
-        presume_owner(d, v, &o, now_ms);
+        follow_mute_owner(fo, v, &o, now_ms);
         if (v->owner != was)
                 return;
-        v->next_in_line = v->state == FAILOVER_BACKUP && v->owner && o.owner == 0 && o.ahead == 0;
-        if (o.self == SIZE_MAX || (o.self > 0 && !o.v[0]->peer->speaks))
-                v->waiting_ms = 0;
-        if (o.self == SIZE_MAX || (o.self > 0 && !o.v[0]->peer->speaks) || must_wait(d, v, &o, now_ms)) {
-                if (v->state != FAILOVER_BACKUP)
-                        failover_stand_down(d, v, FAILOVER_CAUSE_PEER_ELECTED, v->owner, now_ms);
-                return;
-        }
-        if (by && by->speaks &&
-                v->state != FAILOVER_PROBING) { /* The unknown host has turned out to be a peer. */
-                on_peer_claim(d, v, by, v->mac, now_ms);
-                return;
-        }
-        if (v->state == FAILOVER_PROBING)
-                step_probing(d, v, now_ms);
-        else if (v->state == FAILOVER_VERIFYING)
-                step_verifying(d, v, now_ms);
-        else if (v->state == FAILOVER_BACKUP || failover_is_due(d, v, v->next_ms, now_ms))
-                failover_enter(d, v, FAILOVER_PROBING, now_ms);
+        v->next_in_line = v->state == FAILOVER_BACKUP && o.owner == 0 && o.ahead == 0;
+        track_since(&v->unowned_ms, may_claim, now_ms);
+        if (may_claim && !must_wait(fo, v, &o, now_ms))
+                step_claiming(fo, v, now_ms);
+        else if (v->state != FAILOVER_BACKUP)
+                failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, v->owner, now_ms);
 }

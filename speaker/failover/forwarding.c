@@ -3,370 +3,611 @@
  * VIP to that node's MAC address. Pure: no I/O, clock or logging.
  *
  * A verdict covers all VIPs of one LAN and address family (a scope), because the faults in question affect a
- * whole node or link. A check is one SYN. If that goes unanswered, a burst follows, which the first answer
- * ends. The peer fails if it answers nothing although, early in the burst,
- * - a reference answers the same SYNs: a third candidate, or this node itself, tested by the peer; or
- * - another host on the LAN answers, and the peer no longer answers pings either. If the LAN has a
- *   gateway, other nodes do not count, because they may be cut off together with this one.
- * The burst is long, so that a Service with some dead Pods does not fail a healthy node by chance. */
+ * whole node or link. A check is one SYN. If that goes unanswered, a burst follows, which the first SYN-ACK
+ * ends. The burst also sends the SYNs for one VIP through a third candidate, and has the peer send them through
+ * this node. failover_forwarding_verdict() judges the result. The burst is long, so that a Service with some dead
+ * Pods does not fail a healthy node by chance. */
 #include "speaker/failover/internal.h"
 
-#define PERIOD_MS       1400 /* Interval between checks of a scope, for up to two scopes of a peer. */
-#define BACKOFF_MS      5000 /* Interval after an inconclusive burst. */
-#define VALID_MS        4000 /* How long a verdict is valid for a failback. */
-#define REPEATS         4 /* Number of consecutive checks that use the same VIP, if it answers. */
-#define BURST           24
-#define REFERENCE_UNTIL 16 /* A later reference may only show that the Pods have just come back. */
-#define GAP_MS(d)       MAX(T_MS(d) / 24, 35)
+#define REPEATS 4 /* Number of consecutive checks that use the same VIP, if it answers. */
+#define BURST   24
+#define REFERENCE_UNTIL \
+        16 /* A later SYN through another node may only show that the Pods have just come back. */
+#define FIRST_WAIT 4 /* The wait for the first SYN-ACK, in gaps of a burst. */
+#define LAST_WAIT  7 /* The same, for the last one. */
 
-enum { TOKEN_PEER = 0, TOKEN_REFERENCE = 32, TOKEN_PING = 64, TOKEN_WITNESS = 96, TOKEN_END = 128 };
+/* A token is the check's token, plus one of these, plus the round. */
+enum { TOKEN_COMPARED = 0, TOKEN_OTHER = 32, TOKEN_REFERENCE = 64, TOKEN_PING = 96, TOKEN_END = 128 };
 
-static bool send_check(struct failover *d, enum failover_check_type type, const struct failover_route *at,
-        const struct ip *ip, uint16_t port, uint32_t token)
-{
-        struct failover_check c = { type, *at, token };
-
-        c.to.ip = ip ? *ip : (struct ip){ .family = IP_NONE };
-        c.to.port = port;
-        return at->lan != 0 && (type == FAILOVER_CHECK_WITNESSES || mac_is_set(at->mac)) &&
-                d->conf.check(d->conf.ctx, &c);
-}
-
-void failover_ping(struct failover *d, const struct failover_peer *p, const struct failover_route *to,
-        const struct desired_vip *vip, uint32_t token)
-{
-        const struct ip *ip = p->route.ip.family != IP_NONE ? &p->route.ip : NULL;
-        bool sent = false;
-
-        for (uint32_t kind = token; kind != token + 4 && !sent; kind++)
-                switch (kind % 4) {
-                case 0: sent = ip && send_check(d, FAILOVER_CHECK_ECHO, to, ip, 0, token); break;
-                case 1: sent = send_check(d, FAILOVER_CHECK_ECHO, to, NULL, 0, token); break;
-                case 2: sent = ip && send_check(d, FAILOVER_CHECK_SYN, to, ip, p->route.port, token); break;
-                default:
-                        sent = vip && vip->tcp_port &&
-                                send_check(d, FAILOVER_CHECK_SYN, to, &vip->ip, vip->tcp_port, token);
-                }
-}
-
-static struct failover_route route_of(const struct failover_vip *v, const uint8_t mac[static 6])
-{
-        struct failover_route r = { .lan = v->link.lan };
-
-        memcpy(r.mac, mac, 6);
-        return r;
-}
-
-static void send_syn(
-        struct failover *d, const struct failover_vip *v, const uint8_t mac[static 6], uint32_t token)
-{
-        const struct desired_vip *vip = failover_desired(d, v);
-        const struct failover_route to = route_of(v, mac);
-
-        if (vip->tcp_port)
-                (void)send_check(d, FAILOVER_CHECK_SYN, &to, &vip->ip, vip->tcp_port, token);
-}
-
-static void test_peer(struct failover *d, const struct failover_vip *v, const struct failover_peer *p,
-        struct failover_scope *s, unsigned round)
-{
-        s->third_party =
-                (round > 0 ? s->third_party : 0) | (uint32_t)(v->owner != p && v->owner != d->self) << round;
-        send_syn(d, v, failover_slot_find(v, p)->mac, s->token + TOKEN_PEER + round);
-}
+/* ---- Choosing VIPs and nodes ---- */
 
 static bool is_in_scope(
-        const struct failover *d, const struct failover_vip *v, const struct failover_scope *s)
+        const struct failover *fo, const struct failover_vip *v, const struct failover_scope *s)
 {
-        return s->lan != 0 && s->lan == v->link.lan && s->family == failover_desired(d, v)->ip.family;
+        return s->lan == v->link.lan && s->family == failover_desired(fo, v)->ip.family;
 }
 
 static struct failover_scope *scope_of(
-        const struct failover *d, const struct failover_vip *v, struct failover_peer *p)
+        const struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
 {
-        for (size_t i = 0; i < SCOPES_MAX; i++)
-                if (is_in_scope(d, v, &p->scopes[i]))
-                        return &p->scopes[i];
+        for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan != 0; s++)
+                if (is_in_scope(fo, v, s))
+                        return s;
         return NULL;
 }
 
-/* True if the node of @s should be able to forward the VIP. */
-static bool can_test(const struct failover_vip *v, const struct failover_slot *s)
+/* True if the node of @slot should be able to forward the VIP. */
+static bool can_test(const struct failover_vip *v, const struct failover_slot *slot)
 {
-        return s && s < v->slots + v->n_listed && mac_is_set(s->mac) &&
-                (!s->known || s->fitness < FITNESS_NO_LINK);
+        return failover_is_listed(v, slot) && mac_is_set(slot->mac) &&
+                (!slot->known || fitness_can_announce(slot->fitness));
 }
 
-enum vip_choice { ANY_VIP, VIP_WITH_PORT, VIP_THAT_ANSWERED };
+enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4 }; /* What a VIP must have to be chosen. */
 
-/* Returns the next VIP of the scope that @p should forward, or NULL. */
-static struct failover_vip *next_vip(
-        struct failover *d, const struct failover_peer *p, struct failover_scope *s, enum vip_choice choice)
+static bool suits(const struct failover *fo, const struct failover_vip *v, const struct failover_peer *p,
+        const struct failover_scope *s, unsigned needs)
 {
-        for (size_t i = 1; i <= d->set->n; i++) {
-                size_t at = (s->cursor + i) % d->set->n;
-                struct failover_vip *v = &d->vips[at];
+        const struct desired_vip *vip = failover_desired(fo, v);
+        const unsigned has = (vip->tcp_port ? HAS_PORT : 0) | (v->answers ? ANSWERS : 0) |
+                (vip->comparable ? COMPARABLE : 0);
 
-                if (is_in_scope(d, v, s) && (choice == ANY_VIP || d->set->vips[at].tcp_port) &&
-                        (choice != VIP_THAT_ANSWERED || v->answered) &&
-                        can_test(v, failover_slot_find(v, p))) {
-                        s->cursor = at;
-                        return v;
+        return (has & needs) == needs && is_in_scope(fo, v, s) && can_test(v, failover_slot_find(v, p));
+}
+
+/* Returns the next VIP after *cursor that suits, or NULL. */
+static struct failover_vip *next_vip(struct failover *fo, const struct failover_peer *p,
+        const struct failover_scope *s, size_t *cursor, unsigned needs)
+{
+        for (size_t i = 1; i <= fo->set->n; i++) {
+                const size_t at = (*cursor + i) % fo->set->n;
+
+                if (suits(fo, &fo->vips[at], p, s, needs)) {
+                        *cursor = at;
+                        return &fo->vips[at];
                 }
         }
         return NULL;
 }
 
-static struct failover_vip *best_vip(
-        struct failover *d, const struct failover_peer *p, struct failover_scope *s, enum vip_choice choice)
+/* Returns the VIP with that address if it still suits, or NULL. */
+static struct failover_vip *find_vip(struct failover *fo, const struct failover_peer *p,
+        const struct failover_scope *s, const struct ip *ip, unsigned needs)
 {
-        struct failover_vip *v = next_vip(d, p, s, choice);
+        struct failover_vip *v = ip->family != IP_NONE ? failover_find_vip(fo, ip) : NULL;
 
-        return v || choice == ANY_VIP ? v : best_vip(d, p, s, choice - 1);
-}
-
-static void conclude(struct failover *d, struct failover_peer *p, struct failover_scope *s,
-        enum failover_verdict verdict, uint64_t now_ms)
-{
-        bool failed = verdict == VERDICT_FAILED, changed = failed != (s->verdict == VERDICT_FAILED);
-        unsigned n_scopes = 0;
-
-        for (size_t i = 0; i < SCOPES_MAX; i++)
-                n_scopes += p->scopes[i].wanted;
-        s->next_ms = s->started_ms +
-                (s->round > BURST && verdict == VERDICT_INCONCLUSIVE ? BACKOFF_MS
-                                                                     : PERIOD_MS * MAX(n_scopes, 2u) / 2);
-        s->round = 0;
-        s->verdict = verdict;
-        s->verdict_ms = s->for_failback ? now_ms : 0;
-        for (struct failover_vip *v = d->vips; changed && v < d->vips + d->set->n; v++) {
-                struct failover_slot *slot = is_in_scope(d, v, s) ? failover_slot_find(v, p) : NULL;
-
-                failover_slot_mark(d, v, slot);
-                if (slot && failed && ip_equal(&failover_desired(d, v)->ip, &s->ip))
-                        failover_emit(d, v,
-                                (struct failover_event){
-                                        .type = FAILOVER_EVENT_NOT_FORWARDING, .node = p->name });
-        }
-        if (changed || s->gating)
-                failover_wake_all(d);
+        return v && suits(fo, v, p, s, needs) ? v : NULL;
 }
 
 /* The first round takes the VIPs in turn, and so finds out which of them answer at all. It repeats a VIP that
  * answers, because the kernel resolves each new one in order to reset the connection. */
-static void start_check(
-        struct failover *d, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+static struct failover_vip *choose_first(
+        struct failover *fo, const struct failover_peer *p, struct failover_scope *s)
 {
-        struct failover_vip *v = failover_find_vip(d, &s->ip);
-        struct failover_route to;
+        const bool repeats = s->n_checks % REPEATS != 0 && s->verdict == VERDICT_PASSED;
+        struct failover_vip *v = repeats ? find_vip(fo, p, s, &s->burst.first, HAS_PORT | ANSWERS) : NULL;
 
-        if (++s->n_checks % REPEATS == 0 || s->verdict != VERDICT_PASSED || !v || !v->answered ||
-                !failover_desired(d, v)->tcp_port || !is_in_scope(d, v, s) ||
-                !can_test(v, failover_slot_find(v, p)))
-                v = best_vip(d, p, s, s->verdict == VERDICT_FAILED ? VIP_THAT_ANSWERED : VIP_WITH_PORT);
-        s->started_ms = now_ms;
-        s->for_failback = s->gating;
-        if (!v) {
-                conclude(d, p, s, VERDICT_INCONCLUSIVE, now_ms);
-                return;
-        }
-        s->ip = failover_desired(d, v)->ip;
-        s->token = (uint32_t)rng_next(&d->rng);
-        s->got_ping = s->got_reference = s->got_witness = false;
-        s->by_syn = failover_desired(d, v)->tcp_port &&
-                (s->gating || s->answered || (s->by_syn && s->verdict == VERDICT_FAILED));
-        s->round = 1;
-        s->next_ms = now_ms + 4 * GAP_MS(d);
-        to = route_of(v, failover_slot_find(v, p)->mac);
-        test_peer(d, v, p, s, 0);
-        for (unsigned i = 0; i < (!s->pinged ? 4 : !s->by_syn); i++)
-                failover_ping(d, p, &to, NULL, s->token + TOKEN_PING + i);
-        if (v->syns < UNCHECKED_SYNS && ++v->syns == UNCHECKED_SYNS)
-                d->status_changed |= !v->answered;
-}
-
-static void send_round(struct failover *d, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
-{
-        struct failover_vip *v = best_vip(d, p, s, VIP_THAT_ANSWERED), *first;
-        const struct failover_slot *reference;
-        unsigned round = s->round++;
-        struct failover_route to;
-
-        s->verdict_ms = 0; /* The peer has missed a reply since the last verdict. */
-        /* A reply may take three round trips: the SYN, the path to the Pod, and address resolution. */
-        s->next_ms = now_ms + (round < BURST ? GAP_MS(d) : 7 * GAP_MS(d) + 3 * (uint64_t)p->rtt_ms);
+        if (failover_verdict_convicts(s->verdict))
+                v = next_vip(fo, p, s, &s->first_cursor, HAS_PORT | ANSWERS);
         if (!v)
-                return;
-        s->ip = round == 1 ? failover_desired(d, v)->ip : s->ip;
-        s->by_syn &= v->answered || s->gating;
-        to = route_of(v, failover_slot_find(v, p)->mac);
-        for (unsigned i = 0; i < (s->by_syn ? 1 : 4);
-                i++) /* Without SYNs, each kind of ping must be tried. */
-                failover_ping(d, p, &to, NULL, s->token + TOKEN_PING + round + i);
-        if (s->by_syn)
-                test_peer(d, v, p, s, round);
-        if (round > REFERENCE_UNTIL)
-                return;
-        if (round % 4 == 2 && !s->got_ping)
-                (void)send_check(d, FAILOVER_CHECK_WITNESSES, &to, NULL, 0, s->token + TOKEN_WITNESS + round);
-        if (!s->by_syn || s->got_reference)
-                return;
-        for (size_t i = 0; i < v->n_listed; i++) {
-                reference = &v->slots[(round + i) % v->n_listed];
-                if (reference->peer != p && reference->peer != d->self && can_test(v, reference)) {
-                        send_syn(d, v, reference->mac, s->token + TOKEN_REFERENCE + round);
-                        break;
-                }
+                v = next_vip(fo, p, s, &s->first_cursor, HAS_PORT);
+        return v ? v : next_vip(fo, p, s, &s->first_cursor, 0);
+}
+
+/* Any Service can decide a failback, but only a comparable one can convict. */
+static struct failover_vip *choose_compared(
+        struct failover *fo, const struct failover_peer *p, struct failover_scope *s)
+{
+        static const unsigned choices[] = { HAS_PORT | COMPARABLE | ANSWERS, HAS_PORT | COMPARABLE,
+                HAS_PORT | ANSWERS, HAS_PORT };
+        struct failover_vip *v = NULL;
+
+        for (size_t i = 0; i < ARRAY_LEN(choices) && !v; i++) {
+                const bool allowed = choices[i] & COMPARABLE || s->burst.for_failback;
+
+                if (allowed)
+                        v = next_vip(fo, p, s, &s->compared_cursor, choices[i]);
         }
-        first = failover_find_vip(d, &s->ip);
-        if (first && round % 4 == 2)
-                failover_slot_mark(d, first, failover_slot_find(first, p)); /* Sends OWNERSHIP_TEST_ME. */
+        return v;
 }
 
-static void step(struct failover *d, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+/* Some faults follow the load. A node that has had one is no reference, or the VIP would move in a circle. */
+static bool is_trusted(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
 {
-        bool reached = s->answered || s->pinged || s->gating;
-
-        if (s->round == 0)
-                start_check(d, p, s, now_ms);
-        else if (s->verdict == VERDICT_FAILED || !reached) /* A burst could tell nothing new. */
-                conclude(d, p, s, s->verdict == VERDICT_FAILED ? VERDICT_FAILED : VERDICT_INCONCLUSIVE,
-                        now_ms);
-        else if (s->round > 4 && p->contact == CONTACT_LOST && !s->got_ping) /* A takeover deals with that. */
-                conclude(d, p, s, VERDICT_NONE, now_ms);
-        else if (s->round <= BURST)
-                send_round(d, p, s, now_ms);
-        else if (s->pinged && !s->got_ping ? s->got_witness || (s->got_reference && d->gateway_lan != s->lan)
-                                           : s->by_syn && s->got_reference)
-                conclude(d, p, s, VERDICT_FAILED, now_ms);
-        else
-                conclude(d, p, s, VERDICT_INCONCLUSIVE, now_ms);
+        return !is_within(p->failed_ms, fo->ms.m, now_ms) && !failover_peer_was_convicted(p, now_ms);
 }
 
-/* A failed peer is checked until it passes, whoever owns the VIPs by then. */
-void failover_forwarding_tick(struct failover *d, struct failover_peer *p, uint64_t now_ms)
+/* Returns a trusted third candidate if there is one, or else any; or NULL. The checks take them in turn. */
+static const struct failover_peer *choose_third_node(const struct failover *fo, const struct failover_vip *v,
+        const struct failover_peer *p, const struct failover_scope *s, uint64_t now_ms)
 {
-        for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan; s++) {
-                if (!s->wanted && s->round == 0 && s->verdict != VERDICT_FAILED)
+        const struct failover_peer *any = NULL;
+
+        for (size_t i = 0; i < v->n_listed; i++) {
+                const struct failover_slot *slot = &v->slots[(s->n_checks + i) % v->n_listed];
+                const bool is_third = slot->peer != p && slot->peer != fo->self && can_test(v, slot) &&
+                        slot->peer->contact != CONTACT_LOST;
+
+                if (!is_third)
+                        continue;
+                if (is_trusted(fo, slot->peer, now_ms))
+                        return slot->peer;
+                any = slot->peer;
+        }
+        return any;
+}
+
+static const struct failover_slot *find_third_node(
+        const struct failover_vip *v, const struct failover_burst *b)
+{
+        for (const struct failover_slot *slot = v->slots; slot < v->slots + v->n_listed; slot++)
+                if (slot->peer->id == b->third_node)
+                        return slot;
+        return NULL;
+}
+
+/* ---- Ending a check ---- */
+
+static void report_verdict(struct failover *fo, struct failover_peer *p, const struct failover_scope *s)
+{
+        const struct ip *ip = s->verdict == VERDICT_NO_FORWARDING ? &s->burst.compared : &s->burst.first;
+        const struct failover_vip *example = failover_find_vip(fo, ip);
+        const bool has_event = failover_verdict_convicts(s->verdict) && example;
+
+        for (struct failover_vip *v = fo->vips; v < fo->vips + fo->set->n; v++)
+                if (is_in_scope(fo, v, s))
+                        failover_slot_mark(fo, v, failover_slot_find(v, p));
+        if (has_event)
+                failover_emit(fo, example,
+                        (struct failover_event){ .type = FAILOVER_EVENT_NOT_FORWARDING, .node = p->name });
+        failover_wake_all(fo);
+}
+
+/* A peer with more than two scopes is checked less often, so that the number of SYNs stays the same. */
+static uint64_t period_ms(const struct failover_peer *p)
+{
+        unsigned n_scopes = 0;
+
+        for (size_t i = 0; i < SCOPES_MAX; i++)
+                n_scopes += p->scopes[i].wanted;
+        return FAILOVER_CHECK_PERIOD_MS * MAX(n_scopes, 2u) / 2;
+}
+
+static void conclude(struct failover *fo, struct failover_peer *p, struct failover_scope *s,
+        enum failover_verdict verdict, uint64_t now_ms)
+{
+        const bool changed = failover_verdict_convicts(verdict) != failover_verdict_convicts(s->verdict);
+
+        s->next_ms = s->burst.started_ms + period_ms(p);
+        s->burst.round = 0;
+        s->verdict = verdict;
+        s->verdict_ms = s->burst.for_failback ? now_ms : 0;
+        if (failover_verdict_convicts(verdict))
+                p->convicted_ms = now_ms;
+        if (changed)
+                report_verdict(fo, p, s);
+        if (s->decides_failback)
+                failover_wake_all(fo);
+}
+
+/* True if the gateway, or any host on a LAN without one, has answered since the last call for this burst. */
+static bool take_witness(const struct failover *fo, struct failover_scope *s, uint64_t now_ms)
+{
+        const struct failover_lan_evidence *lan = failover_lan_evidence(fo, s->lan);
+        const uint64_t answered_ms = lan->gateway.last_ms != 0 ? lan->gateway.last_ms : lan->any_host.last_ms;
+        const bool answered = answered_ms > s->burst.witness_mark_ms;
+
+        s->burst.witness_mark_ms = now_ms;
+        return answered;
+}
+
+static void end_burst(struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        struct failover_burst *b = &s->burst;
+        struct failover_burst_evidence *e = &b->evidence;
+        struct failover_vip *v = find_vip(fo, p, s, &b->compared, HAS_PORT);
+        const struct failover_slot *third = v ? find_third_node(v, b) : NULL;
+        const bool passed_elsewhere = e->third_node.passed + e->this_node.passed > 0;
+        /* Nothing suggests that the next burst would have another result. */
+        const bool futile = !passed_elsewhere && !(v && v->answers);
+
+        e->comparable = v && failover_desired(fo, v)->comparable && v->endpoints_ms + fo->ms.m <= now_ms;
+        e->convicted = failover_verdict_convicts(s->verdict);
+        e->used_to_ping = s->pinged;
+        e->witnessed = take_witness(fo, s, now_ms) && b->early_witness;
+        e->third_node.trusted = third && is_trusted(fo, third->peer, now_ms);
+        e->this_node.trusted = is_trusted(fo, fo->self, now_ms);
+        p->failed_ms = now_ms;
+        if (v)
+                v->answers = passed_elsewhere;
+        conclude(fo, p, s, failover_forwarding_verdict(e), now_ms);
+        if (futile && s->verdict == VERDICT_INCONCLUSIVE)
+                s->next_ms = b->started_ms + FAILOVER_METALLB_MS;
+}
+
+/* ---- Running a check ---- */
+
+/* Returns false if nothing was sent. */
+static bool test_peer(struct failover *fo, const struct failover_vip *v, const struct failover_peer *p,
+        struct failover_burst *b, unsigned offset)
+{
+        b->third_party |= (uint64_t)(v->owner != p && v->owner != fo->self) << offset;
+        return failover_send_syn(fo, v, failover_slot_find(v, p)->mac, b->token + offset);
+}
+
+/* Sends the first @n kinds of ping, because a firewall may drop some kinds. */
+static void ping_peer(struct failover *fo, const struct failover_vip *v, const struct failover_peer *p,
+        const struct failover_burst *b, unsigned n)
+{
+        const struct failover_route to = failover_route_to(v, failover_slot_find(v, p)->mac);
+
+        for (unsigned kind = 0; kind < n; kind++)
+                (void)failover_send_ping(fo, p, &to, v, kind, b->token + TOKEN_PING + b->round);
+}
+
+static void start_check(
+        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        const bool was_healthy = s->pinged && s->verdict == VERDICT_PASSED;
+        struct failover_burst *b = &s->burst;
+        struct failover_vip *v;
+
+        s->n_checks++;
+        v = choose_first(fo, p, s);
+        *b = (struct failover_burst){ .started_ms = now_ms,
+                .token = (uint32_t)rng_next(&fo->rng),
+                .for_failback = s->decides_failback,
+                .witness_mark_ms = now_ms };
+        if (!v) {
+                conclude(fo, p, s, VERDICT_INCONCLUSIVE, now_ms);
+                return;
+        }
+        b->first = failover_desired(fo, v)->ip;
+        b->by_syn = test_peer(fo, v, p, b, TOKEN_OTHER);
+        if (!was_healthy)
+                ping_peer(fo, v, p, b, PING_VIP);
+        else if (!b->by_syn)
+                ping_peer(fo, v, p, b, 1);
+        b->round = 1;
+        s->next_ms = now_ms + FIRST_WAIT * fo->ms.burst_gap;
+        if (v->syns < UNCHECKED_SYNS && ++v->syns == UNCHECKED_SYNS)
+                fo->status_changed |= !v->answered;
+}
+
+/* Decides what follows an unanswered first round. Returns false if that has ended the check. */
+static bool start_burst(
+        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        struct failover_burst *b = &s->burst;
+        const bool back_on_lan = s->verdict == VERDICT_NO_PINGS && b->evidence.answers_pings;
+        /* A convicted node is rarely compared again, only to learn whether other nodes still pass. */
+        const bool stays_convicted =
+                failover_verdict_convicts(s->verdict) && !back_on_lan && s->n_checks % REPEATS != 0;
+        const struct failover_vip *v;
+        const struct failover_peer *third;
+
+        if (stays_convicted) {
+                conclude(fo, p, s, s->verdict, now_ms);
+                return false;
+        }
+        v = b->by_syn ? choose_compared(fo, p, s) : NULL;
+        b->by_syn = v != NULL;
+        if (!v) {
+                const bool may_have_left_lan = s->pinged && !b->evidence.answers_pings;
+
+                if (!may_have_left_lan)
+                        conclude(fo, p, s, VERDICT_INCONCLUSIVE, now_ms);
+                return may_have_left_lan;
+        }
+        third = choose_third_node(fo, v, p, s, now_ms);
+        b->compared = failover_desired(fo, v)->ip;
+        b->third_node = third ? third->id : 0;
+        return true;
+}
+
+static void send_references(
+        struct failover *fo, struct failover_vip *v, const struct failover_peer *p, struct failover_burst *b)
+{
+        const struct failover_slot *third = find_third_node(v, b);
+
+        if (third)
+                b->evidence.third_node.sent +=
+                        failover_send_syn(fo, v, third->mac, b->token + TOKEN_REFERENCE + b->round);
+        failover_slot_mark(fo, v, failover_slot_find(v, p)); /* Sends OWNERSHIP_TEST_ME. */
+}
+
+/* A SYN-ACK for any Service acquits the node, so each round also tries another VIP. */
+static void send_syns(
+        struct failover *fo, struct failover_vip *v, const struct failover_peer *p, struct failover_scope *s)
+{
+        const struct failover_vip *other = next_vip(fo, p, s, &s->other_cursor, HAS_PORT | ANSWERS);
+        const bool has_other = other && other != v;
+        struct failover_burst *b = &s->burst;
+
+        (void)test_peer(fo, v, p, b, TOKEN_COMPARED + b->round);
+        if (has_other)
+                (void)test_peer(fo, other, p, b, TOKEN_OTHER + b->round);
+        if (b->round <= REFERENCE_UNTIL)
+                send_references(fo, v, p, b);
+}
+
+static void send_round(
+        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        struct failover_burst *b = &s->burst;
+        struct failover_vip *v = find_vip(fo, p, s, b->by_syn ? &b->compared : &b->first, 0);
+
+        if (!v) { /* The VIP is gone, or is no longer the peer's business. */
+                conclude(fo, p, s, failover_verdict_convicts(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
+                return;
+        }
+        s->verdict_ms = 0; /* The peer has missed a reply since the last verdict. */
+        if (b->by_syn)
+                send_syns(fo, v, p, s);
+        if (b->round == REFERENCE_UNTIL)
+                b->early_witness = take_witness(fo, s, now_ms);
+        if (!b->evidence.answers_pings) {
+                ping_peer(fo, v, p, b, PING_VIP);
+                failover_ask_witnesses(fo, v, FIRST_WAIT * fo->ms.burst_gap, now_ms);
+        }
+        /* The last reply may take three round trips: the SYN, the path to the Pod, and address resolution. */
+        s->next_ms = now_ms +
+                (b->round < BURST ? fo->ms.burst_gap
+                                  : LAST_WAIT * fo->ms.burst_gap + 3 * (uint64_t)p->rtt_ms);
+        b->round++;
+}
+
+static void step(struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        const struct failover_burst *b = &s->burst;
+        /* The rule "Node down" deals with that, and there is no point in sending more. */
+        const bool seems_down =
+                b->round > FIRST_WAIT && p->contact == CONTACT_LOST && !b->evidence.answers_pings;
+
+        if (b->round == 0)
+                start_check(fo, p, s, now_ms);
+        else if (seems_down)
+                conclude(fo, p, s, failover_verdict_convicts(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
+        else if (b->round > BURST)
+                end_burst(fo, p, s, now_ms);
+        else if (b->round > 1 || start_burst(fo, p, s, now_ms))
+                send_round(fo, p, s, now_ms);
+}
+
+/* A convicted peer is checked until it is acquitted, whoever owns the VIPs by then. */
+void failover_forwarding_tick(struct failover *fo, struct failover_peer *p, uint64_t now_ms)
+{
+        for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan != 0; s++) {
+                const bool runs = s->wanted || s->burst.round > 0 || failover_verdict_convicts(s->verdict);
+
+                if (!runs)
                         continue;
                 if (now_ms >= s->next_ms)
-                        step(d, p, s, now_ms);
-                failover_wake(d, s->next_ms);
+                        step(fo, p, s, now_ms);
+                failover_wake(fo, s->next_ms);
         }
 }
 
-enum failover_verdict failover_forwarding_check(
-        struct failover *d, struct failover_vip *v, struct failover_peer *p, bool gating, uint64_t now_ms)
-{
-        struct failover_scope *s = scope_of(d, v, p);
+/* ---- What the states ask for ---- */
 
-        if (d->conf.forwarding == FAILOVER_FORWARDING_OFF || v->link.lan == 0 ||
-                (gating && d->conf.forwarding == FAILOVER_FORWARDING_WARN))
-                return VERDICT_INCONCLUSIVE;
-        /* Take a free entry. If there is none, reuse the last one, unless it is in use. */
-        for (struct failover_scope *at = p->scopes; !s && at < p->scopes + SCOPES_MAX; at++)
-                if (at->lan == 0 ||
-                        (at == p->scopes + SCOPES_MAX - 1 && !at->wanted && at->verdict != VERDICT_FAILED)) {
-                        s = at;
-                        *s = (struct failover_scope){ .lan = v->link.lan,
-                                .family = failover_desired(d, v)->ip.family };
-                }
+/* Takes a free entry. If there is none, reuses the last one, unless it is in use. */
+static struct failover_scope *new_scope(
+        const struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
+{
+        struct failover_scope *s = p->scopes;
+        bool in_use;
+
+        while (s->lan != 0 && s < p->scopes + SCOPES_MAX - 1)
+                s++;
+        in_use = s->wanted || failover_verdict_convicts(s->verdict);
+        if (in_use)
+                return NULL;
+        *s = (struct failover_scope){ .lan = v->link.lan, .family = failover_desired(fo, v)->ip.family };
+        return s;
+}
+
+/* Returns NULL if the peer cannot be checked. */
+static struct failover_scope *want_scope(
+        struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
+{
+        const bool can_check = fo->conf.forwarding != FAILOVER_FORWARDING_OFF && v->link.lan != 0;
+        struct failover_scope *s;
+
+        if (!can_check)
+                return NULL;
+        s = scope_of(fo, v, p);
+        if (!s)
+                s = new_scope(fo, v, p);
+        if (!s)
+                return NULL;
+        s->wanted = true;
+        failover_wake(fo, s->next_ms);
+        return s;
+}
+
+static bool acts_on_conviction(const struct failover *fo, const struct failover_scope *s)
+{
+        return s && failover_verdict_convicts(s->verdict) && fo->conf.forwarding == FAILOVER_FORWARDING_ACT;
+}
+
+bool failover_forwarding_watch(struct failover *fo, struct failover_vip *v, struct failover_peer *p)
+{
+        return acts_on_conviction(fo, want_scope(fo, v, p));
+}
+
+enum failover_verdict failover_forwarding_compare(
+        struct failover *fo, struct failover_vip *v, struct failover_peer *p, uint64_t now_ms)
+{
+        struct failover_scope *s =
+                fo->conf.forwarding == FAILOVER_FORWARDING_ACT ? want_scope(fo, v, p) : NULL;
+        bool is_valid;
+
         if (!s)
                 return VERDICT_INCONCLUSIVE;
-        if (!s->wanted)
-                failover_wake(d, s->next_ms);
-        s->wanted = true;
-        s->gating |= gating;
-        if (s->verdict == VERDICT_FAILED)
-                return d->conf.forwarding == FAILOVER_FORWARDING_ACT ? VERDICT_FAILED : VERDICT_INCONCLUSIVE;
-        if (!gating || (s->verdict_ms && now_ms - s->verdict_ms < VALID_MS))
+        s->decides_failback = true;
+        is_valid = failover_verdict_convicts(s->verdict) ||
+                is_within(s->verdict_ms, FAILOVER_METALLB_MS, now_ms);
+        if (is_valid)
                 return s->verdict;
-        if (s->round == 0) {
+        if (s->burst.round == 0) {
                 s->next_ms = now_ms;
-                failover_wake(d, now_ms);
+                failover_wake(fo, now_ms);
         }
         return VERDICT_NONE;
 }
 
-uint8_t failover_forwarding_flags(
-        const struct failover *d, const struct failover_vip *v, struct failover_peer *p, uint64_t now_ms)
-{
-        const struct ip *ip = &failover_desired(d, v)->ip;
-        const struct failover_scope *s = scope_of(d, v, p);
-        uint8_t flags = 0;
+/* ---- The SYNs that a peer sends through this node, and the reverse ---- */
 
-        if (s && s->verdict == VERDICT_FAILED && d->conf.forwarding == FAILOVER_FORWARDING_ACT)
-                flags |= OWNERSHIP_FAILED;
-        if (s && s->by_syn && s->round > 2 && !s->got_reference && ip_equal(&s->ip, ip))
+static struct failover_test *find_test(struct failover_peer *p, const struct ip *ip)
+{
+        for (struct failover_test *t = p->tests; t < p->tests + SCOPES_MAX; t++)
+                if (ip_equal(&t->ip, ip))
+                        return t;
+        return NULL;
+}
+
+static bool is_compared(const struct failover_scope *s, const struct ip *ip)
+{
+        return s && s->burst.round > 0 && ip_equal(&s->burst.compared, ip);
+}
+
+uint8_t failover_forwarding_flags(struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
+{
+        const struct ip *ip = &failover_desired(fo, v)->ip;
+        struct failover_scope *s = scope_of(fo, v, p);
+        struct failover_test *t = find_test(p, ip);
+        const bool asks = is_compared(s, ip) && s->burst.round <= REFERENCE_UNTIL + 1;
+        const bool reports = t && t->reported < t->passed;
+        uint8_t flags = acts_on_conviction(fo, s) ? OWNERSHIP_FAILED : 0;
+
+        if (asks) {
                 flags |= OWNERSHIP_TEST_ME;
-        for (const struct failover_test *t = p->tests; t < p->tests + SCOPES_MAX; t++)
-                if (t->answered_ms && now_ms - t->answered_ms < 8 * GAP_MS(d) && ip_equal(&t->ip, ip))
-                        flags |= OWNERSHIP_PASSED;
+                s->burst.evidence.this_node.sent++;
+        }
+        if (reports) {
+                flags |= OWNERSHIP_PASSED;
+                t->reported++;
+        }
         return flags;
 }
 
-void failover_forwarding_on_entry(struct failover *d, struct failover_vip *v, struct failover_peer *p,
+/* Returns the entry of the burst that is going on, or else the oldest entry, which starts anew. */
+static struct failover_test *get_test(
+        struct failover *fo, struct failover_peer *p, const struct ip *ip, uint64_t now_ms)
+{
+        struct failover_test *t = find_test(p, ip);
+        const bool goes_on = t && now_ms - t->sent_ms < LAST_WAIT * fo->ms.burst_gap + p->rtt_ms;
+
+        if (goes_on)
+                return t;
+        if (!t) {
+                t = p->tests;
+                for (size_t i = 1; i < SCOPES_MAX; i++)
+                        if (p->tests[i].sent_ms < t->sent_ms)
+                                t = &p->tests[i];
+        }
+        *t = (struct failover_test){ .ip = *ip, .token = (uint32_t)rng_next(&fo->rng) };
+        return t;
+}
+
+static void mark_answered(struct failover *fo, const struct ip *ip)
+{
+        struct failover_vip *v = failover_find_vip(fo, ip);
+
+        if (!v)
+                return;
+        fo->status_changed |= !v->answered && v->syns == UNCHECKED_SYNS;
+        v->answered = v->answers = true;
+}
+
+void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, struct failover_peer *p,
         const struct ownership_entry *e, uint64_t now_ms)
 {
-        struct failover_scope *s = scope_of(d, v, p);
-        struct failover_test *t = p->tests;
+        struct failover_scope *s = scope_of(fo, v, p);
+        const bool passed_here = e->flags & OWNERSHIP_PASSED && is_compared(s, &e->ip);
+        struct failover_test *t;
 
-        if (s && e->flags & OWNERSHIP_PASSED && s->round <= REFERENCE_UNTIL && ip_equal(&s->ip, &e->ip))
-                s->got_reference = true;
+        if (e->fitness == FITNESS_NOT_FORWARDING)
+                p->convicted_ms = now_ms;
+        if (passed_here) {
+                s->burst.evidence.this_node.passed++;
+                mark_answered(fo, &e->ip);
+        }
         if (!(e->flags & OWNERSHIP_TEST_ME))
                 return;
-        /* Use the entry of this VIP, or else the oldest one. */
-        for (size_t i = 1; i < SCOPES_MAX && !ip_equal(&t->ip, &e->ip); i++)
-                if (ip_equal(&p->tests[i].ip, &e->ip) || p->tests[i].sent_ms < t->sent_ms)
-                        t = &p->tests[i];
-        *t = (struct failover_test){ e->ip, (uint32_t)rng_next(&d->rng), now_ms,
-                ip_equal(&t->ip, &e->ip) ? t->answered_ms : 0 };
-        send_syn(d, v, e->mac, t->token);
+        t = get_test(fo, p, &e->ip, now_ms);
+        t->sent_ms = now_ms;
+        (void)failover_send_syn(fo, v, e->mac, t->token + t->sent++);
+        if (t->sent < REFERENCE_UNTIL)
+                return;
+        /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to convict
+         * this node, this node must not serve as one. */
+        fo->self->failed_ms = now_ms;
+        if (failover_desired(fo, v)->comparable && 2 * t->passed > t->sent)
+                fo->self->convicted_ms = now_ms;
 }
+
+/* ---- Replies ---- */
 
 /* A node without forwarding rules routes the SYN on to the VIP's owner, so a reply from another MAC address
  * proves nothing if a third node is the owner. Otherwise such a reply shows that clients are served, for
  * example with direct server return. */
-static void on_syn_reply(struct failover *d, struct failover_peer *p, struct failover_scope *s,
-        bool from_peer, unsigned round, uint64_t now_ms)
+static void on_syn_ack(struct failover *fo, struct failover_peer *p, struct failover_scope *s, bool from_peer,
+        unsigned offset, uint64_t now_ms)
 {
-        struct failover_vip *v = failover_find_vip(d, &s->ip);
+        const bool may_be_rerouted = !from_peer && s->burst.third_party >> offset & 1;
+        const bool is_news = s->burst.round > 0 || s->verdict != VERDICT_PASSED;
 
-        if (!from_peer && s->third_party >> round & 1)
+        if (may_be_rerouted)
                 return;
-        s->answered |= from_peer;
-        if (v && from_peer && round == 0 && s->round <= 1 && !v->answered) {
-                v->answered = true;
-                d->status_changed |= v->syns == UNCHECKED_SYNS;
-        }
-        if (s->round > 0 || s->verdict != VERDICT_PASSED)
-                conclude(d, p, s, VERDICT_PASSED, now_ms);
+        if (offset == TOKEN_OTHER)
+                mark_answered(fo, &s->burst.first);
+        if (offset < TOKEN_OTHER)
+                mark_answered(fo, &s->burst.compared);
+        if (is_news)
+                conclude(fo, p, s, VERDICT_PASSED, now_ms);
 }
 
-void failover_forwarding_on_reply(struct failover *d, struct failover_peer *p, const uint8_t mac[static 6],
-        uint32_t token, uint64_t now_ms)
+static void on_ping_reply(
+        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
-        for (struct failover_test *t = p->tests; t < p->tests + SCOPES_MAX && t->sent_ms; t++)
-                if (token == t->token && now_ms - t->sent_ms < 8 * GAP_MS(d) &&
-                        failover_peer_by_mac(d, mac) == p)
-                        t->answered_ms = now_ms;
-        for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan; s++) {
-                uint32_t offset = token - s->token;
-                bool from_peer;
+        const bool ends_check = !s->burst.by_syn && (s->burst.round > 0 || s->verdict == VERDICT_NO_PINGS);
 
-                if (offset >= TOKEN_END || s->started_ms == 0)
-                        continue;
-                from_peer = failover_peer_by_mac(d, mac) == p;
-                if (offset < TOKEN_REFERENCE) {
-                        on_syn_reply(d, p, s, from_peer, offset - TOKEN_PEER, now_ms);
-                } else if (offset < TOKEN_PING) {
-                        s->got_reference |= !from_peer;
-                } else if (offset >= TOKEN_WITNESS) {
-                        s->got_witness |= d->gateway_lan != s->lan || !failover_peer_by_mac(d, mac);
-                } else if (from_peer) {
-                        s->got_ping = s->pinged = true;
-                        if (!s->by_syn && (s->round > 0 || s->verdict != VERDICT_PASSED))
-                                conclude(d, p, s, VERDICT_PASSED, now_ms);
-                }
+        s->burst.evidence.answers_pings = s->pinged = true;
+        if (ends_check)
+                conclude(fo, p, s, VERDICT_PASSED, now_ms);
+}
+
+static void on_scope_reply(struct failover *fo, struct failover_peer *p, struct failover_scope *s,
+        bool from_peer, uint32_t offset, bool reset, uint64_t now_ms)
+{
+        const bool is_syn_ack = offset < TOKEN_PING && !reset;
+        const bool through_peer = is_syn_ack && offset < TOKEN_REFERENCE;
+        const bool through_third_node = is_syn_ack && offset >= TOKEN_REFERENCE && !from_peer;
+
+        failover_lan_on_host(fo, s->lan, now_ms);
+        if (through_peer)
+                on_syn_ack(fo, p, s, from_peer, offset, now_ms);
+        if (through_third_node) {
+                s->burst.evidence.third_node.passed++;
+                mark_answered(fo, &s->burst.compared);
+        }
+        if (from_peer && !is_syn_ack) /* An RST shows no more than a ping does. */
+                on_ping_reply(fo, p, s, now_ms);
+}
+
+void failover_forwarding_on_reply(struct failover *fo, struct failover_peer *p,
+        const struct failover_peer *by, uint32_t token, bool reset, uint64_t now_ms)
+{
+        const bool is_peers_syn_ack = by == p && !reset;
+
+        for (struct failover_test *t = p->tests; is_peers_syn_ack && t < p->tests + SCOPES_MAX; t++)
+                if (token - t->token < t->sent)
+                        t->passed = MIN(t->passed + 1, t->sent);
+        for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan != 0; s++) {
+                const bool is_ours = s->burst.started_ms != 0 && token - s->burst.token < TOKEN_END;
+
+                if (is_ours)
+                        on_scope_reply(fo, p, s, by == p, token - s->burst.token, reset, now_ms);
         }
 }

@@ -5,7 +5,9 @@
 #include <errno.h>
 #include <string.h>
 
-#define MAGIC UINT64_C(0x6d6c624f01) /* "mlbO" and the version */
+#define MAGIC           UINT64_C(0x6d6c624f01) /* "mlbO" and the version */
+#define TRAILER_FORMAT  2
+#define OWNER_FIXED_LEN 15 /* An owner without its address and name. */
 
 static void put(uint8_t **at, uint64_t value, size_t size)
 {
@@ -13,9 +15,43 @@ static void put(uint8_t **at, uint64_t value, size_t size)
                 *(*at)++ = (uint8_t)(value >> 8 * size);
 }
 
+static size_t address_len(const struct ip *ip)
+{
+        return ip->family == IP_NONE ? 0 : ip_bits(ip) / 8;
+}
+
+static void put_name(uint8_t **at, const char *name)
+{
+        put(at, strlen(name), 1);
+        *at = mempcpy(*at, name, strlen(name));
+}
+
+static void put_trailer(uint8_t **at, const uint8_t *end, const struct ownership_message *m)
+{
+        size_t n = 0, len = 2;
+
+        for (; n < m->n_owners; n++) {
+                len += OWNER_FIXED_LEN + address_len(&m->owners[n].ip) + strlen(m->owners[n].node);
+                if (len > (size_t)(end - *at))
+                        break;
+        }
+        if (n == 0)
+                return;
+        put(at, TRAILER_FORMAT, 1);
+        put(at, n, 1);
+        for (const struct ownership_owner *o = m->owners; o < m->owners + n; o++) {
+                put(at, o->entries, 4);
+                put(at, o->flags, 1);
+                *at = mempcpy(*at, o->mac, 6);
+                put(at, o->ip.family, 1);
+                *at = mempcpy(*at, o->ip.b, address_len(&o->ip));
+                put(at, o->port, 2);
+                put_name(at, o->node);
+        }
+}
+
 size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct ownership_message *m)
 {
-        size_t name = strlen(m->node);
         uint8_t *at = out;
 
         assert(m->n_entries <= OWNERSHIP_ENTRIES_MAX);
@@ -26,8 +62,7 @@ size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct 
         put(&at, m->echo, 8);
         put(&at, m->about, 8);
         put(&at, m->about_age, 2);
-        put(&at, name, 1);
-        at = mempcpy(at, m->node, name);
+        put_name(&at, m->node);
         put(&at, m->n_entries, 1);
         for (const struct ownership_entry *e = m->entries; e < m->entries + m->n_entries; e++) {
                 put(&at, e->ip.family, 1);
@@ -38,6 +73,7 @@ size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct 
                 put(&at, e->epoch, 4);
                 at = mempcpy(at, e->mac, 6);
         }
+        put_trailer(&at, out + OWNERSHIP_MESSAGE_MAX, m);
         return (size_t)(at - out);
 }
 
@@ -68,10 +104,57 @@ static uint64_t get(struct ownership_reader *r, size_t size)
         return value;
 }
 
+static void get_name(struct ownership_reader *r, char name[static OWNERSHIP_NAME_MAX + 1])
+{
+        const size_t len = (size_t)get(r, 1);
+
+        r->bad |= len == 0 || len > OWNERSHIP_NAME_MAX;
+        get_bytes(r, name, len);
+        r->bad |= strlen(name) != len;
+}
+
+static void get_address(struct ownership_reader *r, struct ip *ip)
+{
+        ip->family = (uint8_t)get(r, 1);
+        r->bad |= ip->family != IP_NONE && ip->family != IP_V4 && ip->family != IP_V6;
+        get_bytes(r, ip->b, address_len(ip));
+}
+
+static void get_entry(struct ownership_reader *r, struct ownership_entry *e)
+{
+        get_address(r, &e->ip);
+        e->role = (uint8_t)get(r, 1);
+        e->fitness = (uint8_t)get(r, 1);
+        e->flags = (uint8_t)get(r, 1);
+        e->epoch = (uint32_t)get(r, 4);
+        get_bytes(r, e->mac, 6);
+        r->bad |= e->ip.family == IP_NONE || e->role >= OWNERSHIP_N_ROLES || e->fitness >= FITNESS_N;
+}
+
+/* Returns the number of owners, which is 0 if the trailing bytes are not a whole trailer. */
+static size_t get_trailer(struct ownership_reader *r, struct ownership_owner *owners)
+{
+        size_t n;
+
+        if (get(r, 1) != TRAILER_FORMAT)
+                return 0;
+        n = (size_t)get(r, 1);
+        if (n > OWNERSHIP_OWNERS_MAX)
+                return 0;
+        for (struct ownership_owner *o = owners; o < owners + n; o++) {
+                o->entries = (uint32_t)get(r, 4);
+                o->flags = (uint8_t)get(r, 1);
+                get_bytes(r, o->mac, 6);
+                get_address(r, &o->ip);
+                o->port = (uint16_t)get(r, 2);
+                get_name(r, o->node);
+        }
+        return r->bad ? 0 : n;
+}
+
 int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t n)
 {
-        struct ownership_reader r = { bytes, n, false };
-        size_t name;
+        struct ownership_reader r = { bytes, MIN(n, (size_t)OWNERSHIP_MESSAGE_MAX), false };
 
         memset(ret, 0, sizeof(*ret));
         if (get(&r, 5) != MAGIC)
@@ -82,24 +165,14 @@ int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t
         ret->echo = get(&r, 8);
         ret->about = get(&r, 8);
         ret->about_age = (uint16_t)get(&r, 2);
-        name = (size_t)get(&r, 1);
-        if (name == 0 || name > OWNERSHIP_NAME_MAX)
-                return -EBADMSG;
-        get_bytes(&r, ret->node, name);
+        get_name(&r, ret->node);
         ret->n_entries = (size_t)get(&r, 1);
-        if (strlen(ret->node) != name || ret->n_entries > OWNERSHIP_ENTRIES_MAX)
+        if (ret->n_entries > OWNERSHIP_ENTRIES_MAX)
                 return -EBADMSG;
-        for (struct ownership_entry *e = ret->entries; e < ret->entries + ret->n_entries; e++) {
-                e->ip.family = (uint8_t)get(&r, 1);
-                if (e->ip.family != IP_V4 && e->ip.family != IP_V6)
-                        return -EBADMSG;
-                get_bytes(&r, e->ip.b, ip_bits(&e->ip) / 8);
-                e->role = (uint8_t)get(&r, 1);
-                e->fitness = (uint8_t)get(&r, 1);
-                e->flags = (uint8_t)get(&r, 1);
-                e->epoch = (uint32_t)get(&r, 4);
-                get_bytes(&r, e->mac, 6);
-                r.bad |= e->role >= OWNERSHIP_N_ROLES || e->fitness >= FITNESS_N;
-        }
-        return r.bad ? -EBADMSG : 0;
+        for (size_t i = 0; i < ret->n_entries; i++)
+                get_entry(&r, &ret->entries[i]);
+        if (r.bad)
+                return -EBADMSG;
+        ret->n_owners = get_trailer(&r, ret->owners);
+        return 0;
 }

@@ -8,11 +8,17 @@
  *            number of entries
  *   entry    family (4 or 6), address 4 or 16, role, fitness, flags, epoch 4, MAC address 6
  *
- * Unknown flags and trailing bytes are ignored, so that later releases can add to the format. */
+ * Format 2 may add a trailer. The header keeps the version 1, so that speakers that know only format 1 accept the
+ * message and ignore the trailer. They drop a message with an unknown role or fitness, so none may be added.
+ *   trailer  format number 2, number of owners
+ *   owner    entry mask 4, flags, MAC address 6, family (0, 4 or 6), address 0, 4 or 16, port 2, name length, name
+ *
+ * Unknown flags and other trailing bytes are ignored, so that later releases can add to the format. */
 #include "common/base/ip.h"
 #include "common/election/fitness.h"
 
 #define OWNERSHIP_ENTRIES_MAX 32
+#define OWNERSHIP_OWNERS_MAX  4
 #define OWNERSHIP_NAME_MAX    253
 #define OWNERSHIP_MESSAGE_MAX (42 + OWNERSHIP_NAME_MAX + OWNERSHIP_ENTRIES_MAX * 30)
 #define OWNERSHIP_AGE_NONE    UINT16_MAX
@@ -36,6 +42,8 @@ enum { /* The flags of an entry. */
         OWNERSHIP_TEST_ME = 16, /* The receiver should send a SYN for the VIP to the sender. */
         OWNERSHIP_PASSED = 32, /* The receiver has just answered such a SYN. */
         OWNERSHIP_FAILED = 64, /* The receiver fails the sender's forwarding check. */
+        /* The sender owns the VIP, and may have clients on an interface where no standby can answer for it. */
+        OWNERSHIP_NO_PROXY = 128,
 };
 
 struct ownership_entry {
@@ -50,6 +58,22 @@ enum { /* The flags of a message. */
         OWNERSHIP_STARTING = 2, /* The sender may not know all its VIPs yet. */
         OWNERSHIP_RESTARTING = 4, /* The sender is about to exit, and expects its node to stay. */
         OWNERSHIP_USE_LAN = 8, /* The sender gets no datagrams from the receiver, and asks for frames. */
+        OWNERSHIP_CONVICTED = 16, /* The sender has failed a forwarding comparison within ten minutes. */
+};
+
+enum { /* The flags of an owner. */
+        OWNERSHIP_OWNER_ANNOUNCED = 1, /* Its speaker announced a restart. */
+        OWNERSHIP_OWNER_RESTARTED =
+                2, /* The sender has other proof that Kubernetes is replacing its speaker. */
+};
+
+struct ownership_owner { /* A node on whose behalf the sender answers. */
+        uint32_t entries; /* Bit i is set if the node owns the VIP of entry i. */
+        uint8_t flags;
+        uint8_t mac[6];
+        struct ip ip; /* The node's memberlist address; family IP_NONE if it is unknown. */
+        uint16_t port;
+        char node[OWNERSHIP_NAME_MAX + 1];
 };
 
 struct ownership_message {
@@ -64,8 +88,11 @@ struct ownership_message {
         char node[OWNERSHIP_NAME_MAX + 1];
         size_t n_entries;
         struct ownership_entry entries[OWNERSHIP_ENTRIES_MAX];
+        size_t n_owners;
+        struct ownership_owner owners[OWNERSHIP_OWNERS_MAX];
 };
 
+/* Returns the length. Owners for which the message has no room are left out. */
 size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct ownership_message *m);
 /* Returns 0, or -EBADMSG if the bytes are not a valid message of this version. */
 int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t n) MUST_CHECK;

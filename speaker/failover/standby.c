@@ -1,219 +1,159 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rules for a VIP that a peer has stated to own: the states BACKUP, CHECKING_OWNER and PROXYING. Pure: no
+/* The rules for a VIP that a peer has stated to own. absence.c has those for a peer whose speaker is away. Pure: no
  * I/O, clock or logging. */
 #include "speaker/failover/internal.h"
 
-#define PROXY_MAX_MS 400 /* Longest silence of the owner's speaker before a standby answers for it. */
-/* Time for the control loop to put an awaited owner back into the candidate list. */
-#define RELIST_MS    1000
-#define API_FRESH_MS 250
-/* Replaces BLIND_MS if the gateway used to answer. The wait has a limit, because the gateway may have failed
- * together with the owner. */
-#define NO_GATEWAY_MS 30000
-
-void failover_watch_owner(struct failover *d, struct failover_vip *v, enum failover_watch level)
-{
-        const struct failover_slot *s = failover_slot_find(v, v->owner);
-        struct failover_peer *p = v->owner;
-
-        failover_watch(d, p, level);
-        if (p->is_owner || !s || v->link.lan == 0)
-                return;
-        p->is_owner = true;
-        p->sample = failover_desired(d, v)->ip;
-        p->route.lan = v->link.lan;
-        if (mac_is_set(s->mac))
-                memcpy(p->route.mac, s->mac, 6);
-}
-
 /* True if the owner has stated that it gave the VIP up. A restarted speaker has not, until it has learned
  * the epoch from a peer. */
-static bool has_released(const struct failover_vip *v, const struct failover_slot *s)
+static bool has_released(const struct failover_vip *v, const struct failover_slot *owner)
 {
-        if (!s->known || s->role == OWNERSHIP_OWNER || s->role == OWNERSHIP_RECHECKING)
+        const bool claims_it = owner->role == OWNERSHIP_OWNER || owner->role == OWNERSHIP_RECHECKING;
+
+        if (!owner->known)
                 return false;
-        return s->fitness == FITNESS_UNKNOWN_VIP ? !(s->peer->flags & OWNERSHIP_STARTING)
-                                                 : s->epoch >= v->epoch;
+        if (claims_it)
+                return false;
+        if (owner->fitness == FITNESS_UNKNOWN_VIP)
+                return !(owner->peer->flags & OWNERSHIP_STARTING);
+        return owner->epoch >= v->epoch;
 }
 
 /* This node accepts an offer only if it agrees that it is the better node. Otherwise two nodes with different
- * views would pass the VIP back and forth. If the API server is down for everyone, a move gains nothing. */
-static bool accepts_offer(struct failover *d, struct failover_vip *v, const struct failover_slot *s,
+ * views would pass the VIP back and forth. */
+static bool accepts_offer(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
         const struct failover_order *o, uint64_t now_ms)
 {
-        if (!(s->flags & OWNERSHIP_OFFER) || s->role != OWNERSHIP_OWNER || s->peer->contact != CONTACT_OK ||
-                o->self >= o->owner || v->link.lan == 0)
+        const bool is_offered = owner->flags & OWNERSHIP_OFFER && owner->role == OWNERSHIP_OWNER &&
+                owner->peer->contact == CONTACT_OK;
+        const bool is_better = o->self < o->owner && v->link.lan != 0;
+        /* Rule "Fitness favors the owner": the owner may be about to recover from the same fault. */
+        const bool would_displace = v->recovering_until_ms != 0 && owner->fitness < FITNESS_LEAVING;
+
+        if (!is_offered)
                 return false;
-        if (s->fitness != FITNESS_CUT_OFF || failover_api_is(d, true, API_FRESH_MS, now_ms))
+        if (!is_better)
+                return false;
+        if (would_displace)
+                return false;
+        if (owner->fitness != FITNESS_CUT_OFF)
                 return true;
-        failover_wake_vip(d, v, now_ms + SKEW_MS);
-        return false;
+        /* If the API server is down for everyone, a move gains nothing. */
+        failover_wake_vip(fo, v, now_ms + FAILOVER_SKEW_MS);
+        return failover_api_is(fo, true, FAILOVER_REPLY_MS, now_ms);
 }
 
-/* The owner serves the VIP. If it should have offered the VIP to this node but has not, it may be missing
- * updates from the API server, so it is told. */
-static void follow_owner(
-        struct failover *d, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
+static void accept_offer(
+        struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
 {
-        bool wanted = false;
+        const struct failover_event ev = { .cause = FAILOVER_CAUSE_HANDOVER,
+                .move = failover_handover_move(fo, v) };
 
-        v->best_ms = o->self != 0 ? 0 : v->best_ms ? v->best_ms : now_ms;
-        failover_enter(d, v, FAILOVER_BACKUP, now_ms);
-        if (v->best_ms && failover_is_due(d, v, v->best_ms + SKEW_MS, now_ms)) {
-                wanted = failover_api_is(d, true, SKEW_MS, now_ms);
-                failover_wake_vip(d, v, now_ms + SKEW_MS / 2);
+        failover_acquire(fo, v, ev, false, now_ms);
+        v->tenure.outranked = o->self > 0;
+}
+
+/* An owner that should have offered the VIP to this node may be missing updates from the API server, so it is told.
+ * An owner that has only dropped out of memberlist is missing nothing. */
+static void update_wanted(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const bool outranks = o->self == 0 &&
+                (failover_peer_is_member(fo, owner->peer) || owner->fitness == FITNESS_CUT_OFF);
+        bool overdue, wanted = false;
+
+        track_since(&v->best_ms, outranks, now_ms);
+        overdue = outranks && failover_is_due(fo, v, v->best_ms + FAILOVER_REPLY_MS, now_ms);
+        if (overdue) {
+                wanted = failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms);
+                failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
         }
         if (wanted != v->wanted)
-                failover_slot_mark(d, v, failover_slot_find(v, v->owner));
+                failover_slot_mark(fo, v, failover_slot_find(v, v->owner));
         v->wanted = wanted;
 }
 
-/* Returns how long the VIP stays with a live node whose speaker is away. A mute candidate knows no restart
- * grace, and would take the VIP by itself. */
-static uint64_t grace_ms(
-        struct failover *d, struct failover_vip *v, const struct failover_slot *owner, uint64_t now_ms)
+/* Rule "Failback": the delay ends if a Service works only through the node that has returned. */
+static void shorten_failback_delay(struct failover *fo, struct failover_vip *v,
+        const struct failover_slot *owner, const struct failover_order *o, uint64_t now_ms)
 {
-        bool waits =
-                owner < v->slots + v->n_listed || !failover_is_due(d, v, v->since_ms + RELIST_MS, now_ms);
+        const bool waits_to_fail_back = v->held && fo->conf.failback_ms != FAILOVER_NO_FAILBACK &&
+                o->self != SIZE_MAX && o->v[o->self] < owner;
 
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++)
-                waits &= s->peer->speaks || s->peer == d->self || !failover_peer_is_member(d, s->peer);
-        /* A speaker that is about to resume gets the time to do so. */
-        return MAX(waits ? d->conf.restart_grace_ms : 0, T_MS(d)) +
-                (owner->role == OWNERSHIP_RECHECKING ? T_MS(d) : 0);
+        if (!waits_to_fail_back)
+                return;
+        if (failover_peer_was_convicted(fo->self, now_ms)) /* Its fault may return with the load. */
+                return;
+        if (failover_forwarding_compare(fo, v, v->owner, now_ms) != VERDICT_WORSE)
+                return;
+        v->held = false;
+        failover_wake_vip(fo, v, now_ms);
 }
 
-/* A node that may not be heard by the clients takes the VIP only provisionally. */
-static void take_over(struct failover *d, struct failover_vip *v, const struct failover_slot *owner,
-        enum failover_move move, bool witnessed, uint64_t now_ms)
+static void report_gossip_cut(
+        struct failover *fo, const struct failover_vip *v, const struct failover_slot *owner)
+{
+        struct failover_peer *p = owner->peer;
+        struct failover_event ev = {
+                .type = FAILOVER_EVENT_BLOCKED, .cause = FAILOVER_CAUSE_OWNER_DIED, .node = p->name
+        };
+        const bool is_news = p->gossip_cut && !p->cut_reported;
+
+        if (!is_news)
+                return;
+        memcpy(ev.mac, owner->mac, 6);
+        p->cut_reported = true;
+        failover_emit(fo, v, ev);
+}
+
+static enum failover_watch watch_level(const struct failover_order *o, bool owner_serves)
+{
+        if (!owner_serves)
+                return WATCH_CHECK;
+        switch (o->ahead) {
+        case 0: return WATCH_FAST;
+        case 1: return WATCH_SECOND;
+        default: return WATCH_SLOW;
+        }
+}
+
+static void follow_owner(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const struct failover_peer *p = owner->peer;
+        const bool serves = owner->role == OWNERSHIP_OWNER && p->contact == CONTACT_OK &&
+                !(p->flags & OWNERSHIP_RESTARTING);
+        const bool is_standby = o->ahead != SIZE_MAX;
+        bool convicted = false;
+
+        if (is_standby)
+                failover_watch_owner(fo, v, watch_level(o, serves));
+        if (o->ahead == 0) {
+                convicted = failover_forwarding_watch(fo, v, v->owner) && v->fitness < FITNESS_NOT_FORWARDING;
+                report_gossip_cut(fo, v, owner);
+        }
+        if (is_standby && !serves) {
+                failover_step_absence(fo, v, o, convicted, now_ms);
+                return;
+        }
+        failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
+        update_wanted(fo, v, owner, o, now_ms);
+        shorten_failback_delay(fo, v, owner, o, now_ms);
+}
+
+void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         const struct failover_peer *p = v->owner;
-        struct failover_event ev = { .move = move,
-                .cause = p->flags & OWNERSHIP_RESTARTING ? FAILOVER_CAUSE_OWNER_LEFT
-                                                         : FAILOVER_CAUSE_OWNER_DIED,
-                .detected_ms = (uint32_t)(now_ms - (p->silent_ms ? p->silent_ms : v->since_ms)),
-                .probed_ms = (uint32_t)(now_ms - v->since_ms) };
+        const struct failover_slot *owner = failover_slot_find(v, p);
+        const struct failover_order o = failover_get_order(fo, v);
 
-        failover_acquire(d, v, ev,
-                !witnessed || (v->fitness == FITNESS_OFF_SUBNET && owner->fitness == FITNESS_FIT), now_ms);
-}
-
-/* The owner's speaker is silent, restarting, or has not resumed the VIP yet. An ARP or NDP reply shows that
- * the speaker runs, but not that the node does: access points and fabrics answer for dead hosts. So it counts
- * for the node only if the node has never answered a ping. */
-static void check_owner(struct failover *d, struct failover_vip *v, const struct failover_slot *owner,
-        const struct failover_order *o, bool failed, uint64_t now_ms)
-{
-        struct failover_peer *p = v->owner;
-        bool silent = p->contact != CONTACT_OK, unexplained = silent && !(p->flags & OWNERSHIP_RESTARTING);
-        uint64_t node_ms = MAX(MAX(p->ping_ms, p->vouched_ms), p->ping_ms ? 0 : p->claim_ms);
-        /* Without a candidate list this node does not know its rank, so it lets two others go first. */
-        size_t rank = failover_desired(d, v)->candidates ? o->ahead : 2;
-        uint64_t stagger_ms = rank * STAGGER_MS(d), down_ms;
-        bool node_alive = !silent || (node_ms > p->silent_ms && p->rounds < ROUNDS_MIN), proxies;
-
-        if (v->state == FAILOVER_BACKUP) {
-                failover_enter(d, v, FAILOVER_CHECKING_OWNER, now_ms);
-                /* An older silence dates from when this node had no link, or another owner. */
-                v->waiting_ms = v->checked_ms = silent ? now_ms - HEARTBEAT_MS(d) : now_ms;
-                /* The question about the owner starts the better candidates' checks within their head start. */
-                for (size_t i = 0; i < o->self; i++)
-                        o->v[i]->peer->urgent |= silent && o->v[i]->peer != p;
+        assert(owner && p->speaks);
+        if (has_released(v, owner)) {
+                failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+                failover_mark_slots(fo, v);
+        } else if (accepts_offer(fo, v, owner, &o, now_ms)) {
+                accept_offer(fo, v, &o, now_ms);
+        } else {
+                follow_owner(fo, v, owner, &o, now_ms);
+                v->next_in_line = o.ahead == 0 && v->owner == p;
         }
-        down_ms = MAX(MAX(p->silent_ms, v->checked_ms), node_ms) + T_MS(d) + stagger_ms;
-        if (unexplained && !failed)
-                v->waiting_ms = MAX(v->waiting_ms, MAX(p->claim_ms, p->vouched_ms));
-        if (silent && (p->rounds >= ROUNDS_MIN || v->link.lan == 0))
-                v->waiting_ms =
-                        now_ms; /* The restart grace runs only while this node reaches the owner's node. */
-        p->awaited = true;
-        /* Better candidates are waited for only while they answer. The others serve as witnesses. */
-        for (size_t i = 0; i < o->n; i++)
-                if (!node_alive || i < o->self)
-                        failover_watch(
-                                d, o->v[i]->peer, !node_alive || o->ahead == 1 ? WATCH_FAST : WATCH_SLOW);
-        failover_wake_vip(
-                d, v, now_ms + (node_alive && v->state == FAILOVER_PROXYING ? STAGGER_MS(d) : ROUND_MS(d)));
-        if (v->link.lan == 0)
-                return;
-        if (silent && failover_is_due(d, v, down_ms, now_ms) && p->rounds >= ROUNDS_MIN) {
-                d->isolated |= now_ms - d->witness_ms > T_MS(d) / 2;
-                if (failover_is_witnessed(d, now_ms) ||
-                        now_ms >= down_ms + (d->gateway_lan == v->link.lan ? NO_GATEWAY_MS : BLIND_MS)) {
-                        take_over(d, v, owner, FAILOVER_MOVE_NODE_DOWN,
-                                d->gateway_lan == v->link.lan ? now_ms - d->gateway_ms < T_MS(d)
-                                                              : failover_is_witnessed(d, now_ms),
-                                now_ms);
-                        return;
-                }
-        }
-        /* The grace may end early, so the better candidates' head start counts from its actual end. */
-        if (!node_alive ||
-                !failover_is_due(
-                        d, v, v->waiting_ms + (failed ? T_MS(d) : grace_ms(d, v, owner, now_ms)), now_ms))
-                v->next_ms = 0;
-        else if (v->next_ms == 0)
-                v->next_ms = now_ms;
-        /* The standbys disagree on when the grace began. There is no hurry while the first one is proxying. */
-        if (rank > 0 && !failed && d->conf.restart_grace_ms > 0)
-                stagger_ms += MAX(T_MS(d), SKEW_MS);
-        if (v->next_ms && failover_is_due(d, v, v->next_ms + stagger_ms, now_ms)) {
-                take_over(d, v, owner,
-                        failed                                   ? FAILOVER_MOVE_NOT_FORWARDING
-                                : owner < v->slots + v->n_listed ? FAILOVER_MOVE_SPEAKER_DOWN
-                                                                 : FAILOVER_MOVE_INELIGIBLE,
-                        true, now_ms);
-                return;
-        }
-        proxies = o->ahead == 0 && v->epoch > 0 && mac_is_set(owner->mac) && d->conf.restart_grace_ms > 0 &&
-                (!unexplained ||
-                        ((node_alive || v->state == FAILOVER_PROXYING) &&
-                                now_ms >= v->waiting_ms + MIN(T_MS(d) / 2, PROXY_MAX_MS)));
-        failover_enter(d, v, proxies ? FAILOVER_PROXYING : FAILOVER_CHECKING_OWNER, now_ms);
-}
-
-void failover_step_standby(struct failover *d, struct failover_vip *v, uint64_t now_ms)
-{
-        struct failover_peer *p = v->owner;
-        const struct failover_slot *s = failover_slot_find(v, p);
-        const struct failover_order o = failover_get_order(d, v);
-        bool serves, failed;
-
-        assert(s && p->speaks);
-        if (has_released(v, s)) {
-                failover_stand_down(d, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
-                failover_mark_slots(d, v);
-                return;
-        }
-        if (accepts_offer(d, v, s, &o, now_ms)) {
-                failover_acquire(d, v,
-                        (struct failover_event){
-                                .cause = FAILOVER_CAUSE_HANDOVER, .move = failover_handover_move(d, v) },
-                        false, now_ms);
-                v->waiting_ms = o.self > 0 ? now_ms : 0; /* The owner may have a newer candidate list. */
-                return;
-        }
-        serves = s->role == OWNERSHIP_OWNER && p->contact == CONTACT_OK && !(p->flags & OWNERSHIP_RESTARTING);
-        if (o.ahead != SIZE_MAX)
-                failover_watch_owner(d, v,
-                        !serves                ? WATCH_CHECK
-                                : o.ahead == 0 ? WATCH_FAST
-                                : o.ahead == 1 ? WATCH_SECOND
-                                               : WATCH_SLOW);
-        failed = o.ahead == 0 && failover_forwarding_check(d, v, p, false, now_ms) == VERDICT_FAILED &&
-                v->fitness < FITNESS_NOT_FORWARDING;
-        if (o.ahead == 0 && p->gossip_cut && !p->cut_reported) {
-                struct failover_event ev = {
-                        .type = FAILOVER_EVENT_BLOCKED, .cause = FAILOVER_CAUSE_OWNER_DIED, .node = p->name
-                };
-
-                memcpy(ev.mac, s->mac, 6);
-                p->cut_reported = true;
-                failover_emit(d, v, ev);
-        }
-        if (serves || o.ahead == SIZE_MAX)
-                follow_owner(d, v, &o, now_ms);
-        else
-                check_owner(d, v, s, &o, failed, now_ms);
-        v->next_in_line = o.ahead == 0 && v->owner == p;
 }

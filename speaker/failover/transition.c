@@ -41,94 +41,157 @@ enum ownership_role failover_role(const struct failover_vip *v)
         return states[v->state].role;
 }
 
-void failover_enter(struct failover *d, struct failover_vip *v, enum failover_state state, uint64_t now_ms)
+static void end_block(struct failover *fo, struct failover_vip *v)
 {
-        enum failover_state was = v->state;
-        enum ownership_role role = states[state].role;
+        fo->status_changed |= v->rival.blocked_ms != 0;
+        v->rival.blocked_ms = 0;
+        v->rival.reported = false;
+}
+
+void failover_enter(struct failover *fo, struct failover_vip *v, enum failover_state state, uint64_t now_ms)
+{
+        const enum failover_state was = v->state;
+        const enum ownership_role role = states[state].role;
+        const bool keeps_data = failover_state_is_absence(was) && failover_state_is_absence(state);
 
         if (state == was)
                 return;
         assert(state == FAILOVER_BACKUP || states[was].next & 1u << state);
-        assert((v->owner == d->self) == (role == OWNERSHIP_OWNER || role == OWNERSHIP_RECHECKING));
+        assert((v->owner == fo->self) == (role == OWNERSHIP_OWNER || role == OWNERSHIP_RECHECKING));
+        failover_slot_mark(fo, v, failover_slot_find(v, failover_successor(v))); /* Withdraws the offer. */
         v->state = (uint8_t)state;
         v->since_ms = now_ms;
-        v->next_ms = 0;
-        v->probes_sent = 0;
-        v->replies = 0;
-        failover_slot_mark(d, v, failover_slot_find(v, TAKE(v->successor)));
         v->next_in_line = false;
-        if (role != OWNERSHIP_CLAIMING) {
-                d->status_changed |= v->blocked_ms != 0;
-                v->blocked_ms = 0;
-                v->reported = false;
-        }
+        if (!keeps_data)
+                memset(&v->in, 0, sizeof(v->in));
+        if (role != OWNERSHIP_CLAIMING)
+                end_block(fo, v);
         if (role != states[was].role)
-                failover_mark_slots(d, v);
+                failover_mark_slots(fo, v);
         if ((was == FAILOVER_PROXYING) != (state == FAILOVER_PROXYING))
-                d->conf.set_proxying(d->conf.ctx, failover_index(d, v), state == FAILOVER_PROXYING);
+                fo->conf.set_proxying(fo->conf.ctx, failover_index(fo, v), state == FAILOVER_PROXYING);
         if (failover_state_answers(was) != failover_state_answers(state))
-                d->conf.set_answering(d->conf.ctx, failover_index(d, v), failover_state_answers(state));
+                fo->conf.set_answering(fo->conf.ctx, failover_index(fo, v), failover_state_answers(state));
 }
 
-void failover_emit(struct failover *d, const struct failover_vip *v, struct failover_event ev)
+void failover_emit(struct failover *fo, const struct failover_vip *v, struct failover_event ev)
 {
-        ev.ip = failover_desired(d, v)->ip;
+        ev.ip = failover_desired(fo, v)->ip;
         ev.state = v->state;
-        if (ev.type != FAILOVER_EVENT_ACQUIRED && ev.type != FAILOVER_EVENT_LOST && !mac_is_set(ev.mac))
-                memcpy(ev.mac, v->mac, 6);
-        d->conf.event(d->conf.ctx, &ev);
+        fo->conf.event(fo->conf.ctx, &ev);
+}
+
+void failover_emit_conflict(struct failover *fo, const struct failover_vip *v)
+{
+        struct failover_event ev = { .type = FAILOVER_EVENT_CONFLICT, .cause = FAILOVER_CAUSE_FOREIGN_HOST };
+
+        memcpy(ev.mac, v->rival.mac, 6);
+        failover_emit(fo, v, ev);
+}
+
+void failover_announce(struct failover *fo, const struct failover_vip *v)
+{
+        fo->conf.announce(fo->conf.ctx, failover_index(fo, v));
 }
 
 /* Epochs are odd, and each move adds two. A provisional epoch is one less than the previous owner's. */
-void failover_acquire(struct failover *d, struct failover_vip *v, struct failover_event ev, bool provisional,
+static void begin_tenure(struct failover_vip *v, bool provisional, uint64_t now_ms)
+{
+        for (size_t i = 0; i < v->n_slots; i++)
+                v->epoch = MAX(v->epoch, v->slots[i].epoch);
+        v->epoch = provisional ? MAX(v->epoch & ~1u, 2u) : (v->epoch | 1) + 2;
+        v->tenure = (struct failover_tenure){ .began_ms = now_ms, .provisional = provisional };
+}
+
+/* A provisional takeover may be seen by no client, so its move is reported only later. */
+void failover_acquire(struct failover *fo, struct failover_vip *v, struct failover_event ev, bool provisional,
         uint64_t now_ms)
 {
+        struct failover_peer *previous = v->last_owner == fo->self ? NULL : v->last_owner;
+
+        if (v->owner != fo->self)
+                begin_tenure(v, provisional, now_ms);
         ev.type = FAILOVER_EVENT_ACQUIRED;
-        ev.node = v->last_owner && v->last_owner != d->self ? v->last_owner->name : NULL;
-        ev.move = ev.node ? ev.move : FAILOVER_MOVE_NONE;
-        if (v->owner != d->self) {
-                for (size_t i = 0; i < v->n_slots; i++)
-                        v->epoch = MAX(v->epoch, v->slots[i].epoch);
-                v->epoch = provisional ? MAX(v->epoch & ~1u, 2u) : (v->epoch | 1) + 2;
+        ev.node = previous ? previous->name : NULL;
+        if (!previous)
+                ev.move = FAILOVER_MOVE_NONE;
+        if (provisional) {
+                v->tenure.replaced = previous;
+                v->tenure.move = (uint8_t)ev.move;
+                ev.move = FAILOVER_MOVE_NONE;
         }
-        v->owner = v->last_owner = d->self;
-        v->waiting_ms = 0;
+        v->owner = v->last_owner = fo->self;
+        v->unowned_ms = 0;
         v->wanted = v->held = false;
-        failover_enter(d, v, FAILOVER_ACTIVE, now_ms);
-        failover_emit(d, v, ev);
+        failover_enter(fo, v, FAILOVER_ACTIVE, now_ms);
+        failover_emit(fo, v, ev);
 }
 
-void failover_stand_down(struct failover *d, struct failover_vip *v, enum failover_cause why,
+void failover_report_move(struct failover *fo, struct failover_vip *v)
+{
+        const struct failover_peer *previous = TAKE(v->tenure.replaced);
+
+        if (previous)
+                failover_emit(fo, v,
+                        (struct failover_event){ .type = FAILOVER_EVENT_MOVED,
+                                .move = v->tenure.move,
+                                .node = previous->name });
+}
+
+/* True if the control loop waits to hear that the VIP is not this node's. */
+static bool reports_standing_down(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_peer *to)
+{
+        /* The warm start waits for a result for each saved VIP. */
+        const bool resolves_saved_vip = v->probe_first && to && !v->owner;
+
+        return v->owner == fo->self || v->rival.reported || resolves_saved_vip;
+}
+
+static struct failover_event event_for_standing_down(const struct failover *fo, const struct failover_vip *v,
+        enum failover_cause why, const struct failover_peer *to, uint64_t now_ms)
+{
+        const bool handed_over = v->state == FAILOVER_YIELDING && why == FAILOVER_CAUSE_PEER_ELECTED;
+        const struct failover_slot *s = failover_slot_find(v, to);
+        struct failover_event ev = { .type = v->owner == fo->self ? FAILOVER_EVENT_LOST
+                                                                  : FAILOVER_EVENT_REASSIGNED,
+                .cause = why,
+                .handover_ms = UINT32_MAX };
+
+        assert(to != fo->self && (!to || s));
+        if (handed_over)
+                ev.handover_ms = (uint32_t)MIN(now_ms - v->since_ms, (uint64_t)UINT32_MAX - 1);
+        if (to) {
+                ev.node = to->name;
+                memcpy(ev.mac, s->mac, 6);
+        }
+        return ev;
+}
+
+void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failover_cause why,
         struct failover_peer *to, uint64_t now_ms)
 {
-        struct failover_event ev = { .type = v->owner == d->self ? FAILOVER_EVENT_LOST
-                                                                 : FAILOVER_EVENT_REASSIGNED,
-                .cause = why,
-                .node = to ? to->name : NULL,
-                .handover_ms = UINT32_MAX };
-        /* The warm start waits for a result for each saved VIP. */
-        bool report =
-                v->owner == d->self || (v->blocked_ms && v->reported) || (v->probe_first && to && !v->owner);
-        const struct failover_slot *s = failover_slot_find(v, to);
+        const struct failover_event ev = event_for_standing_down(fo, v, why, to, now_ms);
+        const bool report = reports_standing_down(fo, v, to);
+        /* The other node took this one for dead, or the reverse. */
+        const bool lost_conflict =
+                v->owner == fo->self && why == FAILOVER_CAUSE_PEER_CONFLICT && to && to->speaks;
 
-        assert(to != d->self && (!to || s));
-        if (v->state == FAILOVER_YIELDING && why == FAILOVER_CAUSE_PEER_ELECTED)
-                ev.handover_ms = (uint32_t)MIN(now_ms - v->since_ms, (uint64_t)UINT32_MAX - 1);
-        if (v->owner == d->self && why == FAILOVER_CAUSE_PEER_CONFLICT && to && to->speaks)
-                failover_recover(d, v, now_ms); /* The other node took this one for dead, or the reverse. */
-        if (s)
-                memcpy(ev.mac, s->mac, 6);
-        d->status_changed |= v->owner && v->owner->gossip_cut;
+        if (lost_conflict)
+                failover_recover(fo, v, now_ms);
+        fo->status_changed |= v->owner && v->owner->gossip_cut;
         v->owner = to;
-        v->last_owner = to ? to : v->last_owner;
-        v->waiting_ms = v->best_ms = 0;
+        if (to)
+                v->last_owner = to;
+        v->unowned_ms = v->best_ms = 0;
         v->wanted = false;
-        failover_enter(d, v, FAILOVER_BACKUP, now_ms);
+        v->tenure = (struct failover_tenure){ 0 };
+        failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
         if (report)
-                failover_emit(d, v, ev);
+                failover_emit(fo, v, ev);
 }
 
-enum failover_move failover_handover_move(const struct failover *d, const struct failover_vip *v)
+enum failover_move failover_handover_move(const struct failover *fo, const struct failover_vip *v)
 {
         static const enum failover_move moves[FITNESS_N] = {
                 [FITNESS_OFF_SUBNET] = FAILOVER_MOVE_LINK_DOWN,
@@ -140,10 +203,12 @@ enum failover_move failover_handover_move(const struct failover *d, const struct
                 [FITNESS_UNKNOWN_VIP] = FAILOVER_MOVE_INELIGIBLE,
         };
         const struct failover_slot *s = failover_slot_find(v, v->last_owner);
-        enum fitness f = s ? failover_slot_fitness(d, v, s) : FITNESS_INELIGIBLE;
+        enum fitness fitness;
 
-        if (f > v->fitness)
-                return moves[f];
-        return s && (s->known || s < v->slots + v->n_listed) ? FAILOVER_MOVE_PREFERRED
-                                                             : FAILOVER_MOVE_INELIGIBLE;
+        if (!s)
+                return FAILOVER_MOVE_INELIGIBLE;
+        fitness = failover_slot_fitness(fo, v, s);
+        if (fitness > v->fitness)
+                return moves[fitness];
+        return s->known || failover_is_listed(v, s) ? FAILOVER_MOVE_PREFERRED : FAILOVER_MOVE_INELIGIBLE;
 }

@@ -79,9 +79,9 @@ static void on_announce(void *ctx UNUSED, size_t vip)
 
 static void on_get_link(void *ctx UNUSED, size_t vip UNUSED, struct failover_link *ret)
 {
-        static const struct failover_link links[] = { { 1, { 2, 9 }, FITNESS_FIT },
-                { 2, { 2, 8 }, FITNESS_OFF_SUBNET }, { 0, { 2, 9 }, FITNESS_FIT },
-                { 0, { 0 }, FITNESS_NO_LINK } };
+        static const struct failover_link links[] = { { 1, { 2, 9 }, FITNESS_FIT, false },
+                { 2, { 2, 8 }, FITNESS_OFF_SUBNET, true }, { 0, { 2, 9 }, FITNESS_FIT, false },
+                { 0, { 0 }, FITNESS_NO_LINK, false } };
 
         *ret = links[f.link % ARRAY_LEN(links)];
 }
@@ -113,6 +113,16 @@ static void on_send(void *ctx UNUSED, const struct failover_route *to UNUSED, co
 
 static void on_check_api(void *ctx UNUSED)
 {
+}
+
+static void on_read_pod(void *ctx UNUSED, const char *node)
+{
+        assert(strlen(node) == 1);
+}
+
+static const char *on_find_node(void *ctx UNUSED, size_t vip UNUSED, const uint8_t mac[static 6])
+{
+        return mac[1] == 5 && f.link > 7 ? "x" : NULL;
 }
 
 static void on_event(void *ctx UNUSED, const struct failover_event *ev)
@@ -161,6 +171,14 @@ static void receive_message(void)
                         .flags = (uint8_t)next() };
                 memcpy(e->mac, mac_of(which < 128 ? node : which / VIPS), 6);
         }
+        if (how >> 5 == 5) {
+                unsigned owner = next();
+
+                m.owners[m.n_owners++] =
+                        (struct ownership_owner){ .entries = owner / 32, .flags = owner / 8 % 4 };
+                memcpy(m.owners[0].mac, mac_of(owner % 8), 6);
+                (void)snprintf(m.owners[0].node, sizeof(m.owners[0].node), "%s", names[owner % 8 % NODES]);
+        }
         deliver(&from, &m);
 }
 
@@ -196,12 +214,15 @@ static void add_vip(struct desired *set, unsigned id)
         for (unsigned i = 0; i < NODES; i++)
                 if (members >> (i + how) % NODES & 1)
                         entries[n++] = (struct candidate_list_entry){ .node = names[(i + how) % NODES],
-                                .score = i == 0 && members & 32 };
+                                .score = i == 0 && members & 32,
+                                .draining = how & 32 };
         if (desired_add(set, &ip, NULL, 0) < 0 || candidate_list_get(&list, NULL, entries, n) < 0)
                 abort();
         desired_set_candidates(set, &ip, list);
         set->vips[set->n - 1].probe_first = members & 64;
         set->vips[set->n - 1].tcp_port = members & 128 ? 0 : 80;
+        set->vips[set->n - 1].comparable = how & 64;
+        set->vips[set->n - 1].probe_only = n == 0 && how & 128;
 }
 
 /* A partial set adds or replaces its VIPs, and may remove one other VIP. */
@@ -296,8 +317,8 @@ static void step(void)
                         failover_on_probe(f.d, arg % f.set->n, mac_of(next()), f.now_ms);
                 break;
         case 6:
-                failover_on_check_reply(
-                        f.d, mac_of(next()), f.tokens[(f.n_tokens - 1 - arg) % TOKENS], false, f.now_ms);
+                failover_on_check_reply(f.d, mac_of(next()), f.tokens[(f.n_tokens - 1 - arg) % TOKENS],
+                        f.left % 4 == 0, f.now_ms);
                 break;
         case 7: failover_on_api_result(f.d, arg % 2, f.now_ms); break;
         case 8:
@@ -308,11 +329,20 @@ static void step(void)
         case 10:
                 f.now_ms += arg == 15 ? 3600000 : 300 * arg;
                 if (arg == 0)
-                        failover_leave(f.d, true, f.now_ms);
+                        failover_leave(f.d, f.left % 4 != 0, f.now_ms);
                 else
                         failover_on_stall(f.d, f.now_ms);
                 break;
         case 11: failover_add_peer_macs(f.d, names[arg % NODES], &macs[next() % ARRAY_LEN(macs)], 1); break;
+        case 12:
+                failover_on_pod(f.d, names[next() % NODES],
+                        &(struct failover_pod){ arg / 8, arg / 2 % 4, arg % 2 }, f.now_ms);
+                if (f.set->n > 0)
+                        (void)failover_on_request(f.d, arg % f.set->n,
+                                &(struct failover_request){
+                                        .lan = 1 + arg / 8, .lan_mac = mac_of(0), .sender = mac_of(arg) },
+                                f.now_ms);
+                break;
         default: receive_message();
         }
 }
@@ -333,6 +363,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 .is_gateway = on_is_gateway,
                 .send = on_send,
                 .check_api = on_check_api,
+                .read_pod = on_read_pod,
+                .find_node = on_find_node,
                 .event = on_event };
         unsigned a, b;
 

@@ -45,11 +45,13 @@ static void on_event(void *ctx, const struct failover_event *ev)
                         failover_cause_name(ev->cause), failover_move_name(ev->move),
                         ev->node ? ev->node : "-");
         }
+        if (ev->move != FAILOVER_MOVE_NONE) {
+                n->moved[ev->move]++;
+                n->moved_from = number_of(ev->node);
+        }
         switch (ev->type) {
         case FAILOVER_EVENT_ACQUIRED:
                 n->acquired[ev->cause]++;
-                n->moved[ev->move]++;
-                n->moved_from = ev->move == FAILOVER_MOVE_NONE ? n->moved_from : number_of(ev->node);
                 n->detected_ms = ev->detected_ms;
                 n->probed_ms = ev->probed_ms;
                 break;
@@ -65,8 +67,8 @@ static void on_event(void *ctx, const struct failover_event *ev)
                 break;
         case FAILOVER_EVENT_PROXY_ARP: n->proxy_warnings++; break;
         case FAILOVER_EVENT_NOT_FORWARDING: n->forwarding_warnings++; break;
-        case FAILOVER_EVENT_MOVED:
-        case FAILOVER_EVENT_NODE_ANSWERS: break;
+        case FAILOVER_EVENT_MOVED: break;
+        case FAILOVER_EVENT_NODE_ANSWERS: n->node_warnings++; break;
         case FAILOVER_EVENT_REASSIGNED: n->reassigned++; break;
         }
 }
@@ -93,7 +95,8 @@ static struct desired *parse_desired(struct failover_fixture *w, const char *can
                         if (listed >> number_of(name) & 1)
                                 entries[n++] = (struct candidate_list_entry){ .node = name_of((
                                                                                       size_t)number_of(name)),
-                                        .score = strchr(name, '+') ? number_of(strchr(name, '+')) : 0 };
+                                        .score = strchr(name, '+') ? number_of(strchr(name, '+')) : 0,
+                                        .draining = w->nodes[number_of(name)].draining };
                 if (n == 0 && *names)
                         continue;
                 if (ip_parse(&ip, one) < 0 || desired_add(d, &ip, NULL, 0) < 0 ||
@@ -101,6 +104,9 @@ static struct desired *parse_desired(struct failover_fixture *w, const char *can
                         ck_abort_msg("cannot add %s", one);
                 desired_set_candidates(d, &ip, list);
                 d->vips[d->n - 1].tcp_port = w->udp_only ? 0 : FAILOVER_FIXTURE_PORT;
+                d->vips[d->n - 1].comparable = !w->udp_only && !w->not_comparable;
+                d->vips[d->n - 1].endpoints_digest = w->endpoints_digest;
+                d->vips[d->n - 1].probe_only = w->probe_only;
         }
         desired_seal(d);
         free(copy);
@@ -350,6 +356,7 @@ void failover_fixture_start(struct failover_fixture *w, size_t i)
         n->left_ms = 0;
         n->leaving = false;
         n->powered = true;
+        n->pod.ended = false;
         n->started_ms = w->now_ms;
         w->conf.node = name_of(i);
         w->conf.ctx = n;
@@ -384,11 +391,13 @@ void failover_fixture_crash(struct failover_fixture *w, size_t i)
         w->nodes[i].set = desired_free(w->nodes[i].set);
         free(TAKE(w->nodes[i].candidates));
         w->nodes[i].stopped = false;
+        w->nodes[i].pod.ended = !w->nodes[i].no_kubelet;
 }
 
 void failover_fixture_kill(struct failover_fixture *w, size_t i)
 {
         failover_fixture_crash(w, i);
+        w->nodes[i].pod.ended = false;
         w->nodes[i].powered = false;
 }
 
@@ -408,7 +417,7 @@ void failover_fixture_freeze(struct failover_fixture *w, size_t i, bool frozen)
 void failover_fixture_leave(struct failover_fixture *w, size_t i)
 {
         w->nodes[i].leaving = true;
-        failover_leave(w->nodes[i].failover, true, w->now_ms);
+        failover_leave(w->nodes[i].failover, !w->nodes[i].keeps_pod, w->now_ms);
 }
 
 void failover_fixture_send_leave(struct failover_fixture *w, size_t i)

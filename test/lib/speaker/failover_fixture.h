@@ -40,6 +40,13 @@ struct failover_fixture_node {
         bool no_socket; /* The packet sockets are still opening. */
         bool dropping; /* The node loses all packets, including gossip, but has a carrier. */
         bool no_api, no_pings; /* The node cannot reach the API server; its firewall drops all pings. */
+        bool no_kubelet; /* Nothing reports that the speaker's container has ended. */
+        bool keeps_pod; /* SIGTERM arrives although the Pod is not being deleted, as in a reboot. */
+        bool resets; /* Without forwarding, the kernel answers a SYN for a VIP with an RST, as under IPVS. */
+        bool ambiguous; /* See failover_link.ambiguous. */
+        unsigned dead_pods_percent; /* Of the SYNs through this node, in addition to the fixture's share. */
+        struct failover_pod pod; /* `ended` is set while no speaker runs on a node that has a kubelet. */
+        unsigned pod_reads; /* Number of Pods that this node has read. */
         bool no_forwarding[2]; /* For IPv4 and IPv6. */
         /* The flags of the node's desired set. They take effect with failover_fixture_set_candidates(). */
         bool ineligible, draining, incomplete;
@@ -63,7 +70,7 @@ struct failover_fixture_node {
         uint64_t lost_ms[FAILOVER_FIXTURE_NODES]; /* Since when the peer is unreachable; 0 if it is not. */
         /* Number of events of each kind. */
         unsigned acquired[FAILOVER_N_CAUSES], lost[FAILOVER_N_CAUSES], moved[FAILOVER_N_MOVES], blocked,
-                handovers_delayed, conflicts, reassigned, proxy_warnings, forwarding_warnings;
+                handovers_delayed, conflicts, reassigned, proxy_warnings, forwarding_warnings, node_warnings;
         int moved_from; /* The previous owner in the last event about a move. */
         unsigned announced; /* Number of times that the node started to answer for a VIP. */
         unsigned reannounced; /* Number of repeated announcements of VIPs that the node already owned. */
@@ -81,12 +88,14 @@ struct failover_fixture_packet {
                 FAILOVER_FIXTURE_FRAME, /* An ownership message on the LAN. */
                 FAILOVER_FIXTURE_CHECK_REPLY,
                 FAILOVER_FIXTURE_API_RESULT,
+                FAILOVER_FIXTURE_POD, /* The Pod of node `from`. */
         } type;
         uint64_t at_ms;
         int to, from; /* Node indexes, or one of the other hosts. */
         struct ip ip;
         uint8_t mac[6]; /* The MAC address that is claimed, or that replies. */
         uint32_t token;
+        bool reset;
         uint8_t *bytes;
         size_t n;
 };
@@ -124,6 +133,11 @@ struct failover_fixture {
         bool drop_probes, udp_only; /* The switch drops probes; the Services have no TCP port. */
         bool direct_return; /* A SYN is answered from the MAC address of the last node. */
         unsigned dead_pods_percent;
+        /* The flags of each VIP in the desired sets. They take effect with failover_fixture_set_candidates(). */
+        bool not_comparable, probe_only;
+        uint16_t endpoints_digest;
+        uint64_t
+                foreign_node_ms; /* From this time, the foreign host is known to be a Node; 0 if it is none. */
         /* Sees each packet when it is sent, and returns false to drop it. May be NULL. */
         bool (*tap)(const struct failover_fixture_packet *p);
         struct failover_fixture_packet *queue;
@@ -173,6 +187,9 @@ void failover_fixture_tell(struct failover_fixture *w, size_t to, size_t about,
         enum failover_peer_status status, struct node_meta *meta);
 /* Passes a claim for the first VIP to node @i. */
 void failover_fixture_claim(struct failover_fixture *w, size_t i, const uint8_t mac[static 6]);
+/* Passes a client's request for the first VIP to node @i, on an interface that has no address unless it is the
+ * VIP's own. Returns the node whose MAC address is the answer, or -1. */
+int failover_fixture_request(struct failover_fixture *w, size_t i, bool on_vips_lan);
 /* Queues a copy of @p for delivery at p->at_ms, whatever the state of the network. */
 void failover_fixture_inject(struct failover_fixture *w, const struct failover_fixture_packet *p);
 void failover_fixture_run(struct failover_fixture *w, uint64_t ms);

@@ -2,6 +2,7 @@
 /* Implements failover_network.h. */
 #include "test/lib/speaker/failover_network.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -165,7 +166,8 @@ static void on_get_link(void *ctx, size_t vip UNUSED, struct failover_link *ret)
 
         *ret = (struct failover_link){ .lan = n->no_carrier || n->no_socket ? 0 : IFINDEX,
                 .fitness = (uint8_t)fitness_of_links(
-                        !n->no_carrier, !n->other_subnet, n->w->conf.require_subnet) };
+                        !n->no_carrier, !n->other_subnet, n->w->conf.require_subnet),
+                .ambiguous = n->ambiguous };
         if (!n->no_carrier)
                 memcpy(ret->mac, n->mac, 6);
 }
@@ -210,7 +212,7 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 }
 
 /* Returns the host that answers a SYN or an echo request from node @i, or -1. */
-static int ping_responder(struct failover_fixture *w, int i, const struct failover_check *c)
+static int ping_responder(struct failover_fixture *w, int i, const struct failover_check *c, bool *ret_reset)
 {
         bool for_node = c->to.ip.family == IP_NONE || c->to.ip.b[0] == 192;
         int k = node_at(w, i, c->to.mac);
@@ -222,8 +224,13 @@ static int ping_responder(struct failover_fixture *w, int i, const struct failov
         if (k < 0 || for_node)
                 return k < 0 || w->nodes[k].no_pings ? -1 : k;
         w->n_syns += c->type == FAILOVER_CHECK_SYN;
-        if (c->type != FAILOVER_CHECK_SYN || w->nodes[k].no_forwarding[c->to.ip.family == IP_V6] ||
-                rng_below(&rng, 100) < w->dead_pods_percent)
+        if (c->type != FAILOVER_CHECK_SYN)
+                return -1;
+        if (w->nodes[k].no_forwarding[c->to.ip.family == IP_V6]) {
+                *ret_reset = true;
+                return w->nodes[k].resets ? k : -1;
+        }
+        if (rng_below(&rng, 100) < w->dead_pods_percent + w->nodes[k].dead_pods_percent)
                 return -1;
         return w->direct_return ? (int)w->n - 1 : k;
 }
@@ -243,7 +250,7 @@ static bool on_check(void *ctx, const struct failover_check *c)
         else if (c->type == FAILOVER_CHECK_RESOLVE)
                 p.from = w->foreign_ip && w->foreign == FAILOVER_FIXTURE_PROXY_ROUTER ? FOREIGN : -1;
         else
-                p.from = ping_responder(w, p.to, c);
+                p.from = ping_responder(w, p.to, c, &p.reset);
         w->n_packets += p.from >= 0 ? 2 : 1;
         if (p.from >= 0)
                 post(w, p, mac_of(w, p.from), 2);
@@ -293,6 +300,38 @@ static void on_check_api(void *ctx)
                         .token = ok });
 }
 
+static void on_read_pod(void *ctx, const char *node)
+{
+        struct failover_fixture_node *n = ctx;
+
+        n->pod_reads++;
+        if (n->no_api || n->dropping)
+                return;
+        failover_fixture_inject(n->w,
+                &(struct failover_fixture_packet){ .type = FAILOVER_FIXTURE_POD,
+                        .at_ms = n->w->now_ms + API_MS,
+                        .to = index_of(n),
+                        .from = (int)strtol(node + 1, NULL, 10) });
+}
+
+static const char *on_find_node(void *ctx, size_t vip UNUSED, const uint8_t mac[static 6])
+{
+        const struct failover_fixture *w = ((const struct failover_fixture_node *)ctx)->w;
+        const bool is_known = w->foreign_node_ms != 0 && w->now_ms >= w->foreign_node_ms;
+
+        return is_known && memcmp(mac, mac_of(w, FOREIGN), 6) == 0 ? "n99" : NULL;
+}
+
+int failover_fixture_request(struct failover_fixture *w, size_t i, bool on_vips_lan)
+{
+        const struct failover_request request = { .lan = on_vips_lan ? IFINDEX : IFINDEX + 1,
+                .lan_mac = w->nodes[i].mac,
+                .sender = mac_of(w, GATEWAY) };
+        const uint8_t *mac = failover_on_request(w->nodes[i].failover, 0, &request, w->now_ms);
+
+        return mac ? mac[5] - 1 : -1;
+}
+
 void failover_network_connect(struct failover_conf *conf)
 {
         conf->set_answering = on_set_answering;
@@ -303,6 +342,8 @@ void failover_network_connect(struct failover_conf *conf)
         conf->check = on_check;
         conf->is_gateway = on_is_gateway;
         conf->send = on_send;
+        conf->read_pod = on_read_pod;
+        conf->find_node = on_find_node;
         conf->check_api = on_check_api;
 }
 
@@ -428,10 +469,11 @@ static void deliver_arp(struct failover_fixture_node *n, const struct failover_f
                         n->failover, vip, p->mac, p->from < FOREIGN ? mac_of(w, p->from) : p->mac, w->now_ms);
                 return;
         }
-        mac = failover_should_reply(n->failover, vip, p->mac)
-                ? n->mac
-                : failover_get_proxied(n->failover, vip, IFINDEX, NULL);
-        if (!mac || memcmp(mac, p->mac, 6) == 0) {
+        mac = failover_on_request(n->failover, vip,
+                &(struct failover_request){
+                        .lan = IFINDEX, .lan_mac = n->mac, .sender = p->mac, .is_probe = true },
+                w->now_ms);
+        if (!mac) {
                 failover_on_probe(n->failover, vip, p->mac, w->now_ms);
         } else if (p->from < FOREIGN) {
                 w->n_packets++;
@@ -452,8 +494,13 @@ static void deliver(struct failover_fixture *w, const struct failover_fixture_pa
                 return;
         } else if (p->type == FAILOVER_FIXTURE_API_RESULT) {
                 failover_on_api_result(n->failover, p->token, w->now_ms);
+        } else if (p->type == FAILOVER_FIXTURE_POD) {
+                char name[16];
+
+                (void)snprintf(name, sizeof(name), "n%d", p->from);
+                failover_on_pod(n->failover, name, &w->nodes[p->from].pod, w->now_ms);
         } else if (p->type == FAILOVER_FIXTURE_CHECK_REPLY) {
-                failover_on_check_reply(n->failover, p->mac, p->token, false, w->now_ms);
+                failover_on_check_reply(n->failover, p->mac, p->token, p->reset, w->now_ms);
         } else {
                 memcpy(from.mac, p->mac, 6);
                 if (p->type == FAILOVER_FIXTURE_DATAGRAM)

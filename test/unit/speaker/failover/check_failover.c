@@ -635,7 +635,7 @@ START_TEST(block_ends_when_owner_leaves_or_loses_link)
                 failover_fixture_set_link(&w, 2, false);
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_uint_lt(w.silent_ms[0], 10);
+        ck_assert_uint_lt(w.silent_ms[0], _i % 2 ? 10 : FAILOVER_TIME_MS + 10);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
 END_TEST
@@ -690,11 +690,14 @@ START_TEST(link_loss_moves_the_vip)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_link(&w, 0, false);
-        failover_fixture_run(&w, 400);
+        failover_fixture_run(&w, FAILOVER_TIME_MS - 10);
+        ck_assert(!failover_fixture_answers(&w, 1, A));
+        failover_fixture_run(&w, 20);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_lt(w.silent_ms[0], 300);
         failover_fixture_set_link(&w, 0, true);
-        failover_fixture_run(&w, 2000);
+        failover_fixture_run(&w, FAILOVER_METALLB_MS - 10);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        failover_fixture_run(&w, 200);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }

@@ -121,12 +121,12 @@ START_TEST(vip_that_never_answered_is_reported_as_unchecked)
         struct ip unchecked[4];
 
         init(false);
-        set_forwarding(0, false);
+        w.dead_pods_percent = 100;
         start();
         failover_fixture_run(&w, 60000);
         expect_no_move(0);
         ck_assert_int_eq(failover_get_unchecked(w.nodes[1].failover, unchecked, 4), 2);
-        set_forwarding(0, true);
+        w.dead_pods_percent = 0;
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(failover_get_unchecked(w.nodes[1].failover, unchecked, 4), 0);
 }

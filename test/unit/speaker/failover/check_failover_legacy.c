@@ -351,6 +351,8 @@ START_TEST(random_faults_converge)
         }
         learn_legacy_macs();
         failover_fixture_run(&w, 15000);
+        while (failover_failback_deadline(w.nodes[0].failover) != 0) /* Each fault has doubled the delay. */
+                failover_fixture_run(&w, 2000);
         failover_fixture_measure(&w);
         failover_fixture_run(&w, 5000);
         expect_owner("in the end", A, 0);

@@ -20,11 +20,11 @@ static void start_with_delay(const char *candidates)
         failover_fixture_start_all(&w, DELAY_MS + 1000);
 }
 
-/* The link of node @i fails briefly, which starts the node's failback delay. */
+/* The link of node @i fails for longer than T, which starts the node's failback delay. */
 static void flap(size_t i)
 {
         failover_fixture_set_link(&w, i, false);
-        failover_fixture_run(&w, 20);
+        failover_fixture_run(&w, FAILOVER_TIME_MS + 20);
         failover_fixture_set_link(&w, i, true);
         failover_fixture_run(&w, 20);
 }
@@ -54,15 +54,16 @@ static void expect_owner_without_outage(int node)
 }
 
 /* A switch has restarted, so all nodes are in their failback delay, and one of its ports stays down. Gossip uses a
- * separate network. */
+ * separate network. The other nodes wait for M, because that port might be the last one to come up. */
 START_TEST(recovered_link_beats_no_link)
 {
         start_with_delay(CANDIDATES);
         flap_all();
         failover_fixture_set_link(&w, 0, false);
-        failover_fixture_run(&w, 1000);
+        failover_fixture_run(&w, FAILOVER_METALLB_MS - 1200);
+        ck_assert_int_eq(w.nodes[1].announced, 0);
+        failover_fixture_run(&w, 200);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
-        ck_assert_uint_lt(w.silent_ms[0], 300);
 }
 END_TEST
 

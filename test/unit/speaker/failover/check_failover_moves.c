@@ -65,10 +65,13 @@ START_TEST(takeover_without_a_witness_waits)
         w.gateway_lan = 0;
         start();
         failover_fixture_kill(&w, 0);
-        failover_fixture_run(&w, 3500);
+        failover_fixture_run(&w, FAILOVER_METALLB_MS);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
         failover_fixture_run(&w, 10000);
-        expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, 4000);
+        ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 0);
+        ck_assert_int_eq(failover_fixture_request(&w, 1, true), 1);
+        failover_fixture_run(&w, 10);
+        expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, 6000);
 }
 END_TEST
 
@@ -77,7 +80,9 @@ START_TEST(owner_without_its_cluster_network_hands_over)
         start_three();
         w.nodes[0].gossip_partition = 2;
         w.nodes[0].no_api = true;
-        failover_fixture_run(&w, 3000);
+        failover_fixture_run(&w, FAILOVER_METALLB_MS - 200);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+        failover_fixture_run(&w, 2000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         failover_fixture_run(&w, 60000);
         expect_one_move(1, FAILOVER_MOVE_CUT_OFF, 0);
@@ -97,7 +102,7 @@ START_TEST(carrier_loss_moves_once)
         failover_fixture_set_link(&w, 0, false);
         w.nodes[0].flags_ms = 0;
         failover_fixture_run(&w, 10000);
-        expect_one_move(1, FAILOVER_MOVE_LINK_DOWN, 10);
+        expect_one_move(1, FAILOVER_MOVE_LINK_DOWN, FAILOVER_TIME_MS + 10);
 }
 END_TEST
 

@@ -63,11 +63,11 @@ START_TEST(standby_sends_no_probes_during_an_announced_restart)
 }
 END_TEST
 
-START_TEST(paused_speaker_moves_nothing)
+START_TEST(speaker_paused_for_less_than_m_moves_nothing)
 {
         start_three();
         failover_fixture_stop(&w, 0, true);
-        failover_fixture_run(&w, _i ? 10000 : 600);
+        failover_fixture_run(&w, _i ? FAILOVER_METALLB_MS - 100 : 600);
         failover_fixture_stop(&w, 0, false);
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(999);
@@ -151,7 +151,7 @@ START_TEST(no_restart_grace_hands_over)
                 failover_fixture_crash(&w, 0);
         failover_fixture_run(&w, 10000);
         expect_one_move(1, _i ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_SPEAKER_DOWN, 0);
-        ck_assert_uint_lt(w.silent_ms[0], _i ? 1 : 1000);
+        ck_assert_uint_lt(w.silent_ms[0], _i ? 1 : FAILOVER_METALLB_MS + 200);
 }
 END_TEST
 
@@ -262,7 +262,7 @@ int main(void)
         tcase_add_loop_test(t, killed_speaker_moves_nothing, 0, 4);
         tcase_add_loop_test(t, standby_probes_a_killed_speaker_ten_times_a_second, 0, 2);
         tcase_add_test(t, standby_sends_no_probes_during_an_announced_restart);
-        tcase_add_loop_test(t, paused_speaker_moves_nothing, 0, 2);
+        tcase_add_loop_test(t, speaker_paused_for_less_than_m_moves_nothing, 0, 2);
         tcase_add_test(t, killed_speaker_behind_a_firewall_moves_nothing);
         tcase_add_loop_test(t, half_a_second_of_loss_moves_nothing, 0, 20);
         tcase_add_loop_test(t, isolated_standby_never_announces, 0, 12);

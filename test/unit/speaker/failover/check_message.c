@@ -98,6 +98,77 @@ START_TEST(largest_message_fits)
 }
 END_TEST
 
+static const struct ownership_owner owner = { .entries = 2,
+        .flags = OWNERSHIP_OWNER_ANNOUNCED,
+        .mac = { 2, 0, 0, 0, 0, 7 },
+        .ip = { IP_V4, { 192, 0, 2, 7 } },
+        .port = 7946,
+        .node = "n7" };
+static const char trailer[] = "\2\1\0\0\0\2\1\2\0\0\0\0\7\4\xc0\0\2\7\x1f\x0a\2n7";
+#define TRAILER_LEN (sizeof(trailer) - 1)
+
+static size_t encode_with_owner(uint8_t bytes[static OWNERSHIP_MESSAGE_MAX])
+{
+        struct ownership_message m = sample;
+
+        m.owners[m.n_owners++] = owner;
+        return ownership_encode(bytes, &m);
+}
+
+START_TEST(owners_follow_a_message_of_format_1)
+{
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
+        struct ownership_message m;
+
+        ck_assert_int_eq(encode_with_owner(bytes), GOLDEN_LEN + TRAILER_LEN);
+        ck_assert_mem_eq(bytes, golden, GOLDEN_LEN);
+        ck_assert_mem_eq(bytes + GOLDEN_LEN, trailer, TRAILER_LEN);
+        ck_assert_int_eq(ownership_decode(&m, bytes, GOLDEN_LEN + TRAILER_LEN), 0);
+        ck_assert_int_eq(m.n_owners, 1);
+        ck_assert_mem_eq(&m.owners[0], &owner, sizeof(owner));
+}
+END_TEST
+
+START_TEST(truncated_trailer_is_ignored)
+{
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
+        struct ownership_message m;
+
+        for (size_t n = encode_with_owner(bytes); n-- > GOLDEN_LEN;) {
+                ck_assert_int_eq(ownership_decode(&m, bytes, n), 0);
+                ck_assert_int_eq(m.n_owners, 0);
+        }
+}
+END_TEST
+
+START_TEST(invalid_trailer_is_ignored)
+{
+        static const uint8_t changes[][2] = { { 0, 3 }, { 1, OWNERSHIP_OWNERS_MAX + 1 }, { 13, 5 },
+                { 20, 0 } };
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
+        const size_t n = encode_with_owner(bytes);
+        struct ownership_message m;
+
+        bytes[GOLDEN_LEN + changes[_i][0]] = changes[_i][1];
+        ck_assert_int_eq(ownership_decode(&m, bytes, n), 0);
+        ck_assert_int_eq(m.n_owners, 0);
+}
+END_TEST
+
+START_TEST(owners_without_room_are_left_out)
+{
+        struct ownership_message m = { .n_entries = OWNERSHIP_ENTRIES_MAX, .n_owners = 2, .node = "n1" };
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
+
+        for (size_t i = 0; i < m.n_entries; i++)
+                m.entries[i] = sample.entries[1];
+        m.owners[0] = m.owners[1] = owner;
+        memset(m.owners[1].node, 'n', OWNERSHIP_NAME_MAX);
+        ck_assert_int_eq(ownership_decode(&m, bytes, ownership_encode(bytes, &m)), 0);
+        ck_assert_int_eq(m.n_owners, 1);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("message");
@@ -107,6 +178,10 @@ int main(void)
         tcase_add_test(t, truncated_message_is_rejected);
         tcase_add_loop_test(t, fields_are_validated, 0, ARRAY_LEN(edits));
         tcase_add_test(t, largest_message_fits);
+        tcase_add_test(t, owners_follow_a_message_of_format_1);
+        tcase_add_test(t, truncated_trailer_is_ignored);
+        tcase_add_loop_test(t, invalid_trailer_is_ignored, 0, 4);
+        tcase_add_test(t, owners_without_room_are_left_out);
         tcase_set_timeout(t, 60);
         suite_add_tcase(s, t);
         return unit_main(s);
