@@ -4,10 +4,11 @@
  * The dataplane thread starts first, so that an invalid interface exclusion file aborts the startup. The API
  * client, the telemetry server and the control loop follow.
  *
- * On SIGTERM, if memberlist is enabled, the dataplane thread first asks other nodes to answer for its VIPs (the
- * IP addresses that this node announces) during a restart, or hands the VIPs over. Next, pending Kubernetes events are written. Then all components close
- * concurrently, and the API client closes last. No libuv handle may remain open after that. A second signal
- * exits the process immediately. */
+ * On SIGTERM, if memberlist is enabled, the speaker first reads its own Pod. If the Pod is being deleted, the
+ * dataplane thread asks other nodes to answer for its VIPs (the IP addresses that this node announces) until the
+ * next speaker runs. Otherwise it hands the VIPs over. Next, pending Kubernetes events are written. Then all
+ * components close concurrently, and the API client closes last. No libuv handle may remain open after that. A
+ * second signal exits the process immediately. */
 #include <errno.h>
 #include <malloc.h>
 #include <signal.h>
@@ -136,6 +137,15 @@ static void on_left(struct speaker *s)
         drain_events(s);
 }
 
+static void on_own_pod(void *ctx, bool deleted)
+{
+        struct speaker *s = ctx;
+
+        log_info("notifying the other speakers of the shutdown", F_STR("op", "shutdown"),
+                F_BOOL("podDeleted", deleted));
+        dataplane_leave(s->dataplane, deleted);
+}
+
 static void on_stop(void *ctx, int number)
 {
         struct speaker *s = ctx;
@@ -147,16 +157,21 @@ static void on_stop(void *ctx, int number)
         log_info("starting shutdown", F_INT("signal", number));
         s->leaving = true;
         s->leaving_ms = uv_now(&s->loop);
-        if (s->control)
+        assert(s->control && s->dataplane); /* After a failed startup, `closing` is set. */
+        if (!s->use_memberlist) {
                 control_flush_events(s->control);
-        if (!s->use_memberlist || !s->dataplane) {
                 drain_events(s);
                 return;
         }
-        log_info("notifying the other speakers of the shutdown", F_STR("op", "shutdown"));
         /* Starting the timer fails only for a closing handle. */
         (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0);
-        dataplane_leave(s->dataplane);
+        kube_set_read_batching(s->kube, false); /* Batching would delay the response. */
+        if (s->opt.restart_grace_s > 0)
+                control_read_own_pod(s->control);
+        else
+                on_own_pod(s, false); /* The VIPs are handed over in any case. */
+        control_flush_events(
+                s->control); /* This comes last, so that the read does not queue behind events. */
 }
 
 /* ---- callbacks that connect the components ---- */
@@ -193,6 +208,14 @@ static void on_api_checked(void *ctx, bool reachable)
 
         if (s->dataplane)
                 dataplane_report_api(s->dataplane, reachable);
+}
+
+static void on_pod(void *ctx, const char *node, const struct failover_pod *pod)
+{
+        struct speaker *s = ctx;
+
+        if (s->dataplane)
+                dataplane_report_pod(s->dataplane, node, pod);
 }
 
 static void publish_desired(void *ctx, struct desired *d)
@@ -321,6 +344,8 @@ static int open_control(struct speaker *s)
                 .on_peers = on_peers,
                 .on_synced = on_synced,
                 .on_api_checked = on_api_checked,
+                .on_pod = on_pod,
+                .on_own_pod = on_own_pod,
                 .publish = publish_desired,
                 .ctx = s };
 

@@ -22,6 +22,53 @@ static void fill_ips(struct pod *p, const cJSON *status)
                 p->n_ips = 1;
 }
 
+/* Returns the item of @list that has this @name, or NULL. */
+static const cJSON *find_named(const cJSON *list, const char *name)
+{
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, list)
+                if (strcmp(json_str_at(item, "name", ""), name) == 0)
+                        return item;
+        return NULL;
+}
+
+static const char *speaker_container_name(const cJSON *json)
+{
+        const cJSON *containers = json_at(json, "spec.containers");
+
+        if (find_named(containers, "speaker"))
+                return "speaker";
+        return json_str_at(cJSON_GetArrayItem(containers, 0), "name", "");
+}
+
+static enum pod_container_state decode_container_state(const cJSON *status)
+{
+        const char *reason = json_str_at(status, "state.waiting.reason", "");
+        bool awaits_restart = json_at(status, "state.waiting") && json_at(status, "lastState.terminated");
+        bool is_created = strcmp(reason, "ContainerCreating") == 0 || strcmp(reason, "PodInitializing") == 0;
+
+        if (json_at(status, "state.running"))
+                return POD_CONTAINER_RUNNING;
+        if (json_at(status, "state.terminated"))
+                return POD_CONTAINER_ENDED;
+        if (awaits_restart)
+                return POD_CONTAINER_ENDED;
+        return is_created ? POD_CONTAINER_CREATING : POD_CONTAINER_UNKNOWN;
+}
+
+static void fill_container(struct pod *p, const cJSON *json)
+{
+        const cJSON *status =
+                find_named(json_at(json, "status.containerStatuses"), speaker_container_name(json));
+        int64_t restarts = json_int_clamped(status, "restartCount", 0);
+
+        p->state = decode_container_state(status);
+        p->restart_count = (uint32_t)MIN(MAX(restarts, (int64_t)0), (int64_t)UINT32_MAX);
+        if (json_time(json_str_at(json, "status.startTime", ""), &p->started_s) < 0)
+                p->started_s = 0;
+}
+
 static int fill_pod(struct object *o, const cJSON *json)
 {
         struct pod *p = (struct pod *)o;
@@ -36,6 +83,7 @@ static int fill_pod(struct object *o, const cJSON *json)
                         p->ready = strcmp(json_str_at(item, "status", ""), "True") == 0;
         }
         fill_ips(p, status);
+        fill_container(p, json);
         if (json_arr(json_at(json, "spec"), "containers", &containers) == 0) {
                 p->image = object_text(o->arena, containers->child, "image");
                 p->args = str_list_from(o->arena, json_at(containers->child, "args"));

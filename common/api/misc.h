@@ -4,6 +4,14 @@
  * and metadata-only kinds such as Namespace. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
+/* The state of a container, as the kubelet reports it. */
+enum pod_container_state {
+        POD_CONTAINER_UNKNOWN, /* There is no report, or the container cannot be started. */
+        POD_CONTAINER_CREATING, /* The kubelet prepares the first start. */
+        POD_CONTAINER_RUNNING,
+        POD_CONTAINER_ENDED, /* The container has terminated, and has not been started again. */
+};
+
 struct pod {
         struct object meta;
         const char *node; /* spec.nodeName; "" if absent. */
@@ -11,6 +19,10 @@ struct pod {
         struct ip *ips; /* The valid addresses in status.podIPs, falling back to status.podIP. */
         size_t n_ips;
         bool ready; /* The Ready condition is "True". */
+        /* The next two fields describe the container named "speaker", or else the first container. */
+        enum pod_container_state state : 8;
+        uint32_t restart_count;
+        int64_t started_s; /* status.startTime, when the kubelet accepted the Pod, as Unix time; 0 if absent. */
         const char *service_account; /* spec.serviceAccountName; "" if absent. */
         const char *image; /* Image of the first container; "" if absent. */
         struct str_list args; /* Arguments of the first container. */

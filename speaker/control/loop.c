@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/api/nodereport.h"
+#include "common/base/fnv.h"
 #include "common/base/mac.h"
 #include "common/kube/confstate.h"
 #include "common/kube/informer.h"
@@ -28,6 +29,7 @@
 #include "speaker/control/members.h"
 #include "speaker/control/node_watch.h"
 #include "speaker/control/peers.h"
+#include "speaker/control/pod_reader.h"
 #include "speaker/control/warm_start.h"
 #include "speaker/status/failover_events.h"
 #include "speaker/status/l2status.h"
@@ -77,6 +79,9 @@ struct control {
         struct config_errors_logged *logged_config_errors;
         struct warm_start *warm_start;
         struct api_check *api_check;
+        struct pod_reader *pod_reader;
+        void (*on_pod)(void *ctx, const char *node, const struct failover_pod *pod);
+        void (*on_own_pod)(void *ctx, bool deleted);
         struct node_watch *node_watch; /* NULL without --report-dead-nodes. */
         struct series *updates, *update_errors, *loaded, *stale;
 
@@ -526,6 +531,7 @@ static void on_uid(void *ctx, const char *uid)
         if (c->closer.closing)
                 return;
         if (uid) {
+                pod_reader_set_own_uid(c->pod_reader, uid);
                 l2status_set_owner(c->l2status, c->pod, uid);
                 confstate_set_owner(c->confstate, c->pod, uid);
         }
@@ -606,6 +612,7 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
                         &c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures);
                 break;
         case DATAPLANE_CHECK_API: api_check_start(c->api_check); break;
+        case DATAPLANE_READ_POD: pod_reader_read_node(c->pod_reader, ev->node); break;
         case DATAPLANE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
         case DATAPLANE_PROBE_RESULTS:
                 warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results);
@@ -631,6 +638,11 @@ static void control_free(struct control *c)
 static void destroy(void *object)
 {
         (void)control_free(object);
+}
+
+void control_read_own_pod(struct control *c)
+{
+        pod_reader_read_own(c->pod_reader);
 }
 
 void control_flush_events(struct control *c)
@@ -661,6 +673,8 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
                 warm_start_close(c->warm_start, closer_unref, closer_ref(&c->closer));
         if (c->api_check)
                 api_check_close(c->api_check, closer_unref, closer_ref(&c->closer));
+        if (c->pod_reader)
+                pod_reader_close(c->pod_reader, closer_unref, closer_ref(&c->closer));
         if (c->node_watch)
                 node_watch_close(TAKE(c->node_watch), closer_unref, closer_ref(&c->closer));
         if (c->events)
@@ -793,7 +807,11 @@ static void publish_saved(void *ctx, struct desired *d)
 static void on_peers(void *ctx, const struct ip *ips, size_t n)
 {
         struct control *c = ctx;
+        /* MetalLB 0.14 does not let the speaker get its Pod, and before 0.14.6 does not tell it the name. */
+        const char *uid = peers_find_uid(c->peers, c->node, c->pod);
 
+        if (uid)
+                pod_reader_set_own_uid(c->pod_reader, uid);
         c->on_peers(c->ctx, ips, n);
 }
 
@@ -828,6 +846,38 @@ static int open_api_check(struct control *c, const struct control_conf *conf)
         return api_check_new(&c->api_check, c->kube, conf->on_api_checked, conf->ctx);
 }
 
+static void on_own_pod(void *ctx, bool deleted)
+{
+        struct control *c = ctx;
+
+        c->on_own_pod(c->ctx, deleted);
+}
+
+static void on_node_pod(void *ctx, const char *node, const struct pod *pod)
+{
+        struct control *c = ctx;
+
+        c->on_pod(c->ctx, node,
+                &(struct failover_pod){ .uid = fnv_text(FNV_BASIS, pod->meta.uid),
+                        .restart_count = pod->restart_count,
+                        .ended = pod->state == POD_CONTAINER_ENDED });
+}
+
+static int open_pod_reader(struct control *c, const struct control_conf *conf)
+{
+        c->on_pod = conf->on_pod;
+        c->on_own_pod = conf->on_own_pod;
+        return pod_reader_new(&c->pod_reader,
+                &(struct pod_reader_conf){ .kube = c->kube,
+                        .ns = c->ns,
+                        .node = c->node,
+                        .pod = c->pod,
+                        .labels = conf->use_memberlist ? conf->ml_labels : "",
+                        .on_own = on_own_pod,
+                        .on_node = on_node_pod,
+                        .ctx = c });
+}
+
 static int report_watched(void *ctx, const struct nodereport_watched *v, size_t n)
 {
         return node_reporter_set_watched(((struct control *)ctx)->node_report, v, n);
@@ -844,6 +894,25 @@ static int open_node_watch(struct control *c, const struct control_conf *conf)
                         .memberlist_port = conf->memberlist_port,
                         .on_change = report_watched,
                         .ctx = c });
+}
+
+static int open_components(struct control *c, const struct control_conf *conf)
+{
+        int r = open_warm_start(c, conf);
+
+        if (r == 0)
+                r = open_api_check(c, conf);
+        if (r == 0)
+                r = open_pod_reader(c, conf);
+        if (r == 0)
+                r = open_peers(c, conf);
+        if (r == 0)
+                r = open_writers(c, conf);
+        if (r == 0)
+                r = open_informers(c);
+        if (r == 0 && conf->report_dead_nodes)
+                r = open_node_watch(c, conf);
+        return r;
 }
 
 int control_new(struct control **ret, const struct control_conf *conf)
@@ -887,16 +956,6 @@ int control_new(struct control **ret, const struct control_conf *conf)
         closer_init(&c->closer, destroy, c);
         *ret = c;
         open_metrics(c, conf->reg);
-        r = open_warm_start(c, conf);
-        if (r == 0)
-                r = open_api_check(c, conf);
-        if (r == 0)
-                r = open_peers(c, conf);
-        if (r == 0)
-                r = open_writers(c, conf);
-        if (r == 0)
-                r = open_informers(c);
-        if (r == 0 && conf->report_dead_nodes)
-                r = open_node_watch(c, conf);
+        r = open_components(c, conf);
         return r;
 }

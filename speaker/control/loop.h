@@ -48,6 +48,10 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         void (*on_synced)(void *ctx);
         /* Receives the result of a DATAPLANE_CHECK_API event, to be passed to dataplane_report_api(). */
         void (*on_api_checked)(void *ctx, bool reachable);
+        /* Receives the result of a DATAPLANE_READ_POD event, to be passed to dataplane_report_pod(). */
+        void (*on_pod)(void *ctx, const char *node, const struct failover_pod *pod);
+        /* Receives the result of control_read_own_pod(), to be passed to dataplane_leave(). */
+        void (*on_own_pod)(void *ctx, bool deleted);
         /* Takes ownership of a finished desired set (see desired_seal()), to be passed to
          * dataplane_publish(). */
         void (*publish)(void *ctx, struct desired *d);
@@ -57,6 +61,8 @@ struct control_conf { /* Copied by control_new(), including the strings. */
 /* Returns 0 or a negative error code. After a failure, *ret is either NULL or must still be passed to
  * control_close(). */
 int control_new(struct control **ret, const struct control_conf *conf) MUST_CHECK;
+/* Finds out whether this speaker's Pod is being deleted; see pod_reader_read_own(). Called at shutdown. */
+void control_read_own_pod(struct control *c);
 /* Writes delayed Kubernetes events now. Called at shutdown. */
 void control_flush_events(struct control *c);
 /* True if no Kubernetes event is waiting to be written, or if the API server is not responding. */

@@ -10,6 +10,7 @@
 #include "common/kube/informer.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
+#include "speaker/control/pod_proof.h"
 
 #define DEBOUNCE_MS 20 /* Changes within this time are reported in one callback. */
 /* Longest retry interval, and so the longest time until a newly granted RBAC permission is noticed. */
@@ -26,7 +27,7 @@ static const struct ip *address_of(const struct peers *p, const struct object *o
 {
         const struct pod *pod = pod_of(o);
 
-        if (strcmp(pod->phase, "Succeeded") == 0 || strcmp(pod->phase, "Failed") == 0)
+        if (pod_proof_is_finished(pod))
                 return NULL;
         for (size_t i = 0; i < pod->n_ips; i++)
                 if (pod->ips[i].family == p->conf.family)
@@ -103,6 +104,35 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UN
                 log_warn(
                         "no RBAC permission to list Pods, so this speaker cannot discover the other speakers",
                         F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
+}
+
+struct peers_search {
+        const char *node, *name, *uid;
+        size_t n;
+};
+
+static int count_on_node(void *ctx, const struct object *o)
+{
+        struct peers_search *s = ctx;
+        bool has_name = s->name[0] == '\0' || strcmp(o->name, s->name) == 0;
+
+        if (!has_name)
+                return 0;
+        if (strcmp(pod_of(o)->node, s->node) != 0)
+                return 0;
+        if (pod_proof_is_finished(pod_of(o)))
+                return 0;
+        s->uid = o->uid;
+        s->n++;
+        return 0;
+}
+
+const char *peers_find_uid(const struct peers *p, const char *node, const char *name)
+{
+        struct peers_search s = { .node = node, .name = name };
+
+        (void)informer_each(p->informer, count_on_node, &s); /* count_on_node() never fails. */
+        return s.n == 1 ? s.uid : NULL;
 }
 
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)

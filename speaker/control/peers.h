@@ -22,5 +22,8 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
 
 /* Returns 0 or -ENOMEM. After a failure, *ret is either NULL or must still be passed to peers_close(). */
 int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
+/* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every name.
+ * Returns NULL if there is none or there are several. The string is valid until the loop runs again. */
+const char *peers_find_uid(const struct peers *p, const char *node, const char *name);
 /* Must be called before kube_close(). */
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx);

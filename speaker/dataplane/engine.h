@@ -55,7 +55,9 @@ void engine_join(struct engine *e); /* See dataplane_join(). */
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n);
 void engine_set_keys(struct engine *e, const struct keyring *keys);
 void engine_report_api(struct engine *e, bool reachable); /* See dataplane_report_api(). */
-void engine_leave(struct engine *e); /* See dataplane_leave(). */
+/* See dataplane_report_pod(). */
+void engine_report_pod(struct engine *e, const char *node, const struct failover_pod *pod);
+void engine_leave(struct engine *e, bool pod_deleted); /* See dataplane_leave(). */
 /* Returns the memberlist members in a single allocation, which the caller frees with free(). Returns NULL if
  * allocation fails or memberlist is disabled. */
 struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n) MUST_CHECK;

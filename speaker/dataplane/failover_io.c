@@ -64,6 +64,11 @@ static void on_check_api(void *ctx)
         engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_CHECK_API });
 }
 
+static void on_read_pod(void *ctx, const char *node)
+{
+        engine_emit(ctx, (struct dataplane_event){ DATAPLANE_READ_POD, .node = node });
+}
+
 static void on_announce(void *ctx, size_t vip)
 {
         struct engine *e = ctx;
@@ -207,6 +212,7 @@ int engine_failover_new(struct engine *e)
                 .is_gateway = engine_is_gateway,
                 .send = engine_send_message,
                 .check_api = on_check_api,
+                .read_pod = on_read_pod,
                 .event = on_event,
                 .ctx = e,
         };
@@ -221,6 +227,15 @@ void engine_report_api(struct engine *e, bool reachable)
         if (e->closer.closing)
                 return;
         failover_on_api_result(e->failover, reachable, uv_now(e->loop));
+        engine_failover_tick_soon(e);
+}
+
+void engine_report_pod(struct engine *e, const char *node, const struct failover_pod *pod)
+{
+        assert(engine_on_own_thread(e));
+        if (e->closer.closing)
+                return;
+        failover_on_pod(e->failover, node, pod, uv_now(e->loop));
         engine_failover_tick_soon(e);
 }
 

@@ -91,14 +91,14 @@ static void on_membership_left(void *ctx)
         on_failover_input(e);
 }
 
-void engine_leave(struct engine *e)
+void engine_leave(struct engine *e, bool pod_deleted)
 {
         assert(engine_on_own_thread(e));
         if (e->closer.closing || e->leaving)
                 return;
         e->leaving = true;
         e->leaving_ms = uv_now(e->loop);
-        failover_leave(e->failover, true, e->leaving_ms);
+        failover_leave(e->failover, pod_deleted, e->leaving_ms);
         if (e->membership)
                 membership_leave(e->membership, on_membership_left, e);
         else

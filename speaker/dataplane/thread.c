@@ -24,6 +24,7 @@ static void batch_fini(struct dataplane_event_batch *b)
         free(b->links);
         free(b->probe_results.v);
         free(b->failover_events.v);
+        free(b->pod_requests.v);
         free(b->members);
         free(b->node_status);
 }
@@ -42,6 +43,7 @@ static void dataplane_free(void *object)
                 keyring_wipe(keys);
         free(keys);
         batch_fini(&dp->pending);
+        free(dp->pods.v);
         free(dp->exclude_file);
         free(dp);
 }
@@ -68,6 +70,7 @@ static void deliver(struct dataplane *dp, struct dataplane_event ev)
 static void deliver_batch(struct dataplane *dp, const struct dataplane_event_batch *b)
 {
         struct queued_failover_event *v = b->failover_events.v;
+        const struct queued_pod *pods = b->pod_requests.v;
 
         if (b->links)
                 deliver(dp,
@@ -89,6 +92,8 @@ static void deliver_batch(struct dataplane *dp, const struct dataplane_event_bat
                                 .probe_results = b->probe_results.v, .n_probe_results = b->probe_results.n });
         if (b->check_api)
                 deliver(dp, (struct dataplane_event){ .type = DATAPLANE_CHECK_API });
+        for (size_t i = 0; i < b->pod_requests.n; i++)
+                deliver(dp, (struct dataplane_event){ DATAPLANE_READ_POD, .node = pods[i].node });
         if (b->has_left)
                 deliver(dp, (struct dataplane_event){ .type = DATAPLANE_LEFT });
 }
@@ -303,11 +308,23 @@ void dataplane_report_api(struct dataplane *dp, bool reachable)
         (void)uv_async_send(&dp->wake);
 }
 
-void dataplane_leave(struct dataplane *dp)
+void dataplane_report_pod(struct dataplane *dp, const char *node, const struct failover_pod *pod)
 {
         assert(dataplane_on_control_thread(dp));
         if (dp->closer.closing)
                 return;
+        uv_mutex_lock(&dp->lock);
+        dataplane_queue_pod(&dp->pods, node, pod);
+        uv_mutex_unlock(&dp->lock);
+        (void)uv_async_send(&dp->wake);
+}
+
+void dataplane_leave(struct dataplane *dp, bool pod_deleted)
+{
+        assert(dataplane_on_control_thread(dp));
+        if (dp->closer.closing)
+                return;
+        atomic_store(&dp->pod_deleted, pod_deleted);
         atomic_store(&dp->leave, true);
         (void)uv_async_send(&dp->wake);
 }

@@ -37,6 +37,9 @@ enum dataplane_event_type {
         /* Failover must know whether the API server is reachable. The control loop sends one request and calls
          * dataplane_report_api() within about a second. */
         DATAPLANE_CHECK_API,
+        /* Failover must know the state of a node's speaker Pod. Sets node. If the control loop can read that Pod, it
+         * calls dataplane_report_pod(). */
+        DATAPLANE_READ_POD,
 };
 
 /* The probe result for a VIP that was restored from the state file (desired_vip.probe_first). */
@@ -110,6 +113,7 @@ struct dataplane_event {
         const struct dataplane_probe_result *probe_results;
         size_t n_probe_results;
         const char *message;
+        const char *node;
 };
 
 /* Copied by dataplane_new(). A field that is zero gets the default shown in brackets. */
@@ -162,9 +166,12 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n) 
 int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CHECK;
 /* Reports the result of the check that DATAPLANE_CHECK_API asked for. */
 void dataplane_report_api(struct dataplane *dp, bool reachable);
-/* Prepares for the speaker's exit. Other nodes either answer for this node's VIPs until it restarts, or take
- * them over. DATAPLANE_LEFT is delivered when they do, or after about one second. */
-void dataplane_leave(struct dataplane *dp);
+/* Reports the Pod that DATAPLANE_READ_POD asked for. */
+void dataplane_report_pod(struct dataplane *dp, const char *node, const struct failover_pod *pod);
+/* Prepares for the speaker's exit. If @pod_deleted is true, other nodes may answer for this node's VIPs until the
+ * next speaker runs. Otherwise they take the VIPs over. DATAPLANE_LEFT is delivered when they do either, or after
+ * about one second. */
+void dataplane_leave(struct dataplane *dp, bool pod_deleted);
 /* False if the thread has missed six heartbeats (the checks made every heartbeat_ms) in a row. The control
  * loop counts the heartbeats, so time in which both threads were stalled does not count, as when the process
  * was stopped or the machine was suspended or overloaded. */

@@ -6,7 +6,7 @@
  *
  * Desired sets, the exclusion list, peers and keys go to the thread through single-slot mailboxes, each an
  * atomically exchanged pointer. Partial desired sets are appended to the set in their mailbox instead of
- * replacing it. Events and the latest snapshots of the links, members and node status come back under a mutex
+ * replacing it. Pods go to the thread under the mutex. Events and the latest snapshots of the links, members and node status come back under a mutex
  * that is held only briefly; the queue of warnings is bounded.
  *
  * To close, the control loop sets `stop`. The thread closes the engine, lets its loop finish, and sets `done`
@@ -42,6 +42,14 @@ struct queued_failover_event { /* A failover event, with a copy of the node name
         char node[254];
 };
 
+struct queued_pod { /* A request for the speaker Pod of a node, or the result. */
+        char node[254];
+        struct failover_pod pod;
+};
+
+/* Maximum number of requests, and of results, that wait. Further ones are dropped, because failover asks again. */
+#define QUEUED_PODS_MAX 256
+
 /* The events other than warnings that wait for the control loop. A snapshot replaces the previous one. */
 struct dataplane_event_batch {
         struct engine_link_list *links;
@@ -50,6 +58,7 @@ struct dataplane_event_batch {
         struct dataplane_node_status *node_status;
         /* Arrays of struct dataplane_probe_result and of struct queued_failover_event. */
         struct dataplane_outbox probe_results, failover_events;
+        struct dataplane_outbox pod_requests; /* An array of struct queued_pod. */
         bool check_api, has_left;
 };
 
@@ -77,12 +86,14 @@ struct dataplane {
         _Atomic(struct dataplane_peer_list *) next_peers;
         _Atomic(struct keyring *) next_keys;
         atomic_bool stop, leave, join;
+        atomic_bool pod_deleted; /* Set before `leave`. */
         atomic_int api_result; /* 1: the API server is reachable; -1: it is not; 0: no new result. */
         atomic_bool alive; /* The thread has woken up since the last heartbeat. */
         uv_mutex_t lock; /* Protects all fields below. */
         struct queued_warning warnings[WARNINGS_MAX];
         unsigned head, n;
         struct dataplane_event_batch pending;
+        struct dataplane_outbox pods; /* An array of struct queued_pod, on its way to the thread. */
         bool done;
 };
 
@@ -102,3 +113,5 @@ int dataplane_thread_new(struct dataplane *dp) MUST_CHECK;
 void dataplane_on_engine_closed(void *ctx);
 /* Queues a warning for the control loop. May be called on either thread. */
 void dataplane_queue_warning(struct dataplane *dp, const char *message);
+/* Appends to an array of struct queued_pod. The caller holds the lock. */
+void dataplane_queue_pod(struct dataplane_outbox *o, const char *node, const struct failover_pod *pod);

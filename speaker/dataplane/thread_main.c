@@ -41,6 +41,15 @@ static void add_failover_event(struct dataplane_outbox *o, const struct failover
         outbox_add(o, &copy, sizeof(copy));
 }
 
+void dataplane_queue_pod(struct dataplane_outbox *o, const char *node, const struct failover_pod *pod)
+{
+        struct queued_pod copy = { .pod = *pod };
+
+        (void)snprintf(copy.node, sizeof(copy.node), "%s", node); /* No valid Node name is truncated. */
+        if (o->n < QUEUED_PODS_MAX)
+                outbox_add(o, &copy, sizeof(copy));
+}
+
 static void add_warning(struct dataplane *dp, const char *message)
 {
         if (dp->n < WARNINGS_MAX) /* Truncation is acceptable, because the text is only logged. */
@@ -83,6 +92,8 @@ static void queue_event(void *ctx, const struct dataplane_event *ev)
                 add_failover_event(&b->failover_events, ev->failover);
         } else if (ev->type == DATAPLANE_WARNING) {
                 add_warning(dp, ev->message);
+        } else if (ev->type == DATAPLANE_READ_POD) {
+                dataplane_queue_pod(&b->pod_requests, ev->node, &(struct failover_pod){ .uid = 0 });
         }
         for (size_t i = 0; i < ev->n_probe_results; i++)
                 outbox_add(&b->probe_results, &ev->probe_results[i], sizeof(ev->probe_results[i]));
@@ -106,6 +117,21 @@ void dataplane_on_engine_closed(void *ctx)
 
         dp->engine = NULL;
         uv_close((uv_handle_t *)&dp->wake, NULL);
+}
+
+static void take_pods(struct dataplane *dp)
+{
+        struct queued_pod *pods;
+        size_t n;
+
+        uv_mutex_lock(&dp->lock);
+        pods = dp->pods.v;
+        n = dp->pods.n;
+        dp->pods = (struct dataplane_outbox){ .v = NULL };
+        uv_mutex_unlock(&dp->lock);
+        for (size_t i = 0; i < n; i++)
+                engine_report_pod(dp->engine, pods[i].node, &pods[i].pod);
+        free(pods);
 }
 
 static void on_wake(uv_async_t *a)
@@ -147,8 +173,9 @@ static void on_wake(uv_async_t *a)
         api_result = atomic_exchange(&dp->api_result, 0);
         if (api_result != 0)
                 engine_report_api(dp->engine, api_result > 0);
+        take_pods(dp);
         if (atomic_load(&dp->leave))
-                engine_leave(dp->engine);
+                engine_leave(dp->engine, atomic_load(&dp->pod_deleted));
 }
 
 /* ---- the thread ---- */

@@ -297,6 +297,7 @@ void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dat
         case DATAPLANE_PROBE_RESULTS:
         case DATAPLANE_LEFT:
         case DATAPLANE_CHECK_API:
+        case DATAPLANE_READ_POD:
         case DATAPLANE_WARNING: break;
         }
 }

@@ -132,14 +132,22 @@ static bool label_matches(const cJSON *labels, const char *rule)
         abort();
 }
 
+static bool field_matches(const cJSON *o, const char *rule)
+{
+        char part[64], key[64], value[256];
+
+        if (sscanf(rule, "%63[^.].%63[^=]=%255s", part, key, value) != 3)
+                abort();
+        return strcmp(value, text_at(o, part, key)) == 0;
+}
+
 static bool selected(const cJSON *o, const char *query)
 {
         const cJSON *labels =
                 cJSON_GetObjectItemCaseSensitive(cJSON_GetObjectItemCaseSensitive(o, "metadata"), "labels");
         char text[2048];
 
-        if (param(query, "fieldSelector", text, sizeof(text)) &&
-                strcmp(text + strlen("metadata.name="), text_at(o, "metadata", "name")) != 0)
+        if (param(query, "fieldSelector", text, sizeof(text)) && !field_matches(o, text))
                 return false;
         if (!param(query, "labelSelector", text, sizeof(text)))
                 return true;

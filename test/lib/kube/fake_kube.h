@@ -4,7 +4,7 @@
  * fake_http.h.
  *
  * Supports list, watch, create with generateName, merge patches with a status subresource, delete,
- * resourceVersions, label and name selectors, and injected failures. Everything else (schemas, RBAC, 410,
+ * resourceVersions, label and field selectors, and injected failures. Everything else (schemas, RBAC, 410,
  * pagination) is not implemented; test/lab uses a real API server. */
 #include <cjson/cJSON.h>
 #include <uv.h>

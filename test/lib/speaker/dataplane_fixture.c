@@ -29,6 +29,7 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
                 b->conflict = *ev->failover;
                 break;
         case DATAPLANE_MEMBERS: b->n_members = ev->n_members; break;
+        case DATAPLANE_READ_POD: (void)snprintf(b->read_pod, sizeof(b->read_pod), "%s", ev->node); break;
         case DATAPLANE_NODE_STATUS:
         case DATAPLANE_CHECK_API:
         case DATAPLANE_LEFT: break;

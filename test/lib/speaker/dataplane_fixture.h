@@ -23,6 +23,7 @@ struct dataplane_fixture {
         unsigned n_taken; /* Number of VIPs acquired. */
         unsigned n_resumed; /* Number of VIPs resumed after a stall. */
         uint8_t probe_mac[6]; /* The MAC address in the last probe result. */
+        char read_pod[64]; /* The node of the last DATAPLANE_READ_POD. */
         char last_warning[256];
 };
 

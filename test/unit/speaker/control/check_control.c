@@ -46,6 +46,9 @@ struct fixture {
         bool use_memberlist;
         unsigned n_api_results;
         bool api_reachable;
+        unsigned n_pods, n_own_pods;
+        struct failover_pod pod; /* The last Pod of n2 that was reported. */
+        bool pod_deleted;
         size_t n_candidates; /* Of the last VIP that was published. */
 };
 
@@ -163,6 +166,27 @@ static void on_api_checked(void *ctx, bool reachable)
         r->api_reachable = reachable;
 }
 
+static void on_pod(void *ctx, const char *node, const struct failover_pod *pod)
+{
+        struct fixture *r = ctx;
+
+        ck_assert_str_eq(node, "n2");
+        r->n_pods++;
+        r->pod = *pod;
+}
+
+static void on_own_pod(void *ctx, bool deleted)
+{
+        struct fixture *r = ctx;
+
+        r->n_own_pods++;
+        r->pod_deleted = deleted;
+}
+
+static void on_synced(void *ctx UNUSED)
+{
+}
+
 static int start(struct fixture *r, struct control **ret)
 {
         return control_new(ret,
@@ -180,6 +204,9 @@ static int start(struct fixture *r, struct control **ret)
                         .memberlist_family = IP_V4,
                         .on_peers = on_peers,
                         .on_api_checked = on_api_checked,
+                        .on_pod = on_pod,
+                        .on_own_pod = on_own_pod,
+                        .on_synced = on_synced,
                         .publish = on_publish,
                         .ctx = r });
 }
@@ -1115,6 +1142,67 @@ START_TEST(proxy_arp_and_forwarding_failure_only_warn)
 }
 END_TEST
 
+static void put_speaker_pod(struct fixture *r, const char *name, const char *node, const char *state)
+{
+        char json[512];
+
+        (void)snprintf(json, sizeof(json),
+                "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"lb\",\"uid\":\"%s\",\"labels\":{\"app\":\"metallb\"}},"
+                "\"spec\":{\"nodeName\":\"%s\",\"containers\":[{\"name\":\"speaker\"}]},\"status\":{"
+                "\"containerStatuses\":[{\"name\":\"speaker\",\"restartCount\":3,\"state\":{\"%s\":{}}}]}}",
+                name, name, node, state);
+        fake_kube_put(r->api, "/api/v1/namespaces/lb/pods", json);
+}
+
+/* In case 0 the speaker learns its UID from a get. In case 1 it may only list Pods, as under MetalLB 0.14. */
+START_TEST(own_pod_that_is_gone_counts_as_deleted)
+{
+        struct fixture r;
+
+        fixture_init(&r);
+        r.use_memberlist = _i == 1;
+        put_speaker_pod(&r, "speaker-x", "n1", "running");
+        if (_i == 1)
+                fake_kube_fail(r.api, "GET", "/pods/speaker-x", 403, 1000);
+        fixture_start(&r);
+        fake_run_for(&r.loop, 500);
+        for (unsigned gone = 0; gone < 2; gone++) {
+                if (gone)
+                        fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "speaker-x");
+                control_read_own_pod(r.control);
+                fake_run_for(&r.loop, 500);
+                ck_assert_uint_eq(r.n_own_pods, gone + 1);
+                ck_assert_int_eq(r.pod_deleted, gone);
+        }
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(pod_of_another_node_is_read_on_request)
+{
+        struct fixture r;
+
+        fixture_init(&r);
+        r.use_memberlist = true;
+        put_speaker_pod(&r, "speaker-x", "n1", "running");
+        fixture_start(&r);
+        for (unsigned ended = 0; ended < 2; ended++) {
+                const uint64_t old_uid = r.pod.uid;
+
+                fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", ended ? "a" : "speaker-x");
+                put_speaker_pod(&r, ended ? "b" : "a", "n2", ended ? "terminated" : "running");
+                control_on_dataplane_event(
+                        r.control, &(struct dataplane_event){ DATAPLANE_READ_POD, .node = "n2" });
+                fake_run_for(&r.loop, 500);
+                ck_assert_uint_eq(r.n_pods, ended + 1);
+                ck_assert_int_eq(r.pod.ended, ended);
+                ck_assert_uint_eq(r.pod.restart_count, 3);
+                ck_assert_uint_ne(r.pod.uid, old_uid);
+        }
+        fixture_fini(&r);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("control");
@@ -1147,6 +1235,8 @@ int main(void)
         tcase_add_loop_test(tc, closes_at_any_step, 0, 40);
         tcase_add_test(tc, survives_allocation_failure_at_startup);
         tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);
+        tcase_add_loop_test(tc, own_pod_that_is_gone_counts_as_deleted, 0, 2);
+        tcase_add_test(tc, pod_of_another_node_is_read_on_request);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

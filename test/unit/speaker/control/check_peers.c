@@ -152,6 +152,36 @@ START_TEST(only_persistent_denial_is_logged)
 }
 END_TEST
 
+static void put_pod_on(struct fixture *r, const char *name, const char *node, const char *phase)
+{
+        char json[256];
+
+        (void)snprintf(json, sizeof(json),
+                "{\"metadata\":{\"name\":\"%s\",\"uid\":\"%s\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"}},"
+                "\"spec\":{\"nodeName\":\"%s\"},\"status\":{\"phase\":\"%s\"}}",
+                name, name, node, phase);
+        fake_kube_put(r->api, PODS, json);
+}
+
+START_TEST(uid_is_found_only_if_one_pod_fits)
+{
+        struct fixture r;
+
+        fixture_init(&r);
+        put_pod_on(&r, "a", "n1", "Running");
+        put_pod_on(&r, "b", "n1", "Failed");
+        put_pod_on(&r, "c", "n2", "Running");
+        put_pod_on(&r, "d", "n2", "Pending");
+        fixture_start(&r);
+        fake_run_for(&r.loop, 1000);
+        ck_assert_pstr_eq(peers_find_uid(r.peers, "n1", ""), "a");
+        ck_assert_pstr_eq(peers_find_uid(r.peers, "n1", "x"), NULL);
+        ck_assert_pstr_eq(peers_find_uid(r.peers, "n2", ""), NULL);
+        ck_assert_pstr_eq(peers_find_uid(r.peers, "n2", "c"), "c");
+        fixture_fini(&r);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("peers");
@@ -160,6 +190,7 @@ int main(void)
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, falls_back_to_listing_when_watch_is_denied);
         tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 3);
+        tcase_add_test(tc, uid_is_found_only_if_one_pod_fits);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements pod_reader.h. Each read has its own timer, because the API client's timeout does not include the
+ * time that a request waits in the client's queue. */
+#include "speaker/control/pod_reader.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/runtime/closer.h"
+#include "speaker/control/pod_proof.h"
+
+#define PODS_MAX \
+        16 /* A response with more Pods is ignored, because the selector matches more than speakers. */
+/* The last part of a time limit runs as a second timer period. If this process was stalled, the loop then reads a
+ * response that has already arrived. */
+#define LAST_READ_MS 20
+
+struct pod_read {
+        LIST_ENTRY(pod_read) link;
+        struct pod_reader *reader;
+        struct kube_request *request;
+        uv_timer_t timer;
+        char node[]; /* "" for this process's Pod. */
+};
+
+struct pod_reader {
+        struct pod_reader_conf conf;
+        struct arena *arena; /* Owns the strings of `conf`. */
+        char *own_uid; /* NULL if unknown. */
+        LIST_HEAD(, pod_read) reads;
+        uv_timer_t last_handle; /* Never started. Closing it makes pod_reader_close() asynchronous. */
+        struct closer closer;
+};
+
+struct pod_reader_list {
+        struct object *objects[PODS_MAX];
+        const struct pod *pods[PODS_MAX];
+        size_t n;
+};
+
+static void list_fini(struct pod_reader_list *l)
+{
+        for (size_t i = 0; i < l->n; i++)
+                (void)object_free(l->objects[i]);
+}
+
+/* Returns false unless @res is a complete list of Pods. */
+static bool decode_list(struct pod_reader_list *l, const struct kube_response *res)
+{
+        CLEANUP(json_deletep) cJSON *tree = NULL;
+        const cJSON *items, *item;
+
+        if (kube_response_code(res) < 0)
+                return false;
+        if (json_parse(&tree, res->body, res->len) < 0)
+                return false;
+        if (json_arr(tree, "items", &items) < 0)
+                return false;
+        cJSON_ArrayForEach (item, items) {
+                if (l->n == PODS_MAX)
+                        return false;
+                if (pod_decode(&l->objects[l->n], item) < 0)
+                        return false;
+                l->pods[l->n] = pod_of(l->objects[l->n]);
+                l->n++;
+        }
+        return true;
+}
+
+static void report(const struct pod_reader *r, const char *node, const struct kube_response *res)
+{
+        CLEANUP(list_fini) struct pod_reader_list l = { .n = 0 };
+        const bool ok = decode_list(&l, res);
+        const struct pod *pod;
+
+        if (node[0] == '\0') {
+                r->conf.on_own(r->conf.ctx, ok && pod_proof_is_deleted(l.pods, l.n, r->own_uid));
+                return;
+        }
+        pod = ok ? pod_proof_last_speaker(l.pods, l.n) : NULL;
+        if (pod)
+                r->conf.on_node(r->conf.ctx, node, pod);
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+        struct pod_read *read = container_of((uv_timer_t *)h, struct pod_read, timer);
+        struct pod_reader *r = read->reader;
+
+        free(read);
+        closer_unref(&r->closer);
+}
+
+static void on_done(void *ctx, const struct kube_response *res)
+{
+        struct pod_read *read = ctx;
+
+        LIST_REMOVE(read, link);
+        uv_close((uv_handle_t *)&read->timer, on_timer_closed);
+        if (!read->reader->closer.closing)
+                report(read->reader, read->node, res);
+}
+
+static void on_timeout(uv_timer_t *t)
+{
+        kube_cancel(container_of(t, struct pod_read, timer)->request);
+}
+
+static void on_last_read(uv_timer_t *t)
+{
+        (void)uv_timer_start(t, on_timeout, LAST_READ_MS, 0);
+}
+
+/* Returns false if the read could not be started. */
+static bool start_read(struct pod_reader *r, const char *node, struct buf *path, unsigned timeout_ms)
+{
+        const size_t size = strlen(node) + 1;
+        CLEANUP(freep) struct pod_read *read = calloc(1, sizeof(*read) + size);
+        const struct kube_call call = { .method = "GET",
+                .path = buf_str(path),
+                .on_done = on_done,
+                .ctx = read,
+                .verb = "list",
+                .resource = "pods" };
+        const bool allocated = read && buf_ok(path);
+
+        if (!allocated)
+                return false;
+        if (kube_send(r->conf.kube, &read->request, &call) < 0)
+                return false;
+        read->reader = r;
+        memcpy(read->node, node, size);
+        (void)uv_timer_init(kube_loop(r->conf.kube), &read->timer); /* Never fails. */
+        (void)uv_timer_start(&read->timer, on_last_read, timeout_ms - LAST_READ_MS, 0);
+        LIST_INSERT_HEAD(&r->reads, read, link);
+        closer_ref(&r->closer);
+        (void)TAKE(read);
+        return true;
+}
+
+static void select_by_field(
+        struct buf *path, const struct pod_reader *r, const char *field, const char *value)
+{
+        kube_resource_path(path, &resource_pods, r->conf.ns, NULL, NULL);
+        buf_addf(path, "?fieldSelector=%s%%3D", field);
+        buf_add_url(path, value);
+}
+
+/* Returns false if the speaker Pods cannot be told from other Pods. */
+static bool select_speakers(struct buf *path, const struct pod_reader *r, const char *node)
+{
+        select_by_field(path, r, "spec.nodeName", node);
+        buf_adds(path, "&labelSelector=");
+        buf_add_url(path, r->conf.labels);
+        return r->conf.labels[0] != '\0';
+}
+
+static bool select_own(struct buf *path, const struct pod_reader *r)
+{
+        if (r->conf.pod[0] == '\0')
+                return select_speakers(path, r, r->conf.node);
+        select_by_field(path, r, "metadata.name", r->conf.pod);
+        return true;
+}
+
+void pod_reader_read_own(struct pod_reader *r)
+{
+        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+        bool started;
+
+        assert(!r->closer.closing);
+        started = select_own(&path, r) && start_read(r, "", &path, POD_READER_OWN_MS);
+        if (!started)
+                r->conf.on_own(r->conf.ctx, false);
+}
+
+static bool may_read(const struct pod_reader *r, const char *node)
+{
+        size_t n = 0;
+
+        for (const struct pod_read *read = LIST_FIRST(&r->reads); read; read = LIST_NEXT(read, link), n++)
+                if (strcmp(read->node, node) == 0)
+                        return false;
+        return n < POD_READER_MAX;
+}
+
+void pod_reader_read_node(struct pod_reader *r, const char *node)
+{
+        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+
+        assert(!r->closer.closing);
+        if (node[0] == '\0')
+                return;
+        if (!may_read(r, node))
+                return;
+        if (select_speakers(&path, r, node))
+                (void)start_read(r, node, &path, POD_READER_NODE_MS);
+}
+
+void pod_reader_set_own_uid(struct pod_reader *r, const char *uid)
+{
+        if (!r->own_uid)
+                r->own_uid = strdup(uid); /* After a failure, the UID stays unknown. */
+}
+
+static void destroy(void *object)
+{
+        struct pod_reader *r = object;
+
+        assert(LIST_EMPTY(&r->reads));
+        (void)arena_free(r->arena);
+        free(r->own_uid);
+        free(r);
+}
+
+int pod_reader_new(struct pod_reader **ret, const struct pod_reader_conf *conf)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        CLEANUP(freep) struct pod_reader *r = a ? calloc(1, sizeof(*r)) : NULL;
+
+        if (!r)
+                return -ENOMEM;
+        r->conf = *conf;
+        r->conf.ns = arena_dup(a, conf->ns);
+        r->conf.node = arena_dup(a, conf->node);
+        r->conf.pod = arena_dup(a, conf->pod);
+        r->conf.labels = arena_dup(a, conf->labels);
+        if (!arena_ok(a))
+                return -ENOMEM;
+        r->arena = TAKE(a);
+        (void)uv_timer_init(kube_loop(conf->kube), &r->last_handle); /* Never fails. */
+        closer_init(&r->closer, destroy, r);
+        *ret = TAKE(r);
+        return 0;
+}
+
+void pod_reader_close(struct pod_reader *r, void (*closed)(void *ctx), void *ctx)
+{
+        if (!closer_begin(&r->closer, closed, ctx))
+                return;
+        for (struct pod_read *read = LIST_FIRST(&r->reads); read; read = LIST_NEXT(read, link))
+                kube_cancel(read->request);
+        closer_close_last(&r->closer, &r->last_handle);
+}
