@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/internal.h"
+#include "common/api/comparable.h"
 #include "common/election/fitness.h"
 
 #define NAMES_MAX 3 /* Longer lists are abbreviated, so that the advice after them fits in the row. */
@@ -112,6 +113,27 @@ static void note_unchecked_ips(struct check_report *c)
                         format_names(m, &no_tcp));
 }
 
+static bool is_comparable(const struct model_service *s)
+{
+        bool has_hints = false;
+
+        for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
+                has_hints |= e->eps->has_hints;
+        return s->any_endpoint && comparable_service(s->object, has_hints);
+}
+
+static void note_if_nothing_is_comparable(struct check_report *c)
+{
+        if (!c->model->addresses)
+                return;
+        for (const struct model_address *a = c->model->addresses; a; a = a->hh.next)
+                for (const struct model_claim *claim = a->claims; claim; claim = claim->next)
+                        if (is_comparable(claim->service))
+                                return;
+        check_add_row(c, CHECK_NOTE, "forwarding",
+                "no Service can show that a node does not forward. That needs a TCP Service with ready endpoints, the traffic policy Cluster, and no session affinity, source ranges or topology hints");
+}
+
 void check_fitness(struct check_report *c)
 {
         struct check_name_list nodes[NODEREPORT_N_FORWARDING_MODES] = { { "", 0 }, { "", 0 }, { "", 0 } };
@@ -129,6 +151,7 @@ void check_fitness(struct check_report *c)
                         check_add_row(
                                 c, CHECK_OK, "forwarding", "no speaker reports a failed forwarding check");
                 note_unchecked_ips(c);
+                note_if_nothing_is_comparable(c);
         }
         if (nodes[NODEREPORT_FORWARDING_WARN].n > 0)
                 check_add_row(c, CHECK_NOTE, "forwarding",

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/fnv.h"
+
 #define SERVICE_NAME_LABEL "kubernetes.io/service-name"
 
 struct endpointslice_endpoint { /* One endpoint. The node name is borrowed from the JSON tree. */
@@ -65,6 +67,44 @@ static const struct endpointslice_api_servers *decode_api_servers(
         return s;
 }
 
+static uint64_t hash_ports(const cJSON *json)
+{
+        const cJSON *item;
+        uint64_t sum = 0;
+
+        cJSON_ArrayForEach (item, json_at(json, "ports")) {
+                int64_t port = json_int_clamped(item, "port", 0);
+
+                sum += fnv_bytes(fnv_text(FNV_BASIS, json_str_at(item, "name", "")), &port, sizeof(port));
+        }
+        return sum;
+}
+
+/* Hashes what decides where a proxy sends packets for the endpoint. Proxies use only the first address. */
+static uint16_t hash_endpoint(const cJSON *endpoint, uint64_t ports)
+{
+        const char *address = cJSON_GetStringValue(cJSON_GetArrayItem(json_at(endpoint, "addresses"), 0));
+        uint64_t h = fnv_byte(FNV_BASIS, cJSON_IsFalse(json_at(endpoint, "conditions.ready")) != 0);
+
+        h = fnv_text(h, address ? address : "");
+        h = fnv_text(h, json_str_at(endpoint, "nodeName", ""));
+        h = fnv_text(h, json_str_at(endpoint, "targetRef.uid", ""));
+        h = fnv_bytes(h, &ports, sizeof(ports));
+        return (uint16_t)(h >> 32);
+}
+
+static void fill_digest(struct endpointslice *s, const cJSON *json, const cJSON *endpoints)
+{
+        const uint64_t ports = hash_ports(json);
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, endpoints) {
+                s->has_hints |= cJSON_GetArraySize(json_at(item, "hints")) > 0;
+                if (is_usable(item))
+                        s->digest = (uint16_t)(s->digest + hash_endpoint(item, ports));
+        }
+}
+
 static int fill_endpointslice(struct object *o, const cJSON *json)
 {
         struct endpointslice *s = (struct endpointslice *)o;
@@ -76,6 +116,7 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
         if (json_arr(json, "endpoints", &list) < 0 || cJSON_GetArraySize(list) == 0)
                 return 0;
         s->api_servers = decode_api_servers(o, json, list);
+        fill_digest(s, json, list);
         endpoints = calloc((size_t)cJSON_GetArraySize(list), sizeof(*endpoints));
         if (!endpoints)
                 return -ENOMEM;

@@ -26,7 +26,11 @@ struct endpointslice {
         struct object meta;
         const char *service; /* Value of the label kubernetes.io/service-name; "" if absent. */
         struct endpointslice_node *nodes; /* One entry per node, sorted by node name. */
-        size_t n_nodes;
+        uint32_t n_nodes;
+        /* A sum of hashes of the usable endpoints and their ports. The sum over the EndpointSlices of a Service does
+         * not depend on which of them holds an endpoint. */
+        uint16_t digest;
+        bool has_hints; /* An endpoint has topology hints. */
         /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
          * Otherwise NULL. */
         const struct endpointslice_api_servers *api_servers;

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/comparable.h"
+
 static bool member_equals(const cJSON *obj, const char *key, const char *want)
 {
         const char *text;
@@ -126,12 +128,14 @@ static uint16_t lowest_tcp_port(const cJSON *spec)
 }
 
 /* Fills the fields of the spec that every level of detail has. */
-static void fill_basic_spec(struct service *s, const cJSON *spec)
+static void fill_basic_spec(struct service *s, const cJSON *json)
 {
+        const cJSON *spec = json_at(json, "spec");
         const char *text;
 
         s->is_load_balancer = member_equals(spec, "type", "LoadBalancer");
         s->local_policy = member_equals(spec, "externalTrafficPolicy", "Local");
+        s->node_dependent = comparable_is_node_dependent(json);
         s->tcp_port = lowest_tcp_port(spec);
         if (json_str(spec, "loadBalancerClass", &text) == 0)
                 s->lb_class = arena_dup(s->meta.arena, text);
@@ -142,7 +146,7 @@ static int fill_announced(struct object *o, const cJSON *json)
         const cJSON *list = json_at(json, "status.loadBalancer.ingress"), *item;
         struct service *s = (struct service *)o;
 
-        fill_basic_spec(s, json_at(json, "spec"));
+        fill_basic_spec(s, json);
         s->lb_ip = "";
         if (!cJSON_IsArray(list))
                 return 0;
@@ -161,7 +165,7 @@ static int fill_brief(struct object *o, const cJSON *json)
         struct service *s = (struct service *)o;
         const cJSON *spec = json_at(json, "spec"), *families = NULL, *first;
 
-        fill_basic_spec(s, spec);
+        fill_basic_spec(s, json);
         (void)json_bool(spec, "publishNotReadyAddresses", &s->publish_not_ready);
         s->lb_ip = object_text(o->arena, spec, "loadBalancerIP");
         s->cluster_ips = decode_cluster_ips(o->arena, spec);

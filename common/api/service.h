@@ -24,6 +24,7 @@ struct service {
         bool local_policy; /* spec.externalTrafficPolicy is Local. */
         bool publish_not_ready; /* spec.publishNotReadyAddresses. */
         bool ipv6_first; /* spec.ipFamilies[0] is IPv6. */
+        bool node_dependent; /* See comparable.h. */
         enum service_ip_policy ip_policy : 8;
         uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
@@ -41,8 +42,8 @@ struct service {
 };
 
 int service_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-/* Decodes only the fields needed to announce a Service: type, class, traffic policy, tcp_port and the ingress IPs.
- * Saves memory in a program that caches every Service. */
+/* Decodes only the fields needed to announce a Service: type, class, traffic policy, node_dependent, tcp_port and
+ * the ingress IPs. Saves memory in a program that caches every Service. */
 int service_decode_announced(struct object **ret, const cJSON *json) MUST_CHECK;
 /* Like service_decode(), but without conditions, external_ips and ingress_manager. For programs that cache
  * every Service and never write one. */

@@ -43,6 +43,7 @@
 #define MARKING_CONTROLLER(value) COMPONENT_POD("c2", "controller", "n2", "True", "--mark-dead-pods" value)
 #define WATCHES(node)             "\"watched\":[{\"n\":\"" node "\"}],"
 #define DEAD_NODES_OFF_ROW        "note      dead nodes          their Pods get new connections for about 50 s. Set"
+#define NOT_COMPARABLE_ROW        "note      forwarding          no Service can show that a node does not forward."
 #define FORWARDING_OK_ROW         "ok        forwarding          no speaker reports a failed forwarding check\n"
 
 static const struct {
@@ -66,6 +67,17 @@ static const struct {
         { "a UDP Service shares its IP with a TCP Service",
                 REPORT_WITH("1", JOINED) UDP_SERVICE("dns", "192.168.1.240"),
                 FORWARDING_OK_ROW "ok        exclude label", CLI_EXIT_OK },
+        { "the only Service has session affinity",
+                REPORT_WITH("1", JOINED)
+                        SERVICE("web", INGRESS_IP("192.168.1.240"), ", sessionAffinity: ClientIP"),
+                NOT_COMPARABLE_ROW, CLI_EXIT_OK },
+        { "the only Service has topology hints",
+                REPORT_WITH("1", JOINED) ENDPOINTSLICE("{nodeName: n1, hints: {forZones: [{name: a}]}}"),
+                NOT_COMPARABLE_ROW, CLI_EXIT_OK },
+        { "the only other Service has no endpoints",
+                REPORT_WITH("1", JOINED) SERVICE("web", INGRESS_IP("192.168.1.240"),
+                        ", sessionAffinity: ClientIP") SERVICE("idle", INGRESS_IP("192.168.1.241"), ""),
+                NOT_COMPARABLE_ROW, CLI_EXIT_OK },
         { "the forwarding check is off", REPORT_WITH("2", JOINED "\"fwdcheck\":\"off\","),
                 "note      forwarding          not checked by n2 (--forwarding-check=off)", CLI_EXIT_OK },
         { "the forwarding check only warns", REPORT_WITH("2", JOINED "\"fwdcheck\":\"warn\","),

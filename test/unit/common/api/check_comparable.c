@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests which Services every node treats alike, and the digest of their endpoints. */
+#include "common/api/comparable.h"
+
+#include "common/api/endpointslice.h"
+#include "test/lib/kube/objects.h"
+#include "test/lib/unit.h"
+
+#define ANNOTATION(key, value) ",'annotations':{'" key "':'" value "'}"
+
+static const struct {
+        const char *meta, *spec;
+        bool comparable;
+} services[] = {
+        { "", "", true },
+        { "", ",'externalTrafficPolicy':'Cluster','internalTrafficPolicy':'Cluster','sessionAffinity':'None'",
+                true },
+        { "", ",'loadBalancerSourceRanges':[]", true },
+        { ANNOTATION("service.kubernetes.io/topology-mode", "disabled"), "", true },
+        { ANNOTATION("service.beta.kubernetes.io/load-balancer-source-ranges", ""), "", true },
+        { "", ",'externalTrafficPolicy':'Local'", false },
+        { "", ",'internalTrafficPolicy':'Local'", false },
+        { "", ",'sessionAffinity':'ClientIP'", false },
+        { "", ",'trafficDistribution':'PreferClose'", false },
+        { "", ",'loadBalancerSourceRanges':['10.0.0.0/8']", false },
+        { ANNOTATION("service.beta.kubernetes.io/load-balancer-source-ranges", "10.0.0.0/8"), "", false },
+        { ANNOTATION("service.kubernetes.io/topology-mode", "Auto"), "", false },
+        { ANNOTATION("service.kubernetes.io/topology-aware-hints", "auto"), "", false },
+        { ANNOTATION("service.cilium.io/node", "edge"), "", false },
+        { ANNOTATION("service.cilium.io/node-selector", "a=b"), "", false },
+        { ",'labels':{'service.kubernetes.io/service-proxy-name':'other'}", "", false },
+};
+
+START_TEST(settings_that_depend_on_the_node_or_client)
+{
+        static const object_decode_fn decoders[] = { service_decode, service_decode_brief,
+                service_decode_announced };
+
+        for (size_t i = 0; i < ARRAY_LEN(decoders); i++) {
+                CLEANUP(object_freep)
+                struct object *o = object_from(decoders[i],
+                        "{'metadata':{'name':'s'%s},'spec':{'ports':[{'port':80}]%s}}", services[_i].meta,
+                        services[_i].spec);
+
+                ck_assert_int_eq(comparable_service(service_of(o), false), services[_i].comparable);
+                ck_assert(!comparable_service(service_of(o), true));
+        }
+}
+END_TEST
+
+START_TEST(udp_is_not_comparable)
+{
+        CLEANUP(object_freep)
+        struct object *o = object_from(
+                service_decode, "{'metadata':{'name':'s'},'spec':{'ports':[{'port':53,'protocol':'UDP'}]}}");
+
+        ck_assert(!comparable_service(service_of(o), false));
+}
+END_TEST
+
+#define A(more) "{'addresses':['10.0.0.1']" more "}"
+#define B(more) "{'addresses':['10.0.0.2']" more "}"
+
+static struct endpointslice slice(const char *endpoints, int port)
+{
+        CLEANUP(object_freep)
+        struct object *o = object_from(endpointslice_decode,
+                "{'metadata':{'name':'s'},'endpoints':[%s],'ports':[{'port':%d}]}", endpoints, port);
+
+        return (struct endpointslice){ .digest = endpointslice_of(o)->digest,
+                .has_hints = endpointslice_of(o)->has_hints };
+}
+
+static const struct {
+        const char *endpoints;
+        int port;
+        bool same, has_hints;
+} slices[] = {
+        { A(",'conditions':{'ready':true},'hints':{}"), 80, true, false },
+        { A("") "," B(",'conditions':{'ready':false}"), 80, true, false },
+        { A(",'hints':{'forZones':[{'name':'z'}]}"), 80, true, true },
+        { A(""), 81, false, false },
+        { B(""), 80, false, false },
+        { "{}", 80, false, false },
+        { A("") "," B(""), 80, false, false },
+        { A(",'nodeName':'n1'"), 80, false, false },
+        { A(",'targetRef':{'uid':'u'}"), 80, false, false },
+        { A(",'conditions':{'ready':false,'serving':true}"), 80, false, false },
+};
+
+START_TEST(digest_follows_the_usable_endpoints)
+{
+        const struct endpointslice s = slice(slices[_i].endpoints, slices[_i].port);
+
+        ck_assert_int_eq(s.digest == slice(A(""), 80).digest, slices[_i].same);
+        ck_assert_int_eq(s.has_hints, slices[_i].has_hints);
+}
+END_TEST
+
+START_TEST(digests_add_up)
+{
+        ck_assert_uint_eq(slice(B("") "," A(""), 80).digest,
+                (uint16_t)(slice(A(""), 80).digest + slice(B(""), 80).digest));
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("comparable");
+        TCase *tc = tcase_create("comparable");
+
+        tcase_add_loop_test(tc, settings_that_depend_on_the_node_or_client, 0, (int)ARRAY_LEN(services));
+        tcase_add_test(tc, udp_is_not_comparable);
+        tcase_add_loop_test(tc, digest_follows_the_usable_endpoints, 0, (int)ARRAY_LEN(slices));
+        tcase_add_test(tc, digests_add_up);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
