@@ -160,9 +160,9 @@ int view_build_candidates(
         }
         for (size_t i = 0; i < n && r == 0; i++) {
                 r = view_interfaces_of(v, in, chosen[i], &interfaces[i]);
-                entries[i] =
-                        (struct candidate_list_entry){ t->nodes[chosen[i]].name, ifset_names(interfaces[i]),
-                                ifset_count(interfaces[i]), ranks[chosen[i]].score, false };
+                entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name,
+                        ifset_names(interfaces[i]), ifset_count(interfaces[i]), ranks[chosen[i]].score,
+                        view_is_draining(v, t->nodes[chosen[i]].name) };
         }
         if (r == 0)
                 r = candidate_list_get(&list, &v->candidate_lists, entries, n);

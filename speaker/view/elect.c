@@ -63,23 +63,6 @@ static enum elect_reason claim_outcome(const struct view *v, const struct elect_
         return res->chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_NOT_OWNER;
 }
 
-/* Returns the port for the forwarding check: the lowest TCP port of the Services that take part in the election.
- * Services with externalTrafficPolicy Cluster come first, because every candidate forwards their ports. */
-static uint16_t choose_tcp_port(const struct view_vip *vip, const struct elect_input *in)
-{
-        const struct view_claim *c = vip->claims;
-        uint16_t cluster = 0, local = 0;
-
-        for (size_t i = 0; i < in->n_claims; i++, c = c->next_in_vip) {
-                uint16_t port = c->s->o->tcp_port, *lowest = in->claims[i].local_policy ? &local : &cluster;
-
-                if (port != 0 && (*lowest == 0 || port < *lowest) &&
-                        elect_claim_reason(&in->claims[i]) == ELECT_ANNOUNCED)
-                        *lowest = port;
-        }
-        return cluster != 0 ? cluster : local;
-}
-
 static void store_result(
         struct view *v, struct view_vip *vip, const struct elect_result *res, struct ifset *interfaces)
 {
@@ -157,6 +140,6 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
         for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, vip, &res, interfaces);
-        view_set_tcp_port(v, vip, choose_tcp_port(vip, &in));
+        view_update_forwarding_check(v, vip, &in);
         return n_placed;
 }

@@ -7,6 +7,8 @@
  *
  *   state.c       the lookup of a VIP, work lists, counters and scratch buffers
  *   publish.c     the desired sets for the dataplane thread
+ *   forwarding.c  the Service with which a VIP's forwarding is checked
+ *   draining.c    the nodes that are cordoned or not Ready
  *   candidates.c  the candidate list of a VIP
  *   vips.c        the table of VIPs
  *   claims.c      step 1: the addresses that a Service claims
@@ -90,10 +92,11 @@ struct view_vip {
         /* view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
          * owner_name. */
         bool foreign_owner : 1;
+        bool comparable : 1; /* See desired_vip.comparable. */
         /* Whether this node was a candidate in the election, and if not, why. */
         enum elect_node_status local_reason : 8;
         uint8_t n_candidates; /* Number of eligible nodes, up to VIEW_CANDIDATES_MAX; or VIEW_NOT_ELECTED. */
-        uint16_t tcp_port; /* See desired_vip.tcp_port. */
+        uint16_t tcp_port, endpoints_digest; /* See desired_vip. */
         /* Set only with view_conf.use_candidate_lists, and only if `published` is set. */
         struct candidate_list *candidates;
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
@@ -121,6 +124,7 @@ struct view {
          * change of that, respectively. */
         bool own_node_draining, own_node_changed;
         bool node_draining; /* See desired.node_draining. */
+        struct tree draining_nodes; /* See draining.c. */
         uint32_t grace_ms;
         struct cluster *cluster;
         struct elect *elect;
@@ -176,8 +180,22 @@ void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state 
 
 /* Notes that the VIP's entry in the desired set may have changed. Never fails. */
 void view_mark_changed(struct view *v, const struct view_vip *vip);
-/* Sets the port for the forwarding check, and notes the change if the VIP is in the desired set. */
-void view_set_tcp_port(struct view *v, struct view_vip *vip, uint16_t port);
+/* True if the VIP is part of the desired set as a VIP to announce. */
+bool view_is_published(const struct view *v, const struct view_vip *vip);
+
+/* ---- forwarding.c ---- */
+
+/* Sets tcp_port, comparable and endpoints_digest from the Services that take part in the election @in. */
+void view_update_forwarding_check(struct view *v, struct view_vip *vip, const struct elect_input *in);
+
+/* ---- draining.c ---- */
+
+/* Records whether @node is cordoned or not Ready, and marks the VIPs that list it. Returns 0 or -ENOMEM. */
+int view_set_draining(struct view *v, const char *node, bool draining) MUST_CHECK;
+bool view_is_draining(const struct view *v, const char *node);
+/* Forgets the nodes that are no longer in the cluster tables, which must be up to date. */
+void view_prune_draining(struct view *v);
+void view_free_draining(struct view *v);
 
 /* ---- candidates.c ---- */
 

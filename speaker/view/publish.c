@@ -31,24 +31,19 @@ bool view_desired_changed(struct view *v)
         return changed;
 }
 
-/* True if the VIP belongs in the desired set. Without candidate lists, this node must be elected. With
- * candidate lists, this node must be a candidate now or have been a candidate earlier. */
-static bool is_published(const struct view *v, const struct view_vip *vip)
+/* Without candidate lists, this node must be elected. With candidate lists,
+ * this node must be a candidate now or have been a candidate earlier. */
+bool view_is_published(const struct view *v, const struct view_vip *vip)
 {
         return v->use_candidate_lists ? vip->published && vip->candidates : vip->elected;
-}
-
-void view_set_tcp_port(struct view *v, struct view_vip *vip, uint16_t port)
-{
-        if (port != vip->tcp_port && is_published(v, vip))
-                view_mark_changed(v, vip);
-        vip->tcp_port = port;
 }
 
 static int add_vip(struct desired *d, const struct view_vip *vip)
 {
         const struct desired_vip entry = { .ip = vip->ip,
                 .tcp_port = vip->tcp_port,
+                .comparable = vip->comparable,
+                .endpoints_digest = vip->endpoints_digest,
                 .n_interfaces = (uint32_t)ifset_count(vip->interfaces),
                 .interfaces = ifset_names(vip->interfaces),
                 .candidates = vip->candidates };
@@ -63,11 +58,11 @@ int view_desired(const struct view *v, struct desired **ret)
         size_t n = 0;
 
         for (size_t i = 0; i < v->n_sorted; i++)
-                n += is_published(v, v->sorted[i]);
+                n += view_is_published(v, v->sorted[i]);
         if (desired_new(&d, n + n / FULL_SET_DIVISOR) < 0)
                 return -ENOMEM;
         for (size_t i = 0; i < v->n_sorted; i++)
-                if (is_published(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
+                if (view_is_published(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
                         return -ENOMEM;
         d->node_ineligible = v->node_ineligible;
         d->node_draining = v->node_draining;
@@ -81,7 +76,7 @@ static int add_change(const struct view *v, struct desired *d, const struct ip *
         const struct view_vip *vip = view_find_vip(v, ip);
         int at;
 
-        if (vip && is_published(v, vip))
+        if (vip && view_is_published(v, vip))
                 return add_vip(d, vip);
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });
         if (at >= 0)

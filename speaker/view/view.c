@@ -77,6 +77,7 @@ struct view *view_free(struct view *v)
                 service_free(v, container_of(v->services.root, struct view_service, node));
         while (v->n_sorted > 0)
                 view_free_vip(v, v->sorted[v->n_sorted - 1]);
+        view_free_draining(v);
         cluster_free(v->cluster);
         elect_free(v->elect);
         spread_groups_fini(&v->spread_groups);
@@ -235,13 +236,18 @@ int view_update_l2adv(struct view *v, const struct object *old, const struct obj
 
 int view_update_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
-        /* The election does not read these fields, so a change of them must not rebuild the cluster tables. */
-        if (now && strcmp(now->name, v->node) == 0) {
-                bool draining = node_of(now)->unschedulable || node_of(now)->unready;
+        bool draining;
 
+        if (!now)
+                return cluster_update_node(v->cluster, old, now, now_ms);
+        /* The election does not read these fields, so a change of them must not rebuild the cluster tables. */
+        draining = node_of(now)->unschedulable || node_of(now)->unready;
+        if (strcmp(now->name, v->node) == 0) {
                 v->own_node_changed |= draining != v->own_node_draining;
                 v->own_node_draining = draining;
         }
+        if (view_set_draining(v, now->name, draining) < 0)
+                return -ENOMEM;
         return cluster_update_node(v->cluster, old, now, now_ms);
 }
 
@@ -439,6 +445,7 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
                 if (r < 0)
                         return r;
                 update_node_eligibility(v);
+                view_prune_draining(v);
                 for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
                         view_mark_vip(v, vip);
         }

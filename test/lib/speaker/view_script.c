@@ -204,7 +204,7 @@ static void exec_l2adv(struct view_script *w, const struct tokens *in)
         view_script_put(w, VIEW_SCRIPT_L2ADV, buf_str(&b));
 }
 
-/* Syntax: svc NAME IPS|- [local] [share] [from=POOL] [class=X] [type=X] [port=N] [l:KEY=VALUE] */
+/* Syntax: svc NAME IPS|- [local] [affinity] [share] [from=POOL] [class=X] [type=X] [port=N] [l:KEY=VALUE] */
 static void exec_service(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -227,6 +227,8 @@ static void exec_service(struct view_script *w, const struct tokens *in)
         buf_addc(&b, '}');
         buf_addf(&b, "},\"spec\":{\"type\":\"%s\",\"externalTrafficPolicy\":\"%s\"", type,
                 has_token(in, "local") ? "Local" : "Cluster");
+        if (has_token(in, "affinity"))
+                buf_adds(&b, ",\"sessionAffinity\":\"ClientIP\"");
         for (size_t i = 3; i < in->n; i++)
                 if (strncmp(in->v[i], "port=", 5) == 0)
                         buf_addf(&b, ",\"ports\":[{\"port\":%s}]", in->v[i] + 5);

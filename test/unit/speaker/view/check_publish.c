@@ -186,7 +186,7 @@ START_TEST(change_of_draining_alone_is_published)
                 { "node n2 cordoned", -1 }, { "node n1", 1 } };
         static struct view_script w;
 
-        start_view(&w, true);
+        start_view(&w, _i == 0); /* Candidate lists would all change as well, which needs a full set. */
         put_services(&w, _i ? 64 : 1);
         (void)desired_free(published_after(&w, "node n1 ready"));
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
@@ -310,6 +310,81 @@ START_TEST(failover_follows_partial_sets)
 }
 END_TEST
 
+START_TEST(comparable_service_is_preferred)
+{
+        static const struct {
+                const char *line;
+                int port; /* -1 if nothing is published. */
+                bool comparable, new_digest;
+        } steps[] = { { "svc a 192.168.1.200 affinity port=80", 80, false, false },
+                { "slice a a n1=ready n2=ready", -1, false, false },
+                { "svc b 192.168.1.200 port=443", 443, true, true },
+                { "slice b b n1=ready n3=no", -1, false, false }, { "slice b2 b n3=ready", 443, true, true },
+                { "svc a 192.168.1.200 port=80", 80, true, true },
+                { "svc b 192.168.1.200 local port=22", -1, false, false } };
+        static struct view_script w;
+        struct desired *d = NULL;
+        uint16_t digest = 0;
+
+        start_view(&w, true);
+        view_script_exec(&w, "slice a a n1=ready", "");
+        view_script_exec(&w, "slice b b n1=ready", "");
+        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+                if (i == ARRAY_LEN(steps) - 1) /* The policy Local must not change the candidates. */
+                        (void)desired_free(published_after(&w, "slice b b n1=ready n2=ready"));
+                d = published_after(&w, steps[i].line);
+                ck_assert_msg((d ? d->vips[0].tcp_port : -1) == steps[i].port, "step %zu", i);
+                if (!d)
+                        continue;
+                ck_assert_int_eq(d->vips[0].comparable, steps[i].comparable);
+                ck_assert_int_eq(d->vips[0].endpoints_digest != digest, steps[i].new_digest);
+                digest = d->vips[0].endpoints_digest;
+                (void)desired_free(d);
+        }
+        view_script_put(&w, VIEW_SCRIPT_ENDPOINTSLICE,
+                "{\"metadata\":{\"name\":\"h\",\"namespace\":\"default\",\"labels\":{\"kubernetes.io/service-name\":\"a\"}},"
+                "\"endpoints\":[{\"hints\":{\"forZones\":[]}}]}");
+        d = published_after(&w, "node n1");
+        ck_assert(!d->vips[0].comparable);
+        ck_assert_uint_eq(d->vips[0].tcp_port, 80);
+        (void)desired_free(d);
+        view_script_fini(&w);
+}
+END_TEST
+
+static const char *draining_candidates(const struct desired *d, struct buf *b)
+{
+        if (!d)
+                return "unchanged";
+        for (size_t i = 0; i < d->vips[0].candidates->n; i++)
+                if (d->vips[0].candidates->entries[i].draining)
+                        buf_adds(b, d->vips[0].candidates->entries[i].node);
+        return buf_str(b);
+}
+
+START_TEST(candidates_tell_whether_their_node_is_draining)
+{
+        static const struct {
+                const char *line, *draining;
+        } steps[] = { { "node n1 ready", "n2" }, { "node n2 ready", "" }, { "node n2 ready cordoned", "n2" },
+                { "node n2", "unchanged" }, { "node- n2", "" } };
+        static struct view_script w;
+
+        start_view(&w, true);
+        put_services(&w, 1);
+        view_script_exec(&w, "node n2", "");
+        view_script_exec(&w, "node n3 ready", "");
+        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+                CLEANUP(desired_freep) struct desired *d = published_after(&w, steps[i].line);
+                CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+                ck_assert_str_eq(draining_candidates(d, &b), steps[i].draining);
+        }
+        ck_assert_uint_eq(w.view->draining_nodes.n, 0);
+        view_script_fini(&w);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("publish");
@@ -324,6 +399,8 @@ int main(void)
         tcase_add_test(tc, candidates_carry_their_scores);
         tcase_add_test(tc, only_published_vips_keep_a_list_of_twelve);
         tcase_add_loop_test(tc, failover_follows_partial_sets, 0, 10);
+        tcase_add_test(tc, comparable_service_is_preferred);
+        tcase_add_test(tc, candidates_tell_whether_their_node_is_draining);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
