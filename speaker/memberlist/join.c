@@ -12,6 +12,7 @@ struct join_peer {
         /* Delay after the next attempt that connects without making the peer a member. */
         uint32_t backoff_ms;
         bool dialing, tried, is_member;
+        bool listening; /* The last attempt that has a result so far connected. */
 };
 
 static int compare_by_address(const void *pa, const void *pb)
@@ -117,6 +118,21 @@ bool join_next(struct join_list *j, bool (*is_member)(void *ctx, const struct sw
         return false;
 }
 
+void join_connected(struct join_list *j, const struct swim_addr *peer)
+{
+        struct join_peer *entry = find(j, peer);
+
+        if (entry)
+                entry->listening = true;
+}
+
+bool join_is_listening(const struct join_list *j, const struct swim_addr *peer)
+{
+        const struct join_peer *entry = find(j, peer);
+
+        return entry && entry->listening;
+}
+
 void join_done(struct join_list *j, const struct swim_addr *peer, enum join_result result, uint64_t now_ms)
 {
         struct join_peer *entry = find(j, peer);
@@ -127,6 +143,7 @@ void join_done(struct join_list *j, const struct swim_addr *peer, enum join_resu
         assert(j->n_dialing > 0);
         entry->dialing = false;
         entry->tried = true;
+        entry->listening = result != JOIN_UNREACHABLE;
         entry->is_member |= result == JOIN_OK;
         j->n_dialing--;
         if (result == JOIN_UNREACHABLE) {

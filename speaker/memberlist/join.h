@@ -37,6 +37,9 @@ int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n,
  * join_deadline(). */
 bool join_next(struct join_list *j, bool (*is_member)(void *ctx, const struct swim_addr *addr), void *ctx,
         uint64_t now_ms, struct swim_addr *ret);
+void join_connected(struct join_list *j, const struct swim_addr *peer); /* An attempt has connected. */
+/* True if @peer accepted the last connection, which shows that a process has its port open. */
+bool join_is_listening(const struct join_list *j, const struct swim_addr *peer);
 /* Outcome of a join attempt: no connection; connected, but the state exchange failed; state exchanged. */
 enum join_result { JOIN_UNREACHABLE, JOIN_EXCHANGE_FAILED, JOIN_OK };
 void join_done(struct join_list *j, const struct swim_addr *peer, enum join_result result, uint64_t now_ms);

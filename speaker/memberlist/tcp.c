@@ -466,6 +466,7 @@ static void on_connected(uv_connect_t *r, int status)
                 return;
         c->connected = status == 0;
         if (status == 0) {
+                join_connected(&ml->joins, &c->peer);
                 if (c->role == ROLE_OUTBOUND_PUSH_PULL)
                         status = send_local_state(c, c->join);
                 else

@@ -178,9 +178,9 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
         return r;
 }
 
-size_t memberlist_count_peers(const struct memberlist *ml)
+bool memberlist_peer_is_listening(const struct memberlist *ml, const struct ip *ip)
 {
-        return ml->joins.n;
+        return join_is_listening(&ml->joins, &(struct swim_addr){ *ip, ml->conf.port });
 }
 
 bool memberlist_initial_join_done(const struct memberlist *ml)

@@ -66,7 +66,8 @@ void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ct
  * fifth of tcp_timeout. They are retried every 1 to 10 s until they are members. Returns 0, or -E2BIG or
  * -ENOMEM and keeps the previous list. */
 int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n) MUST_CHECK;
-size_t memberlist_count_peers(const struct memberlist *ml); /* Number of distinct addresses in that list. */
+/* True if the listed peer at @ip, with the default port, accepted the last connection. A paused member does so. */
+bool memberlist_peer_is_listening(const struct memberlist *ml, const struct ip *ip);
 /* True once a peer list was set and either every peer in it was tried or one push/pull succeeded. */
 bool memberlist_initial_join_done(const struct memberlist *ml);
 

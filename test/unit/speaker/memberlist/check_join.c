@@ -244,12 +244,38 @@ START_TEST(loads_tuning_file)
 }
 END_TEST
 
+START_TEST(peer_listens_until_a_connection_fails)
+{
+        const struct swim_addr a = peer_addr('a'), unlisted = peer_addr('z');
+        char no_members[] = "";
+        struct swim_addr to;
+        struct join_list j;
+
+        join_list_init(&j, 1);
+        set_peers(&j, "a", 0);
+        ck_assert(join_next(&j, in_set, no_members, 0, &to));
+        ck_assert(!join_is_listening(&j, &a));
+        join_connected(&j, &a);
+        join_connected(&j, &unlisted);
+        ck_assert(join_is_listening(&j, &a));
+        ck_assert(!join_is_listening(&j, &unlisted));
+        join_done(&j, &a, JOIN_EXCHANGE_FAILED, 0);
+        ck_assert(join_is_listening(&j, &a));
+        set_peers(&j, "a", 5000);
+        ck_assert(join_next(&j, in_set, no_members, 5000, &to));
+        join_done(&j, &a, JOIN_UNREACHABLE, 5000);
+        ck_assert(!join_is_listening(&j, &a));
+        join_list_fini(&j);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("join");
         TCase *tc = tcase_create("join");
 
         tcase_add_test(tc, dials_peers_that_are_not_members);
+        tcase_add_test(tc, peer_listens_until_a_connection_fails);
         tcase_add_loop_test(tc, retries_forever_at_expected_rate, 0, ARRAY_LEN(retry_cases));
         tcase_add_test(tc, peer_list_change_keeps_backoff);
         tcase_add_test(tc, empty_list_completes_first_pass);
