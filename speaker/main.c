@@ -194,11 +194,11 @@ static void on_synced(void *ctx)
                 dataplane_join(s->dataplane);
 }
 
-static void on_peers(void *ctx, const struct ip *ips, size_t n)
+static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_starting)
 {
         struct speaker *s = ctx;
 
-        if (s->dataplane && dataplane_set_peers(s->dataplane, ips, n) < 0)
+        if (s->dataplane && dataplane_set_peers(s->dataplane, ips, n, n_starting) < 0)
                 log_error("out of memory for the addresses of other speakers");
 }
 

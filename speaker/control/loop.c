@@ -74,7 +74,7 @@ struct control {
         struct control_members alive; /* The alive and the awaited members, if memberlist is enabled. */
         struct members members;
         struct peers *peers; /* NULL if memberlist is disabled. */
-        void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
+        void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
         void (*on_synced)(void *ctx);
         struct config_errors_logged *logged_config_errors;
         struct warm_start *warm_start;
@@ -804,7 +804,7 @@ static void publish_saved(void *ctx, struct desired *d)
         c->publish(c->ctx, d);
 }
 
-static void on_peers(void *ctx, const struct ip *ips, size_t n)
+static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_starting)
 {
         struct control *c = ctx;
         /* MetalLB 0.14 does not let the speaker get its Pod, and before 0.14.6 does not tell it the name. */
@@ -812,7 +812,7 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n)
 
         if (uid)
                 pod_reader_set_own_uid(c->pod_reader, uid);
-        c->on_peers(c->ctx, ips, n);
+        c->on_peers(c->ctx, ips, n, n_starting);
 }
 
 static int open_peers(struct control *c, const struct control_conf *conf)

@@ -42,7 +42,7 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         const char *ml_labels; /* Label selector of the speaker Pods; used only with memberlist. */
         enum ip_family memberlist_family;
         /* Receives the IP addresses of the speaker Pods, to be passed to dataplane_set_peers(). */
-        void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
+        void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
         /* Called, if memberlist is enabled, when all informers have synced and only the member list is still
          * missing. The callback should call dataplane_join(). */
         void (*on_synced)(void *ctx);

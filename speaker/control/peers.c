@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/api/misc.h"
 #include "common/kube/informer.h"
@@ -38,7 +39,8 @@ static const struct ip *address_of(const struct peers *p, const struct object *o
 struct peer_ip_list {
         const struct peers *p;
         struct ip *ips;
-        size_t n;
+        size_t n, n_starting;
+        int64_t now_s;
 };
 
 static int add_pod_ip(void *ctx, const struct object *o)
@@ -46,8 +48,14 @@ static int add_pod_ip(void *ctx, const struct object *o)
         struct peer_ip_list *l = ctx;
         const struct ip *ip = address_of(l->p, o);
 
-        if (ip)
-                l->ips[l->n++] = *ip;
+        if (!ip)
+                return 0;
+        l->ips[l->n] = *ip;
+        if (pod_proof_is_starting(pod_of(o), l->now_s)) {
+                l->ips[l->n] = l->ips[l->n_starting];
+                l->ips[l->n_starting++] = *ip;
+        }
+        l->n++;
         return 0;
 }
 
@@ -56,7 +64,7 @@ static void schedule_notify(struct peers *p, uint64_t ms);
 static void on_timer(uv_timer_t *t)
 {
         struct peers *p = container_of(t, struct peers, timer);
-        struct peer_ip_list l = { .p = p };
+        struct peer_ip_list l = { .p = p, .now_s = time(NULL) };
 
         if (p->closer.closing || !informer_is_synced(p->informer))
                 return;
@@ -66,7 +74,7 @@ static void on_timer(uv_timer_t *t)
                 return;
         }
         (void)informer_each(p->informer, add_pod_ip, &l); /* add_pod_ip() never fails. */
-        p->conf.on_peers(p->conf.ctx, l.ips, l.n);
+        p->conf.on_peers(p->conf.ctx, l.ips, l.n, l.n_starting);
         free(l.ips);
 }
 

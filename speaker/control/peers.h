@@ -15,8 +15,8 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
         /* Address family used by memberlist. Pod addresses of the other family are ignored. */
         enum ip_family family;
         /* Called once after the first list and again after every change. @ips is valid only during the
-         * call. */
-        void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
+         * call. Its first @n_starting entries belong to Pods whose speaker is about to start. */
+        void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
         void *ctx;
 };
 

@@ -52,7 +52,7 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 void engine_set_desired(struct engine *e, struct desired *d);
 /* Memberlist operations. The following three functions do nothing if memberlist is disabled. */
 void engine_join(struct engine *e); /* See dataplane_join(). */
-void engine_set_peers(struct engine *e, const struct ip *peers, size_t n);
+void engine_set_peers(struct engine *e, const struct ip *peers, size_t n, size_t n_starting);
 void engine_set_keys(struct engine *e, const struct keyring *keys);
 void engine_report_api(struct engine *e, bool reachable); /* See dataplane_report_api(). */
 /* See dataplane_report_pod(). */

@@ -9,6 +9,7 @@
 
 #include "common/base/fnv.h"
 #include "common/runtime/closer.h"
+#include "speaker/dataplane/join_wait.h"
 #include "speaker/dataplane/legacy_peer.h"
 #include "speaker/failover/spread_support.h"
 
@@ -19,13 +20,16 @@
 #define LINKS_MAX            64 /* The metadata has no room for more links. */
 #define LEAVE_TIMEOUT_MS     1000
 #define HANDOVER_MS          150 /* Longest wait for the handover of VIPs before the leave message is sent. */
-/* The join counts as complete after this time even if no peer has answered, so that failover can proceed. */
-#define JOIN_TIMEOUT_MS 5000
-#define COLD_START_MS   3000 /* See is_cold_start(). */
-#define SUSPECT_POLL_MS 500
+#define JOIN_POLL_MS         20
+#define SUSPECT_POLL_MS      500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
  * packets to that speaker, so the kernel has resolved its MAC address. */
 #define NEIGH_FIRST_MS 200
+
+struct membership_peer { /* The address of a speaker Pod. */
+        struct ip ip; /* Must be the first member. */
+        bool starting, is_member;
+};
 
 struct membership {
         uv_loop_t *loop;
@@ -47,6 +51,11 @@ struct membership {
         uint64_t neigh_ms;
         bool join_started;
         uint64_t join_started_ms;
+        /* The peers, sorted by address. NULL until they are known, and again once the join is complete. */
+        struct membership_peer *peers;
+        size_t n_peers;
+        uint64_t peers_known_ms;
+        uint64_t polled_ms; /* When poll_join() last ran. */
         struct closer closer;
         void (*left)(void *ctx);
         void *left_ctx;
@@ -425,26 +434,85 @@ struct dataplane_member *membership_get_members(const struct membership *ms, siz
         return all;
 }
 
-/* True if no member announces anything yet, and some speaker Pods are not members. Those are probably about to
- * start. Without a wait, the first speaker would take their VIPs and reset the connections on them. */
-static bool is_cold_start(const struct membership *ms)
+/* ---- the wait for other speakers at startup ---- */
+
+static int by_address(const void *a, const void *b)
+{
+        return ip_cmp(a, b);
+}
+
+/* After an allocation failure, the previous peers stay. */
+static void keep_peers(struct membership *ms, const struct ip *ips, size_t n, size_t n_starting)
+{
+        struct membership_peer *peers = calloc(n + 1, sizeof(*peers));
+
+        if (!peers)
+                return;
+        for (size_t i = 0; i < n; i++)
+                peers[i] = (struct membership_peer){ .ip = ips[i], .starting = i < n_starting };
+        qsort(peers, n, sizeof(*peers), by_address);
+        if (!ms->peers)
+                ms->peers_known_ms = uv_now(ms->loop);
+        free(ms->peers);
+        ms->peers = peers;
+        ms->n_peers = n;
+}
+
+static bool is_announcing(const struct swim_member *m)
+{
+        CLEANUP(freep) struct node_meta *meta = node_meta_decode(m->meta, m->n_meta);
+
+        return !meta || !meta->leaving; /* A speaker also sets `leaving` until it knows its VIPs. */
+}
+
+static void observe_members(struct membership *ms, struct join_wait_facts *f)
 {
         const struct swim *s = memberlist_swim(ms->gossip);
         struct swim_member m;
-        size_t n_alive = 0;
-        bool cold = true;
 
-        for (size_t i = 0; cold && i < swim_member_count(s); i++) {
-                struct node_meta *meta;
+        for (size_t i = 0; swim_member_at(s, i, &m); i++) {
+                struct membership_peer *peer = ms->peers
+                        ? bsearch(&m.addr.ip, ms->peers, ms->n_peers, sizeof(*peer), by_address)
+                        : NULL;
 
-                if (!swim_member_at(s, i, &m) || status_of(m.status) != FAILOVER_PEER_ALIVE)
+                if (status_of(m.status) != FAILOVER_PEER_ALIVE)
                         continue;
-                meta = node_meta_decode(m.meta, m.n_meta);
-                cold = meta && meta->leaving;
-                n_alive++;
-                free(meta);
+                f->any_announces |= is_announcing(&m);
+                if (peer)
+                        peer->is_member = true;
         }
-        return cold && n_alive < memberlist_count_peers(ms->gossip);
+}
+
+static void observe_peers(const struct membership *ms, struct join_wait_facts *f)
+{
+        const uint64_t since_ms = MAX(ms->peers_known_ms, ms->join_started_ms);
+
+        if (!ms->peers)
+                return;
+        /* The time counts only up to the previous poll, after which the loop has read its sockets. A stall of this
+         * thread is then not mistaken for silence. */
+        f->dialed_ms = MAX(ms->polled_ms, since_ms) - since_ms;
+        for (size_t i = 0; i < ms->n_peers; i++) {
+                if (ms->peers[i].is_member)
+                        continue;
+                f->any_starts |= ms->peers[i].starting;
+                f->any_listens |= memberlist_peer_is_listening(ms->gossip, &ms->peers[i].ip);
+        }
+}
+
+static void poll_join(struct membership *ms)
+{
+        struct join_wait_facts f = { .age_ms = uv_now(ms->loop) - ms->join_started_ms,
+                .all_tried = memberlist_initial_join_done(ms->gossip) };
+
+        observe_members(ms, &f);
+        observe_peers(ms, &f);
+        ms->polled_ms = uv_now(ms->loop);
+        ms->joined = join_wait_is_over(&f);
+        if (ms->joined)
+                free(TAKE(ms->peers));
+        else
+                schedule(ms, JOIN_POLL_MS);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -455,15 +523,8 @@ static void on_timer(uv_timer_t *t)
                 return;
         leave_when_ready(ms);
         learn_legacy_macs(ms);
-        if (ms->join_started && !ms->joined) {
-                uint64_t age = uv_now(ms->loop) - ms->join_started_ms;
-
-                ms->joined = age >= JOIN_TIMEOUT_MS ||
-                        (memberlist_initial_join_done(ms->gossip) &&
-                                (age >= COLD_START_MS || !is_cold_start(ms)));
-                if (!ms->joined)
-                        schedule(ms, 20);
-        }
+        if (ms->join_started && !ms->joined)
+                poll_join(ms);
         poll_suspects(ms);
         update_spread(ms);
         if (ms->joined && (ms->members_changed || !ms->members_reported)) {
@@ -490,7 +551,7 @@ void membership_join(struct membership *ms)
         schedule(ms, 0);
 }
 
-void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n)
+void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n, size_t n_starting)
 {
         struct swim_addr *list = calloc(n + 1, sizeof(*list));
 
@@ -500,6 +561,8 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
         if (!list || memberlist_set_peers(ms->gossip, list, n) < 0)
                 ms->conf.on_warning(ms->conf.ctx, "out of memory for the addresses of other speakers");
         free(list);
+        if (!ms->joined)
+                keep_peers(ms, peers, n, n_starting);
         schedule(ms, 0);
 }
 
@@ -523,6 +586,7 @@ static void destroy(void *object)
         struct membership *ms = object;
 
         free(ms->subnets);
+        free(ms->peers);
         free(ms);
 }
 

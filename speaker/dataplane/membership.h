@@ -34,8 +34,8 @@ struct memberlist *membership_transport(struct membership *ms); /* For sending o
  * node's VIPs as soon as they see it join, so call this only when the node is about to know its VIPs. Further
  * calls do nothing. */
 void membership_join(struct membership *ms);
-/* Sets the IP addresses of the other speakers' Pods. */
-void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n);
+/* See dataplane_set_peers(). */
+void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n, size_t n_starting);
 void membership_set_keys(struct membership *ms, const struct keyring *keys);
 /* Sets this node's links. Call after every change. */
 void membership_set_links(struct membership *ms, const struct link_state_iface *links, size_t n);

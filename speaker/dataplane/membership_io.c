@@ -62,11 +62,11 @@ void engine_join(struct engine *e)
                 membership_join(e->membership);
 }
 
-void engine_set_peers(struct engine *e, const struct ip *peers, size_t n)
+void engine_set_peers(struct engine *e, const struct ip *peers, size_t n, size_t n_starting)
 {
         assert(engine_on_own_thread(e));
         if (e->membership && !e->closer.closing)
-                membership_set_peers(e->membership, peers, n);
+                membership_set_peers(e->membership, peers, n, n_starting);
 }
 
 void engine_set_keys(struct engine *e, const struct keyring *keys)

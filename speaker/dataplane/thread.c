@@ -266,7 +266,7 @@ void dataplane_join(struct dataplane *dp)
         (void)uv_async_send(&dp->wake);
 }
 
-int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n)
+int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, size_t n_starting)
 {
         struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
 
@@ -275,6 +275,7 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n)
         if (!p)
                 return -ENOMEM;
         p->n = n;
+        p->n_starting = n_starting;
         if (n > 0)
                 memcpy(p->ips, ips, n * sizeof(*ips));
         free(atomic_exchange(&dp->next_peers, p));

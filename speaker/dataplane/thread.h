@@ -159,9 +159,9 @@ void dataplane_publish(struct dataplane *dp, struct desired *d);
 /* Starts joining the memberlist cluster. Call when the first lists are complete; membership_join() explains
  * why. The first desired set, even one restored from the state file, also starts the join. */
 void dataplane_join(struct dataplane *dp);
-/* Sets the IP addresses of the other speakers' Pods; @peers is copied. Has no effect if memberlist is
- * disabled. Returns 0 or -ENOMEM. */
-int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n) MUST_CHECK;
+/* Sets the IP addresses of the other speakers' Pods; @peers is copied. The speakers of the first @n_starting
+ * are about to start (join_wait.h). Has no effect if memberlist is disabled. Returns 0 or -ENOMEM. */
+int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n, size_t n_starting) MUST_CHECK;
 /* Replaces the memberlist encryption keys. Returns 0 or -ENOMEM. */
 int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CHECK;
 /* Reports the result of the check that DATAPLANE_CHECK_API asked for. */

@@ -28,7 +28,7 @@ struct queued_warning { /* A warning on its way to the control loop. */
 };
 
 struct dataplane_peer_list {
-        size_t n;
+        size_t n, n_starting;
         struct ip ips[];
 };
 

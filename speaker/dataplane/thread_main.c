@@ -165,7 +165,7 @@ static void on_wake(uv_async_t *a)
                 engine_join(dp->engine);
         peers = atomic_exchange(&dp->next_peers, NULL);
         if (peers)
-                engine_set_peers(dp->engine, peers->ips, peers->n);
+                engine_set_peers(dp->engine, peers->ips, peers->n, peers->n_starting);
         free(peers);
         d = atomic_exchange(&dp->next_desired, NULL);
         if (d)

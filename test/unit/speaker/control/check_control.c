@@ -151,7 +151,7 @@ static void put_basics(struct fixture *r)
 
 /* ---- fixture ---- */
 
-static void on_peers(void *ctx, const struct ip *ips, size_t n)
+static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_starting UNUSED)
 {
         (void)ctx;
         (void)ips;

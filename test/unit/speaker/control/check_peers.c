@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
@@ -23,15 +25,20 @@ struct fixture {
         struct kube *kube;
         struct peers *peers;
         size_t n, want; /* The reported and the expected number of speakers. */
+        size_t n_starting;
+        uint8_t last_octets[3];
         unsigned n_closed;
         FILE *log;
 };
 
-static void on_peers(void *ctx, const struct ip *ips UNUSED, size_t n)
+static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_starting)
 {
         struct fixture *r = ctx;
 
         r->n = n;
+        r->n_starting = n_starting;
+        for (size_t i = 0; i < MIN(n, ARRAY_LEN(r->last_octets)); i++)
+                r->last_octets[i] = ips[i].b[3];
 }
 
 static bool has_expected_peers(void *ctx)
@@ -182,6 +189,28 @@ START_TEST(uid_is_found_only_if_one_pod_fits)
 }
 END_TEST
 
+START_TEST(starting_speakers_come_first)
+{
+        char json[512], now[32];
+        struct fixture r;
+
+        fixture_init(&r);
+        (void)snprintf(json, sizeof(json),
+                "{\"metadata\":{\"name\":\"s3\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"}},"
+                "\"spec\":{\"containers\":[{\"name\":\"speaker\"}]},\"status\":{\"podIP\":\"192.0.2.3\",\"startTime\":\"%s\","
+                "\"containerStatuses\":[{\"name\":\"speaker\",\"state\":{\"waiting\":{\"reason\":\"ContainerCreating\"}}}]}}",
+                json_time_format(time(NULL), now));
+        fake_kube_put(r.api, PODS, json);
+        fixture_start(&r);
+        r.want = 3;
+        ck_assert(fake_run_until(&r.loop, has_expected_peers, &r));
+        ck_assert_uint_eq(r.n_starting, 1);
+        ck_assert_uint_eq(r.last_octets[0], 3);
+        ck_assert_uint_eq(r.last_octets[1] + r.last_octets[2], 1 + 2);
+        fixture_fini(&r);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("peers");
@@ -191,6 +220,7 @@ int main(void)
         tcase_add_test(tc, falls_back_to_listing_when_watch_is_denied);
         tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 3);
         tcase_add_test(tc, uid_is_found_only_if_one_pod_fits);
+        tcase_add_test(tc, starting_speakers_come_first);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }
