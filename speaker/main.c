@@ -330,6 +330,7 @@ static int open_control(struct speaker *s)
                 .pod = s->opt.pod_name,
                 .lb_class = s->opt.lb_class,
                 .ignore_exclude = s->opt.ignore_exclude_lb,
+                .probes = strcmp(s->opt.conflict_probe, "off") != 0,
                 .any_subnet = strcmp(s->opt.require_subnet, "off") == 0,
                 .forwarding = speaker_options_forwarding(&s->opt),
                 .report_dead_nodes = s->opt.report_dead_nodes,

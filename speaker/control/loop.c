@@ -942,6 +942,7 @@ int control_new(struct control **ret, const struct control_conf *conf)
                                 .ignore_exclude = conf->ignore_exclude,
                                 .grace_ms = conf->grace_ms,
                                 .use_candidate_lists = conf->use_memberlist,
+                                .probe_new_vips = conf->probes,
                                 .members = conf->use_memberlist ? &c->members : conf->members,
                                 .reachability = conf->use_memberlist ? control_members_reachability : NULL,
                                 .reachability_ctx = &c->alive });

@@ -27,6 +27,7 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         const char *pod; /* Name of this speaker's Pod; "" if unknown. */
         const char *lb_class;
         bool ignore_exclude;
+        bool probes; /* --conflict-probe is not off. */
         bool any_subnet; /* --require-subnet=off; used only for the node report. */
         enum failover_forwarding_mode forwarding; /* --forwarding-check; used only for the node report. */
         bool report_dead_nodes; /* --report-dead-nodes; see node_watch.h, also for the next two fields. */

@@ -10,6 +10,7 @@
  *   forwarding.c  the Service with which a VIP's forwarding is checked
  *   draining.c    the nodes that are cordoned or not Ready
  *   candidates.c  the candidate list of a VIP
+ *   probe_only.c  the node that probes a new VIP without endpoints
  *   vips.c        the table of VIPs
  *   claims.c      step 1: the addresses that a Service claims
  *   elect.c       step 2: the election for a VIP
@@ -93,6 +94,8 @@ struct view_vip {
          * owner_name. */
         bool foreign_owner : 1;
         bool comparable : 1; /* See desired_vip.comparable. */
+        bool probe_only : 1; /* The VIP is part of the desired set with desired_vip.probe_only. */
+        bool was_announced : 1; /* Some node has been elected for the VIP, or this node has answered for it. */
         /* Whether this node was a candidate in the election, and if not, why. */
         enum elect_node_status local_reason : 8;
         uint8_t n_candidates; /* Number of eligible nodes, up to VIEW_CANDIDATES_MAX; or VIEW_NOT_ELECTED. */
@@ -102,6 +105,7 @@ struct view_vip {
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
          * a handover. */
         struct ifset *interfaces;
+        struct ifset *probe_interfaces; /* This node's interfaces if `probe_only` is set. */
         TAILQ_ENTRY(view_vip) link;
         struct view_claim *claims;
         struct view_vip *next_dirty;
@@ -118,7 +122,7 @@ struct view_scratch { /* A growable buffer that is reused between calls. */
 
 struct view {
         char *lb_class, *node;
-        bool use_candidate_lists, desired_changed;
+        bool use_candidate_lists, probe_new_vips, desired_changed;
         bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
         /* The last version of this node's Node is cordoned or not Ready, and view_run() has yet to apply a
          * change of that, respectively. */
@@ -209,6 +213,13 @@ void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_
  * set means all interfaces. Returns 0 or -ENOMEM. */
 int view_interfaces_of(
         struct view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
+
+/* ---- probe_only.c ---- */
+
+/* Decides whether this node probes the VIP without announcing it. Call this last in the VIP's election @in, whose
+ * claims and ranks it overwrites. Returns 0 or -ENOMEM. */
+int view_update_probe_only(struct view *v, struct view_vip *vip, const struct elect_input *in) MUST_CHECK;
+void view_clear_probe_only(struct view *v, struct view_vip *vip);
 
 /* ---- vips.c ---- */
 

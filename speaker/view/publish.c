@@ -38,14 +38,21 @@ bool view_is_published(const struct view *v, const struct view_vip *vip)
         return v->use_candidate_lists ? vip->published && vip->candidates : vip->elected;
 }
 
+static bool is_desired(const struct view *v, const struct view_vip *vip)
+{
+        return vip->probe_only || view_is_published(v, vip);
+}
+
 static int add_vip(struct desired *d, const struct view_vip *vip)
 {
+        const struct ifset *interfaces = vip->probe_only ? vip->probe_interfaces : vip->interfaces;
         const struct desired_vip entry = { .ip = vip->ip,
+                .probe_only = vip->probe_only,
                 .tcp_port = vip->tcp_port,
                 .comparable = vip->comparable,
                 .endpoints_digest = vip->endpoints_digest,
-                .n_interfaces = (uint32_t)ifset_count(vip->interfaces),
-                .interfaces = ifset_names(vip->interfaces),
+                .n_interfaces = (uint32_t)ifset_count(interfaces),
+                .interfaces = ifset_names(interfaces),
                 .candidates = vip->candidates };
         int at = desired_put(d, &entry);
 
@@ -58,11 +65,11 @@ int view_desired(const struct view *v, struct desired **ret)
         size_t n = 0;
 
         for (size_t i = 0; i < v->n_sorted; i++)
-                n += view_is_published(v, v->sorted[i]);
+                n += is_desired(v, v->sorted[i]);
         if (desired_new(&d, n + n / FULL_SET_DIVISOR) < 0)
                 return -ENOMEM;
         for (size_t i = 0; i < v->n_sorted; i++)
-                if (view_is_published(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
+                if (is_desired(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
                         return -ENOMEM;
         d->node_ineligible = v->node_ineligible;
         d->node_draining = v->node_draining;
@@ -76,7 +83,7 @@ static int add_change(const struct view *v, struct desired *d, const struct ip *
         const struct view_vip *vip = view_find_vip(v, ip);
         int at;
 
-        if (vip && view_is_published(v, vip))
+        if (vip && is_desired(v, vip))
                 return add_vip(d, vip);
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });
         if (at >= 0)

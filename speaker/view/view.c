@@ -31,6 +31,7 @@ int view_new(struct view **ret, const struct view_conf *conf)
         TAILQ_INIT(&v->grace_queue);
         v->grace_ms = conf->grace_ms;
         v->use_candidate_lists = conf->use_candidate_lists;
+        v->probe_new_vips = conf->probe_new_vips;
         v->reachability = conf->reachability;
         v->reachability_ctx = conf->reachability_ctx;
         v->lb_class = strdup(conf->lb_class);

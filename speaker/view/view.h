@@ -41,6 +41,9 @@ struct view_conf { /* Copied by view_new(), including the strings. `members` is 
          * only the VIPs for which this node is elected. In both cases a VIP is reported as announced only
          * after view_set_active(). */
         bool use_candidate_lists;
+        /* If true, a VIP that has never had an elected node and lacks only endpoints is published with
+         * desired_vip.probe_only, on the node that would be elected if endpoints did not count. */
+        bool probe_new_vips;
         /* Returns how well @node can announce @ip on @interfaces (all interfaces if @n is 0), according to
          * the node's metadata. NULL if that information is not available. Called only when there are more
          * eligible nodes than fit in a candidate list. Call view_members_changed() when the results

@@ -54,6 +54,7 @@ void view_clear_vip(struct view *v, struct view_vip *vip)
 {
         view_count_candidates(v, vip, SIZE_MAX);
         view_set_candidates(v, vip, NULL);
+        view_clear_probe_only(v, vip);
         ifset_unref(&v->interfaces, vip->interfaces);
         vip->interfaces = NULL;
         vip->chosen = SIZE_MAX;
