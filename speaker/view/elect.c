@@ -141,5 +141,6 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, vip, &res, interfaces);
         view_update_forwarding_check(v, vip, &in);
-        return n_placed;
+        r = view_update_probe_only(v, vip, &in);
+        return r < 0 ? r : n_placed;
 }

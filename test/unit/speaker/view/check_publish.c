@@ -47,7 +47,8 @@ static void put_service(struct view_script *w, struct rng *rng, unsigned i)
                 i % 4 ? "10.4.11." : "2001:db8::", (unsigned)rng_below(rng, 250) + 1,
                 how[rng_below(rng, ARRAY_LEN(how))], (unsigned)rng_below(rng, 3));
         view_script_exec(w, line, "");
-        (void)snprintf(line, sizeof(line), "slice s%u s%u n%u=ready", i, i, (unsigned)rng_below(rng, 2) + 1);
+        (void)snprintf(line, sizeof(line), "slice s%u s%u n%u=%s", i, i, (unsigned)rng_below(rng, 2) + 1,
+                i % 5 ? "ready" : "no");
         view_script_exec(w, line, "");
 }
 
@@ -57,9 +58,11 @@ START_TEST(partial_sets_add_up_to_full_set)
         static const struct members all_alive;
         static struct view_script w;
         CLEANUP(desired_freep) struct desired *have = NULL;
-        const struct view_conf conf = {
-                .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = _i > 0
-        };
+        const struct view_conf conf = { .node = "n1",
+                .lb_class = "",
+                .members = &all_alive,
+                .use_candidate_lists = _i > 0,
+                .probe_new_vips = true };
         struct rng rng = { 5 };
         unsigned n_partial = 0, n_full = 0;
 
@@ -385,6 +388,104 @@ START_TEST(candidates_tell_whether_their_node_is_draining)
 }
 END_TEST
 
+/* Returns "probe[INTERFACE]", "announce", "none", or "unchanged" if nothing was published. */
+static const char *use_of_first_vip(const struct desired *d, struct buf *b)
+{
+        if (!d)
+                return "unchanged";
+        if (d->n == 0)
+                return "none";
+        if (!d->vips[0].probe_only)
+                return "announce";
+        ck_assert_ptr_null(d->vips[0].candidates);
+        buf_addf(b, "probe[%s]", d->vips[0].n_interfaces > 0 ? d->vips[0].interfaces[0] : "");
+        return buf_str(b);
+}
+
+#define NEW_SERVICE "svc a 192.168.1.200" /* n1 wins the election for this VIP whenever it is eligible. */
+
+static const struct {
+        bool probes;
+        struct {
+                const char *line, *use;
+        } steps[6];
+} new_vips[] = {
+        { true,
+                { { NEW_SERVICE, "probe[]" }, { "slice a a n1=no", "unchanged" },
+                        { "ad a {\"interfaces\":[\"eth1\"]}", "probe[eth1]" },
+                        { "slice a a n1=ready", "announce" }, { "slice a a", "none" } } },
+        { true,
+                { { NEW_SERVICE " local", "probe[]" }, { "slice a a n2=ready", "none" },
+                        { "slice a a", "unchanged" } } },
+        { true,
+                { { NEW_SERVICE, "probe[]" }, { "svc a -", "none" }, { NEW_SERVICE, "probe[]" },
+                        { "ad- a", "none" } } },
+        { true, { { "node n1 unavailable", NULL }, { NEW_SERVICE, "unchanged" }, { "node n1", "probe[]" } } },
+        { true,
+                { { "node n2 unavailable", NULL }, { "slice a a n2=ready", NULL },
+                        { NEW_SERVICE " local", "unchanged" } } },
+        { true, { { "take 192.168.1.200", NULL }, { NEW_SERVICE, "unchanged" } } },
+        { true, { { "svc a 172.16.0.1", "unchanged" } } },
+        { false, { { NEW_SERVICE, "unchanged" } } },
+};
+
+/* Runs each case without and with candidate lists. */
+START_TEST(new_vip_without_endpoints_is_only_probed)
+{
+        static const struct members all_alive;
+        static struct view_script w;
+        const size_t k = (size_t)_i / 2;
+        struct view_counts counts;
+
+        w = (struct view_script){ .manual_activation = true };
+        ck_assert_int_eq(view_new(&w.view,
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &all_alive,
+                                         .use_candidate_lists = _i % 2,
+                                         .probe_new_vips = new_vips[k].probes }),
+                0);
+        (void)desired_free(published_after(&w, "basic"));
+        for (size_t i = 0; new_vips[k].steps[i].line; i++) {
+                CLEANUP(desired_freep) struct desired *d = published_after(&w, new_vips[k].steps[i].line);
+                CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+                if (new_vips[k].steps[i].use)
+                        ck_assert_str_eq(use_of_first_vip(d, &b), new_vips[k].steps[i].use);
+                view_count(w.view, &counts);
+                ck_assert_uint_eq(counts.announced, 0);
+        }
+        view_script_fini(&w);
+}
+END_TEST
+
+START_TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
+{
+        static const struct members all_alive;
+        static struct view_script w;
+        const struct ip ip = { IP_V4, { 192, 168, 1, 200 } };
+        struct view_counts counts;
+
+        w = (struct view_script){ .manual_activation = true };
+        ck_assert_int_eq(view_new(&w.view,
+                                 &(struct view_conf){ .node = "n1",
+                                         .lb_class = "",
+                                         .members = &all_alive,
+                                         .probe_new_vips = true }),
+                0);
+        view_script_exec(&w, "basic", "");
+        (void)desired_free(published_after(&w, NEW_SERVICE));
+        view_set_inactive(w.view, &ip, NULL, true);
+        view_script_run(&w);
+        view_count(w.view, &counts);
+        ck_assert_uint_eq(counts.reasons[ELECT_NO_ENDPOINTS], 1);
+        (void)desired_free(published_after(&w, "slice a a n1=ready"));
+        view_count(w.view, &counts);
+        ck_assert_uint_eq(counts.reasons[ELECT_NOT_OWNER], 1);
+        view_script_fini(&w);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("publish");
@@ -401,6 +502,8 @@ int main(void)
         tcase_add_loop_test(tc, failover_follows_partial_sets, 0, 10);
         tcase_add_test(tc, comparable_service_is_preferred);
         tcase_add_test(tc, candidates_tell_whether_their_node_is_draining);
+        tcase_add_loop_test(tc, new_vip_without_endpoints_is_only_probed, 0, 2 * (int)ARRAY_LEN(new_vips));
+        tcase_add_test(tc, conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
