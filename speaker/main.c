@@ -202,6 +202,13 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_startin
                 log_error("out of memory for the addresses of other speakers");
 }
 
+static int on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
+{
+        struct speaker *s = ctx;
+
+        return s->dataplane ? dataplane_set_nodes(s->dataplane, v, n) : 0;
+}
+
 static void on_api_checked(void *ctx, bool reachable)
 {
         struct speaker *s = ctx;
@@ -343,6 +350,7 @@ static int open_control(struct speaker *s)
                 .ml_labels = s->opt.ml_labels,
                 .memberlist_family = s->memberlist.bind.family,
                 .on_peers = on_peers,
+                .on_nodes = on_nodes,
                 .on_synced = on_synced,
                 .on_api_checked = on_api_checked,
                 .on_pod = on_pod,

@@ -27,6 +27,7 @@
 #include "speaker/control/api_check.h"
 #include "speaker/control/config_errors.h"
 #include "speaker/control/members.h"
+#include "speaker/control/node_addresses.h"
 #include "speaker/control/node_watch.h"
 #include "speaker/control/peers.h"
 #include "speaker/control/pod_reader.h"
@@ -78,6 +79,8 @@ struct control {
         void (*on_synced)(void *ctx);
         struct config_errors_logged *logged_config_errors;
         struct warm_start *warm_start;
+        struct node_addresses node_addresses;
+        bool node_addresses_dirty; /* The Nodes, the members or the speaker Pods have changed. */
         struct api_check *api_check;
         struct pod_reader *pod_reader;
         void (*on_pod)(void *ctx, const char *node, const struct failover_pod *pod);
@@ -144,7 +147,7 @@ static void arm_timer(struct control *c)
                 return;
         if (c->retry_ms)
                 due = c->retry_ms;
-        else if (view_is_dirty(c->view) || c->config_dirty)
+        else if (view_is_dirty(c->view) || c->config_dirty || c->node_addresses_dirty)
                 due = now;
         else
                 due = view_deadline(c->view);
@@ -318,8 +321,10 @@ static void on_object(void *ctx, const struct object *old, const struct object *
                         inf->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
                 c->config_dirty = true;
         }
-        if (inf->resource == NODES)
+        if (inf->resource == NODES) {
                 node_watch_mark_dirty(c->node_watch);
+                c->node_addresses_dirty |= node_addresses_differ(old, now);
+        }
         if (inf->resource == ENDPOINTSLICES && now)
                 update_api_server_endpoints(c, endpointslice_of(now)->api_servers);
         if (apply_to_view(c, inf->resource, old, now) < 0) {
@@ -340,6 +345,17 @@ static void on_decode_error(void *ctx, const char *ns, const char *name, const c
 }
 
 /* ---- batch processing ---- */
+
+static void update_node_addresses(struct control *c)
+{
+        const bool is_due = c->node_addresses_dirty && c->use_memberlist;
+
+        c->node_addresses_dirty = is_due &&
+                node_addresses_update(&c->node_addresses, c->informers[NODES].informer, c->peers, &c->alive) <
+                        0;
+        if (c->node_addresses_dirty)
+                retry_after_oom(c);
+}
 
 static void start_status_writer_if_ready(struct control *c)
 {
@@ -381,6 +397,7 @@ static void run_batch(struct control *c)
                 replay_all_objects(c);
         if (c->config_dirty)
                 validate_config(c);
+        update_node_addresses(c);
         if (c->needs_status_replay) {
                 c->needs_status_replay = false;
                 view_each_active_vip(c->view, replay_status, c);
@@ -541,12 +558,25 @@ static void on_uid(void *ctx, const char *uid)
 
 /* ---- events from the dataplane thread ---- */
 
+/* If the view has pending work, the batch that finishes it records the moves. */
+static void record_moves_if_idle(struct control *c)
+{
+        const bool is_idle = c->converged && !view_is_dirty(c->view);
+
+        if (is_idle)
+                failover_events_record_moves(&c->failover_events, c->view);
+}
+
 static void on_failover_event(struct control *c, const struct failover_event *ev)
 {
         failover_events_report(&c->failover_events, c->view, ev);
-        /* These events do not change which node answers, whatever state they carry. */
-        if (ev->type == FAILOVER_EVENT_PROXY_ARP || ev->type == FAILOVER_EVENT_NOT_FORWARDING)
-                return;
+        switch (ev->type) { /* These events do not change which node answers, whatever state they carry. */
+        case FAILOVER_EVENT_PROXY_ARP:
+        case FAILOVER_EVENT_NOT_FORWARDING:
+        case FAILOVER_EVENT_NODE_ANSWERS: return;
+        case FAILOVER_EVENT_MOVED: record_moves_if_idle(c); return;
+        default: break;
+        }
         if (ev->type == FAILOVER_EVENT_ACQUIRED && view_set_active(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* A blocked VIP (this node is elected, but another host answers) is reported to the view like a lost
@@ -585,6 +615,7 @@ static void on_members(struct control *c, const struct dataplane_member *members
                 arm_timer(c);
                 return;
         }
+        c->node_addresses_dirty = true;
         failover_events_add_nodes(&c->failover_events, c->alive.names, c->alive.n);
         view_members_changed(c->view);
         node_watch_mark_dirty(c->node_watch);
@@ -813,12 +844,15 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_startin
         if (uid)
                 pod_reader_set_own_uid(c->pod_reader, uid);
         c->on_peers(c->ctx, ips, n, n_starting);
+        c->node_addresses_dirty = true;
+        arm_timer(c);
 }
 
 static int open_peers(struct control *c, const struct control_conf *conf)
 {
         if (!c->use_memberlist)
                 return 0;
+        c->node_addresses = (struct node_addresses){ .on_change = conf->on_nodes, .ctx = conf->ctx };
         return peers_new(&c->peers,
                 &(struct peers_conf){ .kube = c->kube,
                         .ns = c->ns,

@@ -44,6 +44,9 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         enum ip_family memberlist_family;
         /* Receives the IP addresses of the speaker Pods, to be passed to dataplane_set_peers(). */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
+        /* Receives addresses of Nodes, to be passed to dataplane_set_nodes(). Returns 0 or -ENOMEM. Called only if
+         * memberlist is enabled; otherwise every Node must run a speaker. */
+        int (*on_nodes)(void *ctx, const struct node_macs_address *v, size_t n);
         /* Called, if memberlist is enabled, when all informers have synced and only the member list is still
          * missing. The callback should call dataplane_join(). */
         void (*on_synced)(void *ctx);

@@ -114,6 +114,11 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UN
                         F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
+const struct informer *peers_informer(const struct peers *p)
+{
+        return p->informer;
+}
+
 struct peers_search {
         const char *node, *name, *uid;
         size_t n;

@@ -4,7 +4,7 @@
  * match a label selector. A watch keeps the list current; if RBAC permits listing but not watching, the Pods
  * are listed every five minutes. Runs on the control loop. */
 #include "common/base/ip.h"
-#include "common/kube/kube.h"
+#include "common/kube/informer.h"
 
 struct peers;
 
@@ -22,6 +22,7 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
 
 /* Returns 0 or -ENOMEM. After a failure, *ret is either NULL or must still be passed to peers_close(). */
 int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
+const struct informer *peers_informer(const struct peers *p); /* The cache of the speaker Pods. */
 /* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every name.
  * Returns NULL if there is none or there are several. The string is valid until the loop runs again. */
 const char *peers_find_uid(const struct peers *p, const char *node, const char *name);

@@ -62,3 +62,10 @@ bool pod_proof_is_starting(const struct pod *pod, int64_t now_s)
                 return false;
         return llabs(now_s - pod->started_s) <= POD_PROOF_START_S; /* The other node's clock may be ahead. */
 }
+
+bool pod_proof_is_running(const struct pod *pod)
+{
+        if (pod->state == POD_CONTAINER_UNKNOWN)
+                return pod->ready;
+        return pod->state == POD_CONTAINER_RUNNING;
+}

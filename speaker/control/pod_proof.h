@@ -13,5 +13,7 @@ bool pod_proof_is_deleted(const struct pod *const *pods, size_t n, const char *u
 const struct pod *pod_proof_last_speaker(const struct pod *const *pods, size_t n);
 /* True if the kubelet is about to start the speaker of @pod. @now_s is Unix time. */
 bool pod_proof_is_starting(const struct pod *pod, int64_t now_s);
+/* True if the speaker of @pod runs, as far as the kubelet has reported. */
+bool pod_proof_is_running(const struct pod *pod);
 /* True if the kubelet will start no container of @pod again. */
 bool pod_proof_is_finished(const struct pod *pod);

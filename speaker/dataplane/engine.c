@@ -112,6 +112,8 @@ static int create_components(struct engine *e)
         if (r >= 0)
                 r = segment_new(&e->segment);
         if (r >= 0)
+                r = node_macs_new(&e->node_macs);
+        if (r >= 0)
                 r = mcast_new(&e->groups, e->loop, engine_on_groups_result, e);
         if (r >= 0)
                 r = desired_new(&e->desired, 0);
@@ -162,6 +164,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf
         (void)uv_timer_init(loop, &e->housekeeping_timer);
         (void)uv_timer_init(loop, &e->failover_timer);
         (void)uv_timer_init(loop, &e->selftest_timer);
+        (void)uv_timer_init(loop, &e->node_macs_timer);
         (void)uv_timer_init(loop, &e->hold_timer);
         (void)uv_prepare_init(loop, &e->prepare);
         (void)uv_check_init(loop, &e->check);
@@ -196,6 +199,7 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
         closer_close_handle(&e->closer, &e->housekeeping_timer);
         closer_close_handle(&e->closer, &e->failover_timer);
         closer_close_handle(&e->closer, &e->selftest_timer);
+        closer_close_handle(&e->closer, &e->node_macs_timer);
         closer_close_handle(&e->closer, &e->hold_timer);
         closer_close_handle(&e->closer, &e->prepare);
         closer_close_last(&e->closer, &e->check);

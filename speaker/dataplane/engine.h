@@ -54,6 +54,8 @@ void engine_set_desired(struct engine *e, struct desired *d);
 void engine_join(struct engine *e); /* See dataplane_join(). */
 void engine_set_peers(struct engine *e, const struct ip *peers, size_t n, size_t n_starting);
 void engine_set_keys(struct engine *e, const struct keyring *keys);
+
+void engine_set_nodes(struct engine *e, struct node_macs_table *table); /* Takes ownership of @table. */
 void engine_report_api(struct engine *e, bool reachable); /* See dataplane_report_api(). */
 /* See dataplane_report_pod(). */
 void engine_report_pod(struct engine *e, const char *node, const struct failover_pod *pod);

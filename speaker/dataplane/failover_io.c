@@ -88,15 +88,28 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
                 e, &e->desired->vips[vip], mac, checks_owner ? ENGINE_PROBE_CHECK : ENGINE_PROBE_CONFLICT);
 }
 
+static bool ends_probing(const struct failover_event *ev)
+{
+        switch (ev->type) {
+        case FAILOVER_EVENT_ACQUIRED:
+        case FAILOVER_EVENT_BLOCKED:
+        case FAILOVER_EVENT_CONFLICT: return true;
+        case FAILOVER_EVENT_REASSIGNED: return ev->node != NULL;
+        default: return false;
+        }
+}
+
 /* Reports whether another host answered the probes for a VIP that has desired_vip.probe_first set. */
 static void notify_probe_result(struct engine *e, const struct failover_event *ev)
 {
         const struct desired_vip *v = desired_find(e->desired, &ev->ip);
         struct dataplane_probe_result result = { .ip = ev->ip,
                 .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
+        const bool is_saved = v && v->probe_first;
 
-        if (!v || !v->probe_first || ev->type == FAILOVER_EVENT_LOST ||
-                ev->type == FAILOVER_EVENT_PROXY_ARP || (ev->type == FAILOVER_EVENT_REASSIGNED && !ev->node))
+        if (!is_saved)
+                return;
+        if (!ends_probing(ev))
                 return;
         /* This node keeps answering for the VIP despite the event, so the probe result has not changed. */
         if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
@@ -210,6 +223,7 @@ int engine_failover_new(struct engine *e)
                 .probe = on_probe,
                 .check = engine_send_check,
                 .is_gateway = engine_is_gateway,
+                .find_node = engine_find_node,
                 .send = engine_send_message,
                 .check_api = on_check_api,
                 .read_pod = on_read_pod,
@@ -258,6 +272,12 @@ void engine_failover_on_applied(struct engine *e)
         engine_selftest_on_applied(e);
 }
 
+static bool is_conflict(struct engine *e, size_t vip, const uint8_t mac[static 6])
+{
+        return failover_is_foreign_host(e->failover, vip, mac, uv_now(e->loop)) &&
+                !engine_may_be_node(e, vip, mac);
+}
+
 void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info)
 {
         struct engine *e = iface->engine;
@@ -266,12 +286,12 @@ void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, con
                 dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
                 return;
         }
+        e->vips[vip].claim_ifindex = iface->index;
         engine_selftest_on_reply(iface, vip, info);
-        if (failover_is_foreign_host(e->failover, vip, info->sender_mac, uv_now(e->loop))) {
+        if (is_conflict(e, vip, info->sender_mac)) {
                 dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
                 series_count(e->vips[vip].counters, DATAPLANE_VIP_CONFLICTS);
         }
-        e->vips[vip].claim_ifindex = iface->index;
         failover_on_claim(e->failover, vip, info->sender_mac, info->eth_src, uv_now(e->loop));
         engine_failover_on_input(e);
 }

@@ -6,6 +6,7 @@
  * The files form layers, listed here from the bottom up. A file calls only files that are listed before it:
  * - state.c, iface_select.c
  * - filters.c, groups.c, link_report.c, node_status.c, probe_io.c, reach_io.c, stall.c
+ * - node_macs_io.c
  * - announcer.c, selftest_io.c, membership_io.c
  * - failover_io.c
  * - responder.c
@@ -168,6 +169,10 @@ struct engine {
         uv_timer_t housekeeping_timer; /* Runs periodic work, such as polling the sockets' drop counters. */
         uv_timer_t failover_timer; /* Fires at the failover state machine's next deadline. */
         uv_timer_t selftest_timer; /* Fires at the self-test's next deadline. */
+        struct node_macs *node_macs;
+        uv_timer_t node_macs_timer; /* Runs while node_macs is sweeping. */
+        uint64_t
+                next_neigh_ms; /* The earliest time at which a sweep reads the kernel's neighbor table again. */
         uv_timer_t hold_timer; /* Runs while there are held requests. */
         struct engine_held_request held[64];
         size_t n_held;
@@ -308,12 +313,22 @@ bool engine_any_socket_opening(const struct engine *e);
 /* Called when the list of usable interfaces may have changed. */
 void engine_failover_on_ifaces(struct engine *e);
 
-/* ---- reach_io.c; all but the first function are callbacks of the failover state machine ---- */
+/* ---- reach_io.c; the last three functions are callbacks of the failover state machine ---- */
 /* Opens or closes the sockets for checks and messages. Their filters see every packet of the node. */
 void engine_set_reach_wanted(struct engine *e, bool want);
+/* Returns NULL if checks cannot be sent on the interface. */
+const struct linktab_link *engine_reach_link(const struct engine *e, unsigned ifindex);
+/* Tells node_macs that @mac answers for @ip. */
+void engine_on_neighbor(void *engine, const struct ip *ip, const uint8_t mac[static 6]);
 bool engine_send_check(void *engine, const struct failover_check *c);
 bool engine_is_gateway(void *engine, size_t vip, const uint8_t mac[static 6]);
 void engine_send_message(void *engine, const struct failover_route *to, const uint8_t *bytes, size_t n);
+
+/* ---- node_macs_io.c; both functions ask on the interface on which the VIP was last claimed ---- */
+/* The find_node callback of the failover state machine. */
+const char *engine_find_node(void *engine, size_t vip, const uint8_t mac[static 6]);
+/* True if @mac belongs to a Node without a speaker, or if its first lookup has only just started. */
+bool engine_may_be_node(struct engine *e, size_t vip, const uint8_t mac[static 6]);
 
 /* ---- stall.c ---- */
 /* Returns a time in milliseconds that keeps advancing while the machine is suspended. */

@@ -39,10 +39,17 @@ static bool allow_query(void *ctx, const struct ip *ip)
         return true;
 }
 
+void engine_on_neighbor(void *engine, const struct ip *ip, const uint8_t mac[static 6])
+{
+        struct engine *e = engine;
+
+        node_macs_on_reply(e->node_macs, ip, mac, uv_now(e->loop));
+}
+
 void engine_set_reach_wanted(struct engine *e, bool want)
 {
         const struct reach_conf conf = { on_reply, on_message, e, allow_query,
-                FAILOVER_WITNESS_QUERY_MS(e->conf.failover_ms) };
+                FAILOVER_WITNESS_QUERY_MS(e->conf.failover_ms), engine_on_neighbor };
 
         if (!want && e->reach)
                 reach_close(TAKE(e->reach), closer_unref, closer_ref(&e->closer));
@@ -52,8 +59,7 @@ void engine_set_reach_wanted(struct engine *e, bool want)
                 engine_retry_later(e);
 }
 
-/* Returns NULL if the interface cannot be used. */
-static const struct linktab_link *link_of(const struct engine *e, unsigned ifindex)
+const struct linktab_link *engine_reach_link(const struct engine *e, unsigned ifindex)
 {
         const struct engine_iface *iface = e->reach ? engine_find_iface(e, ifindex) : NULL;
 
@@ -63,7 +69,7 @@ static const struct linktab_link *link_of(const struct engine *e, unsigned ifind
 bool engine_send_check(void *engine, const struct failover_check *c)
 {
         struct engine *e = engine;
-        const struct linktab_link *l = link_of(e, c->to.lan);
+        const struct linktab_link *l = engine_reach_link(e, c->to.lan);
 
         if (!l)
                 return false;
@@ -82,7 +88,7 @@ bool engine_is_gateway(void *engine, size_t vip, const uint8_t mac[static 6])
 {
         struct engine *e = engine;
         const struct ip *ip = &e->desired->vips[vip].ip;
-        const struct linktab_link *l = link_of(e, engine_primary_ifindex(e, ip));
+        const struct linktab_link *l = engine_reach_link(e, engine_primary_ifindex(e, ip));
 
         return l && reach_is_gateway(e->reach, l, mac, ip);
 }
@@ -91,7 +97,7 @@ void engine_send_message(void *engine, const struct failover_route *to, const ui
 {
         CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
         struct engine *e = engine;
-        const struct linktab_link *l = link_of(e, to->lan);
+        const struct linktab_link *l = engine_reach_link(e, to->lan);
         struct memberlist *ml = e->membership ? membership_transport(e->membership) : NULL;
 
         if (ml && to->ip.family != IP_NONE)

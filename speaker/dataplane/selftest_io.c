@@ -76,8 +76,14 @@ void engine_selftest_on_applied(struct engine *e)
 void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const struct frame_info *info)
 {
         struct engine *e = iface->engine;
+        const char *owner;
+        bool from_owner, is_suspect;
 
-        if (e->selftest)
-                selftest_on_reply(e->selftest, &info->claimed, info->sender_mac, iface->name,
-                        failover_is_owner_mac(e->failover, vip, info->sender_mac));
+        if (!e->selftest)
+                return;
+        from_owner = failover_is_owner_mac(e->failover, vip, info->sender_mac);
+        is_suspect = !from_owner && failover_should_selftest(e->failover, vip, &owner);
+        if (is_suspect && engine_may_be_node(e, vip, info->sender_mac))
+                return; /* The failover state machine reports a Node that answers. */
+        selftest_on_reply(e->selftest, &info->claimed, info->sender_mac, iface->name, from_owner);
 }

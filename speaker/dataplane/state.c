@@ -42,6 +42,7 @@ struct engine *engine_free(struct engine *e)
         (void)announce_free(e->announce);
         (void)failover_free(e->failover);
         (void)selftest_free(e->selftest);
+        (void)node_macs_free(e->node_macs);
         (void)segment_free(e->segment);
         (void)ratelimit_free(e->limit);
         (void)mcast_free(e->groups);

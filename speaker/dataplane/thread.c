@@ -38,6 +38,7 @@ static void dataplane_free(void *object)
         (void)exclude_free(atomic_load(&dp->next_exclude));
         uv_mutex_destroy(&dp->lock);
         free(atomic_load(&dp->next_peers));
+        free(atomic_load(&dp->next_nodes));
         keys = atomic_load(&dp->next_keys);
         if (keys)
                 keyring_wipe(keys);
@@ -279,6 +280,19 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, si
         if (n > 0)
                 memcpy(p->ips, ips, n * sizeof(*ips));
         free(atomic_exchange(&dp->next_peers, p));
+        (void)uv_async_send(&dp->wake);
+        return 0;
+}
+
+int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v, size_t n)
+{
+        struct node_macs_table *table = node_macs_table_new(v, n);
+
+        assert(dataplane_on_control_thread(dp));
+        assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
+        if (!table)
+                return -ENOMEM;
+        free(atomic_exchange(&dp->next_nodes, table));
         (void)uv_async_send(&dp->wake);
         return 0;
 }

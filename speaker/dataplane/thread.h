@@ -9,7 +9,7 @@
  * control loop therefore delays no ARP or NDP reply.
  *
  * All functions below must be called on the thread that runs the control loop. dataplane_join(),
- * dataplane_set_peers() and dataplane_set_keys() must not be called after dataplane_close(). */
+ * dataplane_set_peers(), dataplane_set_nodes() and dataplane_set_keys() must not be called after dataplane_close(). */
 #include <uv.h>
 
 #include "common/base/err.h"
@@ -19,6 +19,7 @@
 #include "speaker/failover/node_meta.h"
 #include "speaker/failover/selftest.h"
 #include "speaker/memberlist/transport.h"
+#include "speaker/net/node_macs.h"
 
 struct dataplane;
 
@@ -162,6 +163,9 @@ void dataplane_join(struct dataplane *dp);
 /* Sets the IP addresses of the other speakers' Pods; @peers is copied. The speakers of the first @n_starting
  * are about to start (join_wait.h). Has no effect if memberlist is disabled. Returns 0 or -ENOMEM. */
 int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n, size_t n_starting) MUST_CHECK;
+/* Sets the addresses by which Nodes without a speaker are recognized (net/node_macs.h); @v is copied. Returns 0 or
+ * -ENOMEM. */
+int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v, size_t n) MUST_CHECK;
 /* Replaces the memberlist encryption keys. Returns 0 or -ENOMEM. */
 int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys) MUST_CHECK;
 /* Reports the result of the check that DATAPLANE_CHECK_API asked for. */

@@ -4,7 +4,7 @@
  * thread_main.c, which runs on the dataplane thread and calls the engine. No other code may include this
  * header.
  *
- * Desired sets, the exclusion list, peers and keys go to the thread through single-slot mailboxes, each an
+ * Desired sets, the exclusion list, peers, Nodes and keys go to the thread through single-slot mailboxes, each an
  * atomically exchanged pointer. Partial desired sets are appended to the set in their mailbox instead of
  * replacing it. Pods go to the thread under the mutex. Events and the latest snapshots of the links, members and node status come back under a mutex
  * that is held only briefly; the queue of warnings is bounded.
@@ -84,6 +84,7 @@ struct dataplane {
         _Atomic(struct desired *) next_desired;
         _Atomic(struct exclude *) next_exclude;
         _Atomic(struct dataplane_peer_list *) next_peers;
+        _Atomic(struct node_macs_table *) next_nodes;
         _Atomic(struct keyring *) next_keys;
         atomic_bool stop, leave, join;
         atomic_bool pod_deleted; /* Set before `leave`. */

@@ -141,6 +141,7 @@ static void on_wake(uv_async_t *a)
         struct desired *d;
         struct keyring *keys;
         struct dataplane_peer_list *peers;
+        struct node_macs_table *nodes;
         int api_result;
 
         assert(!dataplane_on_control_thread(dp));
@@ -167,6 +168,9 @@ static void on_wake(uv_async_t *a)
         if (peers)
                 engine_set_peers(dp->engine, peers->ips, peers->n, peers->n_starting);
         free(peers);
+        nodes = atomic_exchange(&dp->next_nodes, NULL);
+        if (nodes)
+                engine_set_nodes(dp->engine, nodes);
         d = atomic_exchange(&dp->next_desired, NULL);
         if (d)
                 engine_set_desired(dp->engine, d);

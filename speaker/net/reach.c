@@ -154,6 +154,11 @@ bool reach_resolve(struct reach *r, const struct linktab_link *l, const struct i
         return ask(r, l, NULL, ip, token, false);
 }
 
+bool reach_ask_all(struct reach *r, const struct linktab_link *l, const struct ip *ip)
+{
+        return send_query(r, l, NULL, ip);
+}
+
 /* ---- Gateways and neighbors ---- */
 
 static struct reach_link *find_link(struct reach *r, unsigned ifindex)
@@ -357,6 +362,8 @@ static void handle_neighbor(struct reach *r, unsigned ifindex, const struct reac
         }
         if (link)
                 learn_host(link, in, witness);
+        if (r->conf.on_neighbor)
+                r->conf.on_neighbor(r->conf.ctx, &in->src, in->mac);
         for (size_t i = 0; i < n && !r->closer.closing; i++)
                 r->conf.on_reply(r->conf.ctx, in->mac, tokens[i], false);
 }

@@ -26,6 +26,8 @@ struct reach_conf { /* reach_new() copies this struct. */
         /* Called before each ARP request or neighbor solicitation for @ip; false drops it. May be NULL. */
         bool (*allow_query)(void *ctx, const struct ip *ip);
         uint32_t witness_query_ms; /* Shortest interval between the requests of reach_witnesses(). */
+        /* Called for each ARP reply and neighbor advertisement that maps @ip to @mac. May be NULL. */
+        void (*on_neighbor)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
 };
 
 /* Returns 0 or -ENOMEM. It also succeeds if the sockets cannot be opened. The functions that send then return
@@ -48,6 +50,8 @@ bool reach_echo(struct reach *r, const struct linktab_link *l, const uint8_t mac
  * on_reply, with the MAC in the ARP sender field or the target link-layer address option. Only the latest 256
  * requests are remembered. @l needs no address. */
 bool reach_resolve(struct reach *r, const struct linktab_link *l, const struct ip *ip, uint32_t token);
+/* Sends the request of reach_resolve() without remembering it. The replies give only on_neighbor. */
+bool reach_ask_all(struct reach *r, const struct linktab_link *l, const struct ip *ip);
 /* Asks other hosts on @l for a reply, which proves that this node's link works. Each reply gives on_reply. The
  * hosts are the default gateways and the entries of the kernel's neighbor table, in rotation, starting with the
  * most recently confirmed. Up to four of them get a ping. Many switches limit ARP, so at most one gets an ARP

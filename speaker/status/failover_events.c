@@ -163,6 +163,25 @@ static void report_proxy_arp(struct failover_events *fe, struct view *view, cons
                 view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
+static void report_node_answers(
+        struct failover_events *fe, struct view *view, const struct failover_event *ev)
+{
+        const char *node = ev->node ? ev->node : "unknown";
+        char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
+        struct failover_warning warning = { fe, "strictARP", message };
+
+        (void)snprintf(message, sizeof(message),
+                "node \"%s\" (MAC %s) runs no speaker, but its kernel answers for %s. The IP is announced all the "
+                "same, but clients may reach that node. If kube-proxy uses IPVS, set strictARP: true in its "
+                "configuration",
+                node, mac_format(ev->mac, mac), ip_format(&ev->ip, ip));
+        log_warn("a node without a speaker answers for an IP", F_STR("reason", message),
+                F_STR("event", warning.reason), F_STR("ip", ip), F_STR("node", node), F_STR("mac", mac),
+                F_STR("interface", ev->link));
+        if (fe->events)
+                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+}
+
 /* ---- moves and failed forwarding checks ---- */
 
 /* Returns the label value for @node. */
@@ -311,7 +330,7 @@ void failover_events_report(struct failover_events *fe, struct view *view, const
         case FAILOVER_EVENT_PROXY_ARP: report_proxy_arp(fe, view, ev); break;
         case FAILOVER_EVENT_NOT_FORWARDING: report_not_forwarding(fe, view, ev); break;
         case FAILOVER_EVENT_MOVED: report_move(fe, ev); break;
-        case FAILOVER_EVENT_NODE_ANSWERS:
+        case FAILOVER_EVENT_NODE_ANSWERS: report_node_answers(fe, view, ev); break;
         case FAILOVER_EVENT_REASSIGNED:
                 break; /* The blocked takeover was reported earlier; its end needs no report. */
         }

@@ -262,9 +262,12 @@ static void record_move(struct node_reporter *nr, const struct failover_event *e
 {
         size_t n = MIN(nr->report.n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
         CLEANUP(arena_freep) struct arena *a = NULL;
+        const bool may_be_move = ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED;
         struct nodereport_move *v;
 
-        if (ev->type != FAILOVER_EVENT_ACQUIRED || ev->move == FAILOVER_MOVE_NONE)
+        if (!may_be_move)
+                return;
+        if (ev->move == FAILOVER_MOVE_NONE)
                 return;
         a = arena_new(2048);
         v = a ? arena_calloc(a, n, sizeof(*v)) : NULL;

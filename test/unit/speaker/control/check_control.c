@@ -13,6 +13,7 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
+#include "speaker/control/node_addresses.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
@@ -49,6 +50,8 @@ struct fixture {
         unsigned n_pods, n_own_pods;
         struct failover_pod pod; /* The last Pod of n2 that was reported. */
         bool pod_deleted;
+        unsigned n_node_lists;
+        char nodes[256]; /* The last list of Node addresses. A "+" marks a Node with a speaker. */
         size_t n_candidates; /* Of the last VIP that was published. */
 };
 
@@ -183,6 +186,21 @@ static void on_own_pod(void *ctx, bool deleted)
         r->pod_deleted = deleted;
 }
 
+static int on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
+{
+        struct fixture *r = ctx;
+        size_t len = 0;
+
+        r->n_node_lists++;
+        r->nodes[0] = '\0';
+        for (unsigned octet = 0; octet < 256; octet++)
+                for (size_t i = 0; i < n; i++)
+                        if (v[i].ip.b[3] == octet)
+                                len += (size_t)snprintf(r->nodes + len, sizeof(r->nodes) - len, "%s%s=%u ",
+                                        v[i].has_speaker ? "+" : "", v[i].node, octet);
+        return 0;
+}
+
 static void on_synced(void *ctx UNUSED)
 {
 }
@@ -203,6 +221,7 @@ static int start(struct fixture *r, struct control **ret)
                         .ml_labels = "app=metallb",
                         .memberlist_family = IP_V4,
                         .on_peers = on_peers,
+                        .on_nodes = on_nodes,
                         .on_api_checked = on_api_checked,
                         .on_pod = on_pod,
                         .on_own_pod = on_own_pod,
@@ -1203,6 +1222,120 @@ START_TEST(pod_of_another_node_is_read_on_request)
 }
 END_TEST
 
+static void put_node_at(struct fixture *r, const char *name, unsigned octet)
+{
+        char json[256];
+
+        (void)snprintf(json, sizeof(json),
+                "{\"metadata\":{\"name\":\"%s\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.0.0.%u\"}]}}",
+                name, octet);
+        fake_kube_put(r->api, NODE_C, json);
+}
+
+static void expect_nodes(struct fixture *r, unsigned n_lists, const char *want)
+{
+        fake_run_for(&r->loop, 500);
+        ck_assert_str_eq(r->nodes, want);
+        ck_assert_uint_eq(r->n_node_lists, n_lists);
+}
+
+/* n1, n2 and n3 are members. */
+START_TEST(nodes_without_a_speaker_are_listed)
+{
+        unsigned n_with_speaker = 0;
+        struct fixture r;
+
+        start_as_candidate(&r);
+        put_node_at(&r, "n1", 1);
+        expect_nodes(&r, 0, "");
+        put_node_at(&r, "n4", 4);
+        expect_nodes(&r, 1, "+n1=1 n4=4 ");
+        put_node_at(&r, "n4", 44);
+        expect_nodes(&r, 2, "+n1=1 n4=44 ");
+        put_speaker_pod(&r, "s4", "n4", "terminated");
+        expect_nodes(&r, 2, "+n1=1 n4=44 ");
+        put_speaker_pod(&r, "s4", "n4", "running");
+        expect_nodes(&r, 3, "");
+        put_node_at(&r, "n5", 5);
+        expect_nodes(&r, 4, "+n1=1 n5=5 +n4=44 ");
+        control_on_dataplane_event(r.control,
+                &(struct dataplane_event){ DATAPLANE_MEMBERS,
+                        .members = &(struct dataplane_member){ .name = "n5", .alive = true },
+                        .n_members = 1 });
+        expect_nodes(&r, 5, "n1=1 +n5=5 +n4=44 ");
+        fake_kube_remove(r.api, NODE_C, NULL, "n1");
+        expect_nodes(&r, 6, "");
+        for (unsigned i = 6; i < 9; i++) { /* With these, five Nodes have a speaker. */
+                const char name[] = { 'n', (char)('0' + i), '\0' };
+
+                put_speaker_pod(&r, name, name, "running");
+                put_node_at(&r, name, i);
+        }
+        put_node_at(&r, "n1", 1);
+        fake_run_for(&r.loop, 500);
+        for (const char *c = r.nodes; *c; c++)
+                n_with_speaker += *c == '+';
+        ck_assert_uint_eq(n_with_speaker, NODE_ADDRESSES_SPEAKERS);
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(no_node_is_listed_while_the_pods_are_unknown)
+{
+        struct fixture r;
+
+        fixture_init(&r);
+        r.use_memberlist = true;
+        put_basics(&r);
+        put_node_at(&r, "n4", 4);
+        fake_kube_fail(r.api, "GET", "/pods?", 403, 1000);
+        fixture_start(&r);
+        send_members(&r);
+        ck_assert(fake_run_until(&r.loop, is_ready, &r));
+        expect_nodes(&r, 0, "");
+        fixture_fini(&r);
+}
+END_TEST
+
+START_TEST(node_that_answers_is_a_warning_and_no_conflict)
+{
+        struct fixture r;
+
+        start_as_candidate(&r);
+        send_failover_event(&r, &WEB, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
+        send_event(&r,
+                (struct failover_event){
+                        FAILOVER_EVENT_NODE_ANSWERS, .ip = WEB, .node = "n4", .state = FAILOVER_BLOCKED });
+        fake_run_for(&r.loop, 500);
+        ck_assert_uint_eq(events(&r, "strictARP"), 1);
+        ck_assert_uint_eq(logged(&r, "node \\\"n4\\\"", "set strictARP: true"), 1);
+        ck_assert(has_metric(&r, "metallb_layer2_strangers_total 0\n"));
+        ck_assert(has_metric(&r, "metallb_speaker_announced{"));
+        fixture_fini(&r);
+}
+END_TEST
+
+/* In case 0 the view is idle when the move is reported. In case 1 it has yet to report the takeover. */
+START_TEST(move_after_a_provisional_takeover_is_recorded)
+{
+        struct fixture r;
+
+        start_as_candidate(&r);
+        send_move(&r, "n2", FAILOVER_MOVE_NONE);
+        if (_i == 0)
+                fake_run_for(&r.loop, 500);
+        ck_assert_uint_eq(events(&r, "ipMoved"), 0);
+        send_event(&r,
+                (struct failover_event){
+                        FAILOVER_EVENT_MOVED, .move = FAILOVER_MOVE_NODE_DOWN, .ip = WEB, .node = "n2" });
+        fake_run_for(&r.loop, 500);
+        ck_assert_uint_eq(events(&r, "ipMoved"), 1);
+        ck_assert_str_eq(json_str_at(fake_kube_at(r.api, EVENT_C, 0), "reason", ""), "nodeAssigned");
+        ck_assert(has_metric(&r, "metallb_layer2_moves_total{from=\"n2\",to=\"n1\",cause=\"nodeDown\"} 1\n"));
+        fixture_fini(&r);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("control");
@@ -1237,6 +1370,10 @@ int main(void)
         tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);
         tcase_add_loop_test(tc, own_pod_that_is_gone_counts_as_deleted, 0, 2);
         tcase_add_test(tc, pod_of_another_node_is_read_on_request);
+        tcase_add_test(tc, nodes_without_a_speaker_are_listed);
+        tcase_add_test(tc, no_node_is_listed_while_the_pods_are_unknown);
+        tcase_add_test(tc, node_that_answers_is_a_warning_and_no_conflict);
+        tcase_add_loop_test(tc, move_after_a_provisional_takeover_is_recorded, 0, 2);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -149,6 +149,15 @@ START_TEST(only_a_new_container_is_starting)
 }
 END_TEST
 
+START_TEST(readiness_counts_only_without_a_container_state)
+{
+        ck_assert(pod_proof_is_running(&(struct pod){ .ready = true }));
+        ck_assert(!pod_proof_is_running(&(struct pod){ .ready = false }));
+        ck_assert(pod_proof_is_running(&(struct pod){ .state = POD_CONTAINER_RUNNING }));
+        ck_assert(!pod_proof_is_running(&(struct pod){ .state = POD_CONTAINER_ENDED, .ready = true }));
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("pod_proof");
@@ -158,6 +167,7 @@ int main(void)
         tcase_add_loop_test(tc, deletion_needs_proof, 0, (int)ARRAY_LEN(deletions));
         tcase_add_loop_test(tc, last_speaker_is_the_older_pod_that_ran, 0, (int)ARRAY_LEN(pairs));
         tcase_add_loop_test(tc, only_a_new_container_is_starting, 0, (int)ARRAY_LEN(starts));
+        tcase_add_test(tc, readiness_counts_only_without_a_container_state);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -67,7 +67,7 @@ static bool allow_query(void *ctx UNUSED, const struct ip *ip UNUSED)
 
 #define QUERY_MS 133
 
-static const struct reach_conf conf = { on_reply, on_message, NULL, allow_query, QUERY_MS };
+static const struct reach_conf conf = { on_reply, on_message, NULL, allow_query, QUERY_MS, NULL };
 
 static struct ip host(int family, unsigned n)
 {

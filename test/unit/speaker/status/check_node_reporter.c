@@ -185,6 +185,7 @@ START_TEST(reports_the_last_moves)
                 send_event(&r, ev);
         from[0] = '?'; /* The reporter must have copied the name. */
         move.node = NULL;
+        move.type = FAILOVER_EVENT_MOVED;
         move.move = FAILOVER_MOVE_PREFERRED;
         send_event(&r, ev);
         run_until_idle(&r);
