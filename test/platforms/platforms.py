@@ -46,6 +46,7 @@ NOT_UNDER_QEMU: dict[str, str] = {
     "check_dataplane": NO_PACKET_SOCKETS,
     "check_dataplane_probe": NO_PACKET_SOCKETS,
     "check_dataplane_join": NO_PACKET_SOCKETS,
+    "check_dataplane_nodes": NO_PACKET_SOCKETS,
     "check_dataplane_links": NO_PACKET_SOCKETS,
     "check_dataplane_load": NO_PACKET_SOCKETS,
     "check_dataplane_macvlan": NO_PACKET_SOCKETS,
