@@ -66,7 +66,9 @@ static void fill_container(struct pod *p, const cJSON *json)
         p->state = decode_container_state(status);
         p->restart_count = (uint32_t)MIN(MAX(restarts, (int64_t)0), (int64_t)UINT32_MAX);
         if (json_time(json_str_at(json, "status.startTime", ""), &p->started_s) < 0)
-                p->started_s = 0;
+                p->started_s = p->meta.created_s;
+        if (json_time(json_str_at(json, "metadata.deletionTimestamp", ""), &p->deletion_s) < 0)
+                p->deletion_s = 0;
 }
 
 static int fill_pod(struct object *o, const cJSON *json)

@@ -22,7 +22,8 @@ struct pod {
         /* The next two fields describe the container named "speaker", or else the first container. */
         enum pod_container_state state : 8;
         uint32_t restart_count;
-        int64_t started_s; /* status.startTime, when the kubelet accepted the Pod, as Unix time; 0 if absent. */
+        /* Unix times: status.startTime, or else the creation; and metadata.deletionTimestamp, 0 if absent. */
+        int64_t started_s, deletion_s;
         const char *service_account; /* spec.serviceAccountName; "" if absent. */
         const char *image; /* Image of the first container; "" if absent. */
         struct str_list args; /* Arguments of the first container. */

@@ -27,8 +27,10 @@ struct peers {
 static const struct ip *address_of(const struct peers *p, const struct object *o)
 {
         const struct pod *pod = pod_of(o);
+        /* A Pod that is being deleted finishes shortly before its successor starts. */
+        const bool is_over = pod_proof_is_finished(pod) && !pod->meta.deleting;
 
-        if (pod_proof_is_finished(pod))
+        if (is_over)
                 return NULL;
         for (size_t i = 0; i < pod->n_ips; i++)
                 if (pod->ips[i].family == p->conf.family)

@@ -54,13 +54,17 @@ const struct pod *pod_proof_last_speaker(const struct pod *const *pods, size_t n
         return best;
 }
 
+/* @at_s may be in the future, because of a grace period or another clock. */
+static bool is_recent(int64_t at_s, int64_t now_s)
+{
+        return llabs(now_s - at_s) <= POD_PROOF_START_S;
+}
+
 bool pod_proof_is_starting(const struct pod *pod, int64_t now_s)
 {
         if (pod->meta.deleting)
-                return false;
-        if (pod->state != POD_CONTAINER_CREATING)
-                return false;
-        return llabs(now_s - pod->started_s) <= POD_PROOF_START_S; /* The other node's clock may be ahead. */
+                return is_recent(pod->deletion_s, now_s);
+        return pod->state == POD_CONTAINER_CREATING && is_recent(pod->started_s, now_s);
 }
 
 bool pod_proof_is_running(const struct pod *pod)

@@ -17,7 +17,7 @@ struct join_wait_facts {
         uint64_t dialed_ms; /* For how long the peers have been dialed; 0 if their addresses are unknown. */
         bool all_tried; /* See memberlist_initial_join_done(). */
         bool any_announces; /* A live member knows its VIPs and is not shutting down. */
-        /* A peer that is not a live member has its port open, or its kubelet is creating its container. */
+        /* A peer that is not a live member has its port open, or its Pod has shown that it is starting. */
         bool any_listens, any_starts;
 };
 

@@ -441,21 +441,34 @@ static int by_address(const void *a, const void *b)
         return ip_cmp(a, b);
 }
 
-/* After an allocation failure, the previous peers stay. */
+/* A peer that was starting stays so, although its Pod changes or is gone for a moment before its speaker joins.
+ * After an allocation failure, the previous peers stay. */
 static void keep_peers(struct membership *ms, const struct ip *ips, size_t n, size_t n_starting)
 {
-        struct membership_peer *peers = calloc(n + 1, sizeof(*peers));
+        struct membership_peer *peers = calloc(n + ms->n_peers + 1, sizeof(*peers));
+        size_t n_all = n, kept = 0;
 
         if (!peers)
                 return;
         for (size_t i = 0; i < n; i++)
                 peers[i] = (struct membership_peer){ .ip = ips[i], .starting = i < n_starting };
-        qsort(peers, n, sizeof(*peers), by_address);
+        for (size_t i = 0; i < ms->n_peers; i++)
+                if (ms->peers[i].starting)
+                        peers[n_all++] = ms->peers[i];
+        qsort(peers, n_all, sizeof(*peers), by_address);
+        for (size_t i = 0; i < n_all; i++) {
+                const bool is_repeated = kept > 0 && ip_equal(&peers[kept - 1].ip, &peers[i].ip);
+
+                if (is_repeated)
+                        peers[kept - 1].starting |= peers[i].starting;
+                else
+                        peers[kept++] = peers[i];
+        }
         if (!ms->peers)
                 ms->peers_known_ms = uv_now(ms->loop);
         free(ms->peers);
         ms->peers = peers;
-        ms->n_peers = n;
+        ms->n_peers = kept;
 }
 
 static bool is_announcing(const struct swim_member *m)

@@ -189,17 +189,20 @@ START_TEST(uid_is_found_only_if_one_pod_fits)
 }
 END_TEST
 
+/* The third Pod's container is being created in case 0. In case 1, the Pod is being replaced. */
 START_TEST(starting_speakers_come_first)
 {
         char json[512], now[32];
         struct fixture r;
 
         fixture_init(&r);
+        (void)json_time_format(time(NULL), now);
         (void)snprintf(json, sizeof(json),
-                "{\"metadata\":{\"name\":\"s3\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"}},"
-                "\"spec\":{\"containers\":[{\"name\":\"speaker\"}]},\"status\":{\"podIP\":\"192.0.2.3\",\"startTime\":\"%s\","
-                "\"containerStatuses\":[{\"name\":\"speaker\",\"state\":{\"waiting\":{\"reason\":\"ContainerCreating\"}}}]}}",
-                json_time_format(time(NULL), now));
+                "{\"metadata\":{\"name\":\"s3\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"},\"%s\":\"%s\"},"
+                "\"spec\":{\"containers\":[{\"name\":\"speaker\"}]},"
+                "\"status\":{\"podIP\":\"192.0.2.3\",\"startTime\":\"%s\",\"phase\":\"%s\",\"containerStatuses\":"
+                "[{\"name\":\"speaker\",\"state\":{\"waiting\":{\"reason\":\"ContainerCreating\"}}}]}}",
+                _i == 0 ? "unused" : "deletionTimestamp", now, now, _i == 0 ? "Pending" : "Succeeded");
         fake_kube_put(r.api, PODS, json);
         fixture_start(&r);
         r.want = 3;
@@ -220,7 +223,7 @@ int main(void)
         tcase_add_test(tc, falls_back_to_listing_when_watch_is_denied);
         tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 3);
         tcase_add_test(tc, uid_is_found_only_if_one_pod_fits);
-        tcase_add_test(tc, starting_speakers_come_first);
+        tcase_add_loop_test(tc, starting_speakers_come_first, 0, 2);
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }

@@ -136,12 +136,16 @@ static const struct {
         { POD("a", "2020", "", "Pending", WAITING("ContainerCreating")), POD_PROOF_START_S + 1, false },
         { POD("a", "2020", "", "Pending", WAITING("ContainerCreating")), -1, true },
         { POD("a", "2020", "", "Pending", WAITING("ContainerCreating")), -3600, false },
-        { POD("a", "2020", DELETING, "Pending", WAITING("ContainerCreating")), 1, false },
+        { POD("a", "2020", DELETING, "Running", RUNNING), 1, true },
+        { POD("a", "2020", DELETING, "Running", RUNNING), POD_PROOF_START_S + 1, false },
+        { "{'metadata':{'name':'p','creationTimestamp':'2026-01-01T00:00:00Z'},'spec':{'containers':[{'name':'speaker'}]},"
+          "'status':{'containerStatuses':[{'name':'speaker'," WAITING("ContainerCreating") "}]}}",
+                1, true },
         { POD("a", "2020", "", "Running", TERMINATED), 1, false },
         { POD("a", "2020", "", "Running", RUNNING), 1, false },
 };
 
-START_TEST(only_a_new_container_is_starting)
+START_TEST(only_a_recent_creation_or_deletion_proves_a_start)
 {
         CLEANUP(decoded_fini) struct decoded d = decode(starts[_i].pod, NULL);
 
@@ -166,7 +170,7 @@ int main(void)
         tcase_add_loop_test(tc, state_is_that_of_the_speakers_container, 0, (int)ARRAY_LEN(containers));
         tcase_add_loop_test(tc, deletion_needs_proof, 0, (int)ARRAY_LEN(deletions));
         tcase_add_loop_test(tc, last_speaker_is_the_older_pod_that_ran, 0, (int)ARRAY_LEN(pairs));
-        tcase_add_loop_test(tc, only_a_new_container_is_starting, 0, (int)ARRAY_LEN(starts));
+        tcase_add_loop_test(tc, only_a_recent_creation_or_deletion_proves_a_start, 0, (int)ARRAY_LEN(starts));
         tcase_add_test(tc, readiness_counts_only_without_a_container_state);
         suite_add_tcase(s, tc);
         return unit_main(s);
