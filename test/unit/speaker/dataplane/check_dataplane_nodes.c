@@ -2,6 +2,7 @@
 /* Tests on a real LAN how the dataplane learns about other Nodes: their speaker Pods, and the MAC addresses of those
  * without a speaker. The remote namespace plays such a Node. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "speaker/dataplane/internal.h"
 #include "speaker/dataplane/thread_internal.h"
@@ -159,6 +160,24 @@ START_TEST(pod_requests_and_results_cross_the_thread_boundary)
 }
 END_TEST
 
+/* The VIP is allowed only on an interface that does not exist. In case 1 it is only probed. */
+START_TEST(node_is_not_unfit_for_a_vip_that_it_only_probes)
+{
+        struct desired *d = dataplane_fixture_desired("absent0", (const char *const[]){ VIP, NULL });
+        CLEANUP(freep) struct dataplane_node_status *status = NULL;
+        struct dataplane_fixture b;
+
+        (void)lan_new_with_link();
+        dataplane_fixture_start_inline(&b);
+        d->vips[0].probe_only = _i == 1;
+        engine_set_desired(b.engine, d);
+        run_for(&b, 2 * FAILOVER_TIME_MS);
+        status = engine_get_node_status(b.engine);
+        ck_assert_uint_eq(status->n_unfit, _i == 0);
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("dataplane_nodes");
@@ -168,6 +187,7 @@ int main(void)
         tcase_add_loop_test(tc, only_a_node_is_recognized, 0, (int)ARRAY_LEN(cases));
         tcase_add_loop_test(tc, claims_of_a_node_are_no_conflicts, 0, 2);
         tcase_add_test(tc, pod_requests_and_results_cross_the_thread_boundary);
+        tcase_add_loop_test(tc, node_is_not_unfit_for_a_vip_that_it_only_probes, 0, 2);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
