@@ -9,13 +9,11 @@
 #define WATCH_RETRY_MS  500
 #define AWAITED_MAX     64
 
+static const char *const lan_name[] = { "eth0" };
+
 bool sim_api_reaches(const struct sim_failover *d, unsigned k)
 {
-        const struct sim_host *h = &d->nodes[k].host;
-
-        return !d->api_down && !h->no_api &&
-                (d->management ? !h->no_management
-                               : sim_lan_reaches(d, k, d->n) && sim_lan_reaches(d, d->n, k));
+        return !d->api_down && !d->nodes[k].host.no_api && sim_ip_reaches(d, k, d->n) && sim_ip_reaches(d, d->n, k);
 }
 
 void sim_api_changed(struct sim_failover *d)
@@ -31,25 +29,26 @@ void sim_api_changed(struct sim_failover *d)
         }
 }
 
-/* Returns the node at position @i of the ranking, which lists the preferred nodes and then the others. @i is
- * below twice the number of nodes. Returns SIM_NOBODY for a position that is empty. */
-static unsigned ranked(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned i)
+bool sim_api_is_eligible(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned k)
 {
-        unsigned k = sim_failover_ranking(d, vip)[i % d->n];
+        const unsigned service = vip % SIM_FAILOVER_VIPS;
+        const uint64_t endpoints = api->endpoints[service];
+        const bool has_endpoint = d->services[service].local ? sim_bit(endpoints, k)
+                                                             : endpoints | api->endpoints[service + SIM_FAILOVER_VIPS];
 
-        return sim_bit(api->preferred, k) == (i < d->n) && !sim_bit(api->excluded, k) &&
-                        !sim_bit(api->deleted, vip)
-                ? k
-                : SIM_NOBODY;
+        return has_endpoint && !sim_bit(api->excluded, k) && !sim_bit(api->deleted, vip);
 }
 
-unsigned sim_api_first(const struct sim_failover *d, const struct sim_api *api, unsigned vip)
+unsigned sim_api_ranked(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned i)
 {
-        unsigned k = SIM_NOBODY;
+        unsigned k = sim_failover_ranking(d, vip)[i < d->n ? i : i - d->n];
 
-        for (unsigned i = 0; i < 2 * d->n && k == SIM_NOBODY; i++)
-                k = ranked(d, api, vip, i);
-        return k;
+        return sim_bit(api->preferred, k) == (i < d->n) && sim_api_is_eligible(d, api, vip, k) ? k : SIM_NOBODY;
+}
+
+static bool is_draining(const struct sim_api *api, unsigned k)
+{
+        return sim_bit(api->cordoned | api->not_ready, k);
 }
 
 /* Returns for each node whether its speaker is alive or awaited. The caller frees the array. */
@@ -69,6 +68,15 @@ static bool *get_members(const struct sim_failover_member *m)
         return present;
 }
 
+static void describe_service(const struct sim_failover_member *m, struct desired_vip *v, unsigned service)
+{
+        if (service == SIM_NOBODY)
+                return;
+        v->tcp_port = 80;
+        v->comparable = sim_service_is_comparable(&m->cluster->services[service]);
+        v->endpoints_digest = v->comparable ? (uint16_t)(m->view.endpoints[service] % 65521) : 0;
+}
+
 /* Adds the VIP to @set if this node is in its candidate list, or has been since the VIP last had no list. */
 static void elect(struct sim_failover_member *m, struct desired *set, unsigned vip, const bool *present)
 {
@@ -79,21 +87,21 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
         size_t n = 0;
 
         for (unsigned i = m->view.preferred ? 0 : d->n; i < 2 * d->n && n < CANDIDATE_LIST_MAX; i++) {
-                unsigned k = ranked(d, &m->view, vip, i);
+                unsigned k = sim_api_ranked(d, &m->view, vip, i);
 
                 if (k == SIM_NOBODY || !present[k])
                         continue;
                 entries[n++] =
-                        (struct candidate_list_entry){ .node = d->s->nodes[k].name, .score = i < d->n };
+                        (struct candidate_list_entry){ .node = d->s->nodes[k].name, .interfaces = lan_name, .n_interfaces = d->named_interface, .score = i < d->n, .draining = is_draining(&m->view, k) };
                 m->published[vip] |= k == m->k;
         }
         m->published[vip] &= n > 0;
         if (!m->published[vip])
                 return;
-        sim_must(desired_add(set, &ip, NULL, 0));
+        sim_must(desired_add(set, &ip, lan_name, d->named_interface));
         sim_must(candidate_list_get(&list, &d->lists, entries, n));
         desired_set_candidates(set, &ip, list);
-        set->vips[set->n - 1].tcp_port = d->udp_only ? 0 : 80;
+        describe_service(m, &set->vips[set->n - 1], sim_tested_service(d, vip));
 }
 
 /* Applies the differences as speaker/dataplane/vips.c applies a partial set. */
@@ -112,7 +120,7 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
                 const struct desired_vip *old = desired_find(m->set, &v->ip);
                 int at;
 
-                if (old && old->candidates == v->candidates)
+                if (old && old->candidates == v->candidates && old->endpoints_digest == v->endpoints_digest)
                         continue;
                 at = desired_put(m->set, v);
                 sim_must(at);
@@ -149,7 +157,7 @@ static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
         free(present);
         set->incomplete = incomplete;
         set->node_ineligible = sim_bit(m->view.excluded, m->k);
-        set->node_draining = d->nodes[m->k].host.draining;
+        set->node_draining = is_draining(&m->view, m->k);
         publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&d->rng, 4) > 0, now_ms);
         m->converged = !incomplete;
         m->publish_ms = incomplete ? now_ms + SIM_CONTROL_MS : UINT64_MAX;
@@ -166,7 +174,7 @@ static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
 
                 if (!sim_bit(d->nodes[m->k].saved, vip))
                         continue;
-                sim_must(desired_add(set, &ip, NULL, 0));
+                sim_must(desired_add(set, &ip, lan_name, d->named_interface));
                 set->vips[set->n - 1].probe_first = true;
         }
         set->incomplete = true;
@@ -186,7 +194,8 @@ void sim_control_start(struct sim_failover_member *m)
         m->published = sim_alloc(d->n_vips, sizeof(*m->published));
         m->view_ms = d->s->now_ms;
         m->join_ms = d->s->now_ms + JOIN_TIMEOUT_MS;
-        m->publish_ms = m->api_result_ms = UINT64_MAX;
+        m->publish_ms = m->api_result_ms = m->next_pod_read_ms = UINT64_MAX;
+        m->pod_read_ms = sim_alloc(d->n, sizeof(*m->pod_read_ms));
         if (!sim_api_reaches(d, m->k))
                 publish_saved(m, d->s->now_ms);
 }
@@ -201,6 +210,7 @@ void sim_control_stop(struct sim_failover_member *m)
                 if (failover_state_answers(failover_get_state(m->failover, i)))
                         *saved |= UINT64_C(1) << sim_vip_of(&m->set->vips[i].ip) % 64;
         free(m->published);
+        free(m->pod_read_ms);
 }
 
 void sim_control_on_members(struct sim_failover_member *m)
@@ -227,6 +237,36 @@ void sim_control_check_api(void *member)
                                                                          : SIM_API_CHECK_MS);
 }
 
+void sim_control_read_pod(void *member, const char *node)
+{
+        struct sim_failover_member *m = member;
+        const struct sim *s = m->cluster->s;
+        uint64_t *at_ms = &m->pod_read_ms[sim_member_index(node)];
+
+        if (*at_ms)
+                return;
+        *at_ms = s->now_ms + 2 + 2 * s->delay_max;
+        m->next_pod_read_ms = MIN(m->next_pod_read_ms, *at_ms);
+}
+
+static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)
+{
+        const struct sim_failover *d = m->cluster;
+
+        m->next_pod_read_ms = UINT64_MAX;
+        for (unsigned k = 0; k < d->n; k++) {
+                if (m->pod_read_ms[k] == 0)
+                        continue;
+                if (m->pod_read_ms[k] > now_ms) {
+                        m->next_pod_read_ms = MIN(m->next_pod_read_ms, m->pod_read_ms[k]);
+                        continue;
+                }
+                m->pod_read_ms[k] = 0;
+                if (sim_api_reaches(d, m->k))
+                        failover_on_pod(m->failover, d->s->nodes[k].name, &d->nodes[k].reported.speaker, now_ms);
+        }
+}
+
 void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
 {
         struct sim_failover *d = m->cluster;
@@ -235,12 +275,15 @@ void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
                 m->api_result_ms = UINT64_MAX;
                 failover_on_api_result(m->failover, m->api_result, now_ms);
         }
+        if (now_ms >= m->next_pod_read_ms)
+                finish_pod_reads(m, now_ms);
         if (now_ms >= m->view_ms && !sim_api_reaches(d, m->k)) {
                 m->view_ms = now_ms + WATCH_RETRY_MS;
         } else if (now_ms >= m->view_ms) {
                 m->view_ms = UINT64_MAX;
                 m->view = d->api;
-                m->synced = true;
+                d->n_changes += !m->synced;
+                d->s->interrupted = m->synced = true;
                 m->publish_ms = m->joined ? now_ms : UINT64_MAX;
         }
         if (now_ms >= m->join_ms)
@@ -251,5 +294,7 @@ void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
 
 uint64_t sim_control_deadline(const struct sim_failover_member *m)
 {
-        return MIN(MIN(m->view_ms, m->publish_ms), MIN(m->join_ms, m->api_result_ms));
+        uint64_t result_ms = MIN(m->api_result_ms, m->next_pod_read_ms);
+
+        return MIN(MIN(m->view_ms, m->publish_ms), MIN(m->join_ms, result_ms));
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects the failover state machine to a simulated member as speaker/dataplane does, and starts and stops
- * the speakers. */
+/* Connects the failover state machine to a simulated member as speaker/dataplane does. */
 #include "test/sim/failover.h"
 
 #include <stdio.h>
@@ -15,10 +14,9 @@
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
 #define PEER_LIST_MAX        1024
-#define LEAVE_MS             1200
 #define HANDOVER_MS          150
 #define REFRESH_MS           30000
-#define POLL_MS              10 /* Interval at which starting and leaving speakers are looked at. */
+#define OWN_POD_MS 300 /* Longest time for which a stopping speaker reads its own Pod. */
 
 /* ---- Callbacks from the failover state machine ---- */
 
@@ -52,21 +50,13 @@ static void on_get_link(void *ctx, size_t index UNUSED, struct failover_link *re
 {
         const struct sim_failover_member *m = ctx;
 
-        *ret = (struct failover_link){ .fitness = FITNESS_NO_LINK };
-        if (m->cluster->nodes[m->k].host.no_carrier)
-                return;
-        *ret = (struct failover_link){ .lan = SIM_LAN_INDEX, .fitness = FITNESS_FIT };
-        sim_lan_mac(ret->mac, m->k);
+        *ret = sim_lan_best_link(m->cluster, m->k);
 }
 
-static bool on_is_gateway(void *ctx, size_t index UNUSED, const uint8_t mac[static 6])
+/* True if the speaker makes an ipMoved event of @ev. */
+static bool is_move(const struct failover_event *ev)
 {
-        struct sim_failover_member *m = ctx;
-        uint8_t gateway[6];
-
-        sim_lan_mac(gateway, m->cluster->n);
-        m->knows_gateway |= memcmp(mac, gateway, 6) == 0;
-        return memcmp(mac, gateway, 6) == 0;
+        return (ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED) && ev->move != FAILOVER_MOVE_NONE;
 }
 
 static void on_failover_event(void *ctx, const struct failover_event *ev)
@@ -76,6 +66,8 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
+        if (is_move(ev))
+                m->cluster->reported[sim_vip_of(&ev->ip)]++;
         if (m->cluster->s->trace)
                 printf("%8.3f n%u: VIP %u %s (%s, %s, %s)\n", (double)m->cluster->s->now_ms / 1000, m->k,
                         sim_vip_of(&ev->ip), types[ev->type], failover_cause_name(ev->cause),
@@ -86,22 +78,28 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
 
 static void publish_meta(struct sim_failover_member *m)
 {
-        static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
-        struct node_meta_link link = { .name = "eth0",
-                .up = !m->cluster->nodes[m->k].host.no_carrier,
-                .subnets = &subnet,
-                .n_subnets = 1 };
+        static const struct ip_prefix lan = { { IP_V4, { 10, 255 } }, 16 }, nodes = { { IP_V4, { 10 } }, 16 },
+                                      both = { { IP_V4, { 10 } }, 8 };
+        const struct sim_failover *d = m->cluster;
+        struct node_meta_link links[] = {
+                { .name = "eth0",
+                        .up = !d->nodes[m->k].host.no_carrier,
+                        .subnets = d->management ? &lan : &both,
+                        .n_subnets = sim_lan_has_address(d, m->k) },
+                { .name = "eth1", .up = true, .subnets = &nodes, .n_subnets = 1 },
+        };
         const struct node_meta meta = { .native = true,
                 .ownership = true,
                 .in_failback_delay = m->flags.in_failback_delay,
                 .leaving = m->flags.leaving,
                 .ineligible = m->flags.ineligible,
-                .links = &link,
-                .n_links = 1 };
+                .links = links,
+                .n_links = 1u + d->management };
         struct sim *s = m->cluster->s;
         uint8_t bytes[NODE_META_MAX];
 
-        sim_lan_mac(link.mac, m->k);
+        sim_link_mac(links[0].mac, SIM_LAN, m->k);
+        sim_link_mac(links[1].mac, SIM_MANAGEMENT, m->k);
         sim_must(swim_set_meta(s->nodes[m->k].swim, bytes, node_meta_encode(bytes, &meta), s->now_ms));
 }
 
@@ -203,11 +201,8 @@ static void send_announcements(struct sim_failover_member *m, uint64_t now_ms)
                 struct sim_member_vip *a = &m->vips[vip];
 
                 if (a->due_ms && now_ms >= a->due_ms) {
-                        unsigned moves = m->cluster->moves[vip];
-
                         if (failover_may_announce(m->failover, i, now_ms))
                                 sim_lan_announce(m, vip);
-                        m->cluster->repeated[vip] += a->rounds > 0 ? m->cluster->moves[vip] - moves : 0;
                         a->due_ms = now_ms +
                                 (++a->rounds < ANNOUNCE_ROUNDS
                                                 ? ANNOUNCE_GAP_MS
@@ -231,12 +226,24 @@ static void trace_states(struct sim_failover_member *m, uint64_t now_ms)
         }
 }
 
+/* The speaker has read its own Pod after SIGTERM, or has given up. */
+static void leave(struct sim_failover_member *m, uint64_t now_ms)
+{
+        const struct sim_failover *d = m->cluster;
+
+        m->own_pod_ms = 0;
+        m->leave_ms = now_ms + HANDOVER_MS;
+        failover_leave(m->failover, d->nodes[m->k].host.pod_deleted && sim_api_reaches(d, m->k), now_ms);
+}
+
 static void on_tick(void *layer, uint64_t now_ms)
 {
         struct sim_failover_member *m = layer;
 
         check_stall(m);
         sim_control_tick(m, now_ms);
+        if (m->own_pod_ms && now_ms >= m->own_pod_ms)
+                leave(m, now_ms);
         if (m->tick_pending || m->leaving_ms || now_ms >= failover_deadline(m->failover)) {
                 m->tick_pending = false;
                 failover_tick(m->failover, now_ms);
@@ -253,15 +260,14 @@ static uint64_t on_deadline(const void *layer)
         const struct sim_failover_member *m = layer;
         uint64_t at = MIN(failover_deadline(m->failover), sim_control_deadline(m));
 
-        return m->tick_pending ? 0 : MIN(MIN(at, m->announce_ms), m->leave_ms ? m->leave_ms : UINT64_MAX);
+        at = MIN(at, m->leave_ms ? m->leave_ms : UINT64_MAX);
+        at = MIN(at, m->own_pod_ms ? m->own_pod_ms : UINT64_MAX);
+        return m->tick_pending ? 0 : MIN(at, m->announce_ms);
 }
 
 static bool on_reaches(const struct sim *s, unsigned from, unsigned to)
 {
-        const struct sim_failover *d = s->conf.ctx;
-
-        return d->management ? !d->nodes[from].host.no_management && !d->nodes[to].host.no_management
-                             : sim_lan_reaches(d, from, to);
+        return sim_ip_reaches(s->conf.ctx, from, to);
 }
 
 /* ---- Starting and stopping speakers ---- */
@@ -285,9 +291,10 @@ static void *on_start(struct sim *s, unsigned k)
                 .get_link = on_get_link,
                 .probe = sim_lan_probe,
                 .check = sim_lan_check,
-                .is_gateway = on_is_gateway,
+                .is_gateway = sim_lan_is_gateway,
                 .send = sim_lan_send,
                 .check_api = sim_control_check_api,
+                .read_pod = sim_control_read_pod,
                 .event = on_failover_event,
                 .ctx = m,
         };
@@ -298,13 +305,13 @@ static void *on_start(struct sim *s, unsigned k)
         *m = (struct sim_failover_member){ .cluster = d,
                 .k = k,
                 .vips = sim_alloc(d->n_vips, sizeof(*m->vips)),
-                .announce_ms = UINT64_MAX,
-                .forwarded = sim_alloc(d->n, sizeof(*m->forwarded)) };
+                .announce_ms = UINT64_MAX };
         sim_must(failover_new(&m->failover, &conf, s->now_ms));
         m->flags = failover_get_flags(m->failover);
         publish_meta(m);
         sim_control_start(m);
         d->members[k] = m;
+        d->n_changes++;
         return m;
 }
 
@@ -314,80 +321,77 @@ static void on_stop(void *layer)
 
         m->cluster->s->interrupted = true;
         m->cluster->members[m->k] = NULL;
+        m->cluster->n_changes++;
         sim_control_stop(m);
         (void)failover_free(m->failover);
         (void)desired_free(m->set);
         free(m->vips);
-        free(m->forwarded);
         free(m);
 }
 
-/* Ends the speakers that have finished leaving, and starts those that are due. Returns true if any is left. */
-static bool run_kubelets(struct sim_failover *d)
+static void terminate(struct sim_failover_member *m)
 {
-        bool pending = false;
+        const struct sim *s = m->cluster->s;
 
-        for (unsigned k = 0; k < d->n; k++) {
-                const struct sim_failover_member *m = d->members[k];
-                struct sim_node_state *node = &d->nodes[k];
+        check_stall(m);
+        m->leaving_ms = s->now_ms;
+        m->own_pod_ms = s->now_ms + (sim_api_reaches(m->cluster, m->k) ? 2 + 2 * s->delay_max : OWN_POD_MS);
+}
 
-                if (m && m->leaving_ms && sim_is_running(d->s, k) && swim_leave_done(d->s->nodes[k].swim) &&
-                        (failover_is_idle(m->failover) || d->s->now_ms - m->leaving_ms >= LEAVE_MS))
-                        sim_crash(d->s, k);
-                if (!d->members[k] && node->start_ms && !node->host.paused && sim_control_can_start(d, k)) {
-                        node->start_ms = 0;
-                        sim_start(d->s, k);
-                        d->started_ms = d->s->now_ms;
-                }
-                pending |= node->start_ms || (d->members[k] && d->members[k]->leaving_ms);
+static void notify_speaker(struct sim_failover_member *m, const struct sim_host *was)
+{
+        struct sim *s = m->cluster->s;
+        const struct sim_host *host = &m->cluster->nodes[m->k].host;
+        const bool links_changed = was->no_carrier != host->no_carrier || was->no_address != host->no_address;
+        const bool gets_sigterm = host->terminated && !host->paused && !m->leaving_ms;
+
+        if (links_changed) {
+                failover_on_links(m->failover);
+                publish_meta(m);
+                restart_announcements(m);
         }
-        return pending;
+        m->stalled |= s->nodes[m->k].paused && s->now_ms - s->nodes[m->k].silent_ms >= failover_stall_ms(m->failover);
+        m->tick_pending = true;
+        sim_pause(s, m->k, host->paused);
+        if (gets_sigterm)
+                terminate(m);
+        sim_wake(s, m->k);
+}
+
+static bool stops_speaker(const struct sim_host *h)
+{
+        return h->off || h->killed || h->terminated;
 }
 
 void sim_failover_set_host(struct sim_failover *d, unsigned k, const struct sim_host *host)
 {
         struct sim_node_state *node = &d->nodes[k];
         const struct sim_host was = node->host;
-        struct sim_failover_member *m;
-        uint64_t now = d->s->now_ms;
 
         node->host = *host;
+        d->n_changes++;
+        d->kubelets_ms = d->s->now_ms;
+        if (k >= d->n)
+                return;
         d->s->nodes[k].latency_ms = host->latency_ms;
+        if (host->pod_deleted > was.pod_deleted) /* The new Pod exists whether or not the node runs. */
+                node->reported.speaker = (struct failover_pod){ .uid = node->reported.speaker.uid + 1 };
         if (host->off || host->killed)
                 sim_crash(d->s, k);
-        if (host->off || host->killed || host->terminated)
+        if (stops_speaker(host))
                 node->start_ms = 0;
-        else if (was.off || was.killed || was.terminated)
-                node->start_ms = now;
-        d->pending = true;
-        m = d->members[k];
-        if (!m)
-                return;
-        if (was.no_carrier != host->no_carrier) {
-                failover_on_links(m->failover);
-                publish_meta(m);
-                restart_announcements(m);
-        }
-        if (m->set && sim_api_reaches(d, k))
-                m->set->node_draining = host->draining;
-        m->stalled |=
-                d->s->nodes[k].paused && now - d->s->nodes[k].silent_ms >= failover_stall_ms(m->failover);
-        m->tick_pending = true;
-        sim_pause(d->s, k, host->paused);
-        if (host->terminated && !host->paused && !m->leaving_ms) {
-                check_stall(m);
-                m->leaving_ms = now;
-                m->leave_ms = now + HANDOVER_MS;
-                failover_leave(m->failover, true, now);
-        }
-        sim_wake(d->s, k);
+        else if (stops_speaker(&was))
+                node->start_ms = d->s->now_ms;
+        if (d->members[k])
+                notify_speaker(d->members[k], &was);
 }
 
 void sim_failover_step(struct sim_failover *d, uint64_t until_ms)
 {
         d->s->interrupted = false;
-        sim_run(d->s, d->pending ? MIN(until_ms, d->s->now_ms + POLL_MS) : until_ms);
-        d->pending = d->pending && run_kubelets(d);
+        sim_run(d->s, MIN(until_ms, d->kubelets_ms));
+        if (d->s->now_ms >= d->kubelets_ms)
+                sim_kubelets_run(d);
 }
 
 void sim_failover_run(struct sim_failover *d, uint64_t until_ms)
@@ -424,16 +428,15 @@ void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64
         d->rng.state = seed;
         d->n = n;
         d->n_vips = vips;
-        d->nodes = sim_alloc(n + 1, sizeof(*d->nodes));
+        d->nodes = sim_alloc(n + 2, sizeof(*d->nodes));
         d->members = sim_alloc(n, sizeof(struct sim_failover_member *));
         d->rankings = sim_alloc((size_t)vips * n, sizeof(*d->rankings));
-        d->resolved = sim_alloc(vips, sizeof(*d->resolved));
-        d->repeated = sim_alloc(vips, sizeof(*d->repeated));
-        d->moves = sim_alloc(vips, sizeof(*d->moves));
+        d->clients = sim_alloc(vips, sizeof(*d->clients));
+        d->reported = sim_alloc(vips, sizeof(*d->reported));
         for (unsigned vip = 0; vip < vips; vip++) {
                 unsigned *all = &d->rankings[(size_t)vip * n];
 
-                d->resolved[vip] = SIM_NOBODY;
+                d->clients[vip].at = SIM_NOBODY;
                 for (unsigned i = 0; i < n; i++) { /* Fisher-Yates shuffle */
                         unsigned j = (unsigned)rng_below(&d->rng, i + 1);
 
@@ -441,6 +444,7 @@ void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64
                         all[j] = i;
                 }
         }
+        sim_kubelets_init(d);
         d->s = sim_new(&(struct sim_conf){ .n = n,
                 .seed = rng_next(&d->rng),
                 .by_join = n < SIM_FAILOVER_LARGE,
@@ -455,8 +459,7 @@ void sim_failover_fini(struct sim_failover *d)
         free(d->nodes);
         free(d->members);
         free(d->rankings);
-        free(d->resolved);
-        free(d->moves);
-        free(d->repeated);
+        free(d->clients);
+        free(d->reported);
         free(d->sent);
 }

@@ -3,9 +3,10 @@
 /* failover - runs the failover state machine (speaker/failover/failover.h) on every member of a simulated
  * cluster.
  *
- * failover.c stands for the dataplane thread, control.c for the control loop and the API server, and lan.c for
- * the Services' LAN with the nodes' kernels, a gateway and a client. The client and the gateway share one port,
- * whose host index is the number of members. */
+ * failover.c stands for the dataplane thread, control.c for the control loop, kubelet.c for the kubelets and the
+ * controllers of Kubernetes, lan.c for the links and the nodes' kernels, and services.c for kube-proxy and the Pods.
+ *
+ * Hosts are numbered like the members. Two more follow: the port of the gateway and the client, and a neighbor. */
 #include <stdlib.h>
 
 #include "speaker/failover/failover.h"
@@ -16,35 +17,78 @@
  * moment. */
 #define SIM_FAILOVER_LARGE 100
 #define SIM_NOBODY         UINT32_MAX
-#define SIM_LAN_INDEX      2 /* The index of each node's interface on the LAN. */
 #define SIM_API_SKEW_MS    20 /* Spread of the times at which the members see a change in the API. */
 #define SIM_API_CHECK_MS   1000 /* API_CHECK_TIMEOUT_MS */
 #define SIM_CONTROL_MS     30 /* Longest time for the control loop to act on a change of the members. */
+
+#define SIM_POD_NODES 64 /* Only this many nodes run Pods of Services. */
+/* The client of VIP i uses Service i % SIM_FAILOVER_VIPS. The Service SIM_FAILOVER_VIPS places later may share the IP. */
+#define SIM_SERVICES (2 * SIM_FAILOVER_VIPS)
+
+enum sim_link { SIM_MANAGEMENT = 1, SIM_LAN }; /* The values are the interface indexes on each node. */
+
+enum sim_pod_state {
+        SIM_POD_SERVES,
+        SIM_POD_FULL, /* The Pod is at its connection limit whenever clients are sent to it. */
+        SIM_POD_REFUSES,
+        SIM_POD_HANGS,
+        SIM_POD_GONE, /* This is the only state that the kubelet reports. */
+};
+
+struct sim_service { /* A zeroed struct is a TCP Service with the policy Cluster. */
+        bool udp, local, affinity;
+        bool source_ranges; /* They admit the client, but not the nodes. */
+        uint64_t nodes; /* The nodes that run its Pods. */
+};
 
 struct sim_api { /* The objects in the API. In each mask, bit i % 64 stands for VIP i or node i. */
         uint64_t deleted; /* VIPs that no Service has. */
         uint64_t excluded; /* Nodes that may not announce. */
         uint64_t preferred; /* Nodes with a higher score from preferredNodeSelectors. */
+        uint64_t cordoned, not_ready;
+        uint64_t endpoints[SIM_SERVICES]; /* For each Service: the nodes with a ready endpoint. */
 };
 
-struct sim_host { /* The faults of one node. A zeroed struct is a healthy node. */
+struct sim_host { /* The faults of one host. A zeroed struct is a healthy host. */
         bool off; /* The node has no power. */
-        bool killed, terminated,
-                paused; /* The speaker got SIGKILL, SIGTERM or SIGSTOP. The kernel runs on. */
-        bool draining; /* The Node is cordoned. */
-        bool no_carrier, no_tx, no_rx; /* The state of the link to the Services' LAN. */
-        unsigned side; /* Hosts on different sides of a LAN partition have different values. */
+        /* The speaker got SIGKILL, SIGTERM or SIGSTOP. The kernel runs on. */
+        bool killed, terminated, paused;
+        bool pod_deleted; /* The speaker's Pod is deleted. The DaemonSet controller makes a new one. */
+        bool no_kubelet;
+        bool no_carrier, no_address, no_tx, no_rx; /* The state of the link to the Services' LAN. */
+        unsigned side, management_side; /* Hosts on different sides of a partition have different values. */
         bool no_management; /* The link to the management network drops everything. */
         bool no_forwarding; /* The node does not pass traffic for VIPs on to Pods. */
         bool no_api;
-        unsigned api_lag_ms; /* The node's watches deliver changes this much later. */
+        unsigned api_lag_ms; /* The speaker's watches deliver changes this much later. */
         unsigned latency_ms;
+        enum sim_pod_state pods[SIM_SERVICES];
+        /* Bit i is set if the API has put a Pod of Service i on this node, or has removed it. */
+        unsigned added_pods, removed_pods;
+};
+
+struct sim_pod_status { /* What a kubelet reports. */
+        struct failover_pod speaker;
+        unsigned ready; /* Bit i is set if the node's Pod of Service i is ready. */
 };
 
 struct sim_node_state { /* What outlasts a speaker process. */
         struct sim_host host;
         uint64_t start_ms; /* Since when a new speaker waits for its first desired set; 0 if none does. */
         uint64_t saved; /* The VIPs in the state file. */
+        struct failover_pod pod; /* The true state of the speaker's Pod. */
+        struct sim_pod_status reported;
+        uint64_t report_ms; /* When the kubelet sends its next report; 0 if none is due. */
+        uint64_t lease_ms; /* Since when the kubelet has not renewed its Lease; 0 if it does. */
+        uint64_t endpoints[SIM_SERVICES]; /* The endpoints in the node's NAT rules. */
+};
+
+struct sim_client { /* The clients of one VIP: one with a cached address, and new ones that have to ask. */
+        unsigned at; /* The node whose MAC address is cached, or SIM_NOBODY. */
+        unsigned moves; /* How often `at` has changed. */
+        uint64_t stale_ms; /* Since when the replies differ from the cache; 0 if they do not. */
+        bool answered; /* A request gets a reply. */
+        bool served, new_served; /* The client with the cache is served; and so is a new one. */
 };
 
 struct sim_failover_member { /* One speaker process. */
@@ -56,6 +100,7 @@ struct sim_failover_member { /* One speaker process. */
         bool tick_pending; /* Input has arrived, so tick at the end of this millisecond. */
         bool stalled; /* The process has just resumed after a stall. */
         uint64_t leaving_ms; /* When SIGTERM arrived; 0 if it has not. */
+        uint64_t own_pod_ms; /* When the read of its own Pod ends; 0 if none is pending. */
         uint64_t leave_ms; /* Latest time to send the memberlist leave; 0 if none is pending. */
         struct sim_member_vip {
                 uint64_t due_ms; /* When the next announcement is due; 0 if the node does not answer. */
@@ -63,8 +108,6 @@ struct sim_failover_member { /* One speaker process. */
                 enum failover_state traced; /* The state that was last printed. */
         } * vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
-        bool *forwarded; /* For each node: it has answered a SYN of this speaker as its first standby. */
-        bool knows_gateway; /* The gateway has answered this speaker. */
         uint64_t witness_query_ms; /* Earliest time of the next ARP request to a witness. */
         unsigned neighbor; /* The last node that was asked to be a witness. */
 
@@ -75,35 +118,42 @@ struct sim_failover_member { /* One speaker process. */
         bool *published; /* For each VIP: this node has been in its candidate list. */
         uint64_t view_ms, publish_ms, join_ms, api_result_ms;
         bool api_result;
+        uint64_t *pod_read_ms, next_pod_read_ms; /* For each node: when a read of its speaker Pod ends. */
 };
 
 struct sim_failover {
         /* The settings of all speakers and the kind of network. The caller sets them before sim_failover_init(). */
         uint32_t failover_ms, restart_grace_ms, failback_ms;
         bool management; /* Gossip and the API use a management network instead of the Services' LAN. */
-        bool no_gateway; /* No host other than the nodes answers a node on the LAN. */
+        bool named_interface; /* The L2Advertisement names the interface on the LAN. */
+        bool unaddressed; /* The nodes have no address on the LAN. Needs `management`. */
+        bool no_link_local; /* The nodes have no IPv6 link-local addresses. */
+        bool no_gateway; /* The nodes know no gateway on the LAN. */
+        bool has_neighbor; /* The nodes know another host on the LAN. */
         bool proxy; /* The LAN answers probes with the MAC address that was last announced, even a dead one. */
         bool drops_messages; /* The LAN drops the frames that carry ownership messages. */
         bool drops_echo; /* The nodes ignore ICMP echo requests. */
         bool reroutes; /* A node that does not forward routes a SYN on to the VIP's owner. */
-        bool udp_only; /* No Service has a TCP port. */
+        bool ipvs; /* A node that does not forward answers a SYN with an RST. */
+        struct sim_service services[SIM_SERVICES];
         bool isolated_ports; /* The nodes reach only the gateway and the client on the LAN. May change later. */
 
         struct sim *s;
         struct rng rng;
         unsigned n, n_vips;
         unsigned *rankings; /* See sim_failover_ranking(). */
-        struct sim_node_state *nodes; /* One for each node, and one for the gateway. */
+        struct sim_node_state *nodes; /* One for each host. */
         struct sim_failover_member **members; /* One for each node; NULL if no speaker runs. */
         struct sim_api api;
         bool api_down;
+        bool router_down; /* The gateway on the LAN does not answer. The client is not affected. */
         struct candidate_list_table lists; /* Shared by all members. */
-        bool pending; /* A speaker may be starting or leaving. */
+        uint64_t kubelets_ms; /* When sim_kubelets_run() is due. */
+        uint64_t n_changes; /* Counts the changes of faults and of speaker processes. */
         uint64_t started_ms; /* When a speaker last started. */
 
-        unsigned *resolved; /* For each VIP: the node whose MAC address the client has, or SIM_NOBODY. */
-        unsigned *moves; /* For each VIP: how often that address has changed. The caller resets it. */
-        unsigned *repeated; /* For each VIP: how many of those changes came from repeated announcements. */
+        struct sim_client *clients; /* One for each VIP. */
+        unsigned *reported; /* For each VIP: the number of ipMoved events. The caller resets it. */
         uint64_t taken; /* Counts VIP acquisitions by any node. The caller resets it. */
         uint64_t n_lost; /* Counts the messages and frames that were lost at random. */
         uint64_t *sent; /* If not NULL: counts the packets from node a to node b at index a * n + b. */
@@ -159,33 +209,73 @@ static inline void sim_must(int r)
 
 bool sim_api_reaches(const struct sim_failover *d, unsigned k);
 void sim_api_changed(struct sim_failover *d); /* Call after changing d->api. */
-/* Returns the node that the election puts first according to @api, or SIM_NOBODY. */
-unsigned sim_api_first(const struct sim_failover *d, const struct sim_api *api, unsigned vip);
+/* Returns the node at position @i of the election according to @api, which lists the preferred nodes and then the
+ * others. @i is below twice the number of nodes. Returns SIM_NOBODY for a position that is empty. */
+unsigned sim_api_ranked(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned i);
+bool sim_api_is_eligible(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned k);
 /* True if a speaker that has waited since d->nodes[k].start_ms now has a desired set, and so joins. */
 bool sim_control_can_start(const struct sim_failover *d, unsigned k);
 void sim_control_start(struct sim_failover_member *m);
 void sim_control_stop(struct sim_failover_member *m);
 void sim_control_on_members(struct sim_failover_member *m);
 void sim_control_check_api(void *member);
+void sim_control_read_pod(void *member, const char *node);
 void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms);
 uint64_t sim_control_deadline(const struct sim_failover_member *m);
 
+/* ---- kubelet.c ---- */
+
+void sim_kubelets_init(struct sim_failover *d);
+/* Starts and ends speakers, reports on Pods, and updates the Nodes, the endpoints and the NAT rules. */
+void sim_kubelets_run(struct sim_failover *d);
+
+/* ---- services.c ---- */
+
+enum sim_syn_reply { SIM_NO_REPLY, SIM_SYN_ACK, SIM_RST };
+
+/* Returns the Service whose TCP port the speakers test for the VIP, or SIM_NOBODY. */
+unsigned sim_tested_service(const struct sim_failover *d, unsigned vip);
+bool sim_service_is_comparable(const struct sim_service *s);
+bool sim_has_pod(const struct sim_failover *d, unsigned service, unsigned k);
+/* True if node @k exchanges IP packets with the client, and has NAT rules. */
+bool sim_carries_traffic(const struct sim_failover *d, unsigned k);
+/* True if a client of the Service that sends to node @k gets through to a Pod that serves. */
+bool sim_serves(const struct sim_failover *d, unsigned k, unsigned service);
+/* Returns the answer to a SYN for the VIP that node @from sends through node @k, which has NAT rules. */
+enum sim_syn_reply sim_forward_syn(struct sim_failover *d, unsigned from, unsigned k, unsigned vip);
+
+/* ---- client.c ---- */
+
+#define SIM_CLIENT_CACHE_MS 5000 /* The client asks again after this time without a reply from its cached address. */
+
+/* Returns the node whose MAC address node @k gives in reply to a request for the VIP, or SIM_NOBODY. */
+typedef unsigned (*sim_reply_fn)(const void *ctx, unsigned k, unsigned vip);
+void sim_client_follow(struct sim_client *c, unsigned k); /* The client learns the address of node @k. */
+/* Asks for the VIP, and updates all fields of @c. */
+void sim_client_update(
+        struct sim_client *c, const struct sim_failover *d, unsigned vip, sim_reply_fn reply, const void *ctx);
+
 /* ---- lan.c ---- */
 
-void sim_lan_mac(uint8_t mac[static 6], unsigned k);
-bool sim_lan_reaches(const struct sim_failover *d, unsigned from, unsigned to);
-/* Returns the node whose MAC address node @k gives to a client that asks for the VIP, or SIM_NOBODY. */
-unsigned sim_lan_reply(const struct sim_failover *d, unsigned k, unsigned vip);
-void sim_lan_resolve(struct sim_failover *d, unsigned vip, unsigned k); /* The client learns @k's address. */
+void sim_link_mac(uint8_t mac[static 6], enum sim_link link, unsigned k);
+bool sim_link_reaches(const struct sim_failover *d, enum sim_link link, unsigned from, unsigned to);
+bool sim_lan_connects(const struct sim_failover *d, unsigned a, unsigned b); /* Frames pass both ways. */
+/* True if IP packets pass on the network that carries gossip, the API and the traffic between Pods. */
+bool sim_ip_reaches(const struct sim_failover *d, unsigned from, unsigned to);
+bool sim_lan_has_address(const struct sim_failover *d, unsigned k);
+/* Returns what engine_get_link() returns on node @k. */
+struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k);
+unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip); /* A sim_reply_fn. */
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip);
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n);
 /* The callbacks of struct failover_conf. */
 unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac);
 bool sim_lan_check(void *member, const struct failover_check *check);
+bool sim_lan_is_gateway(void *member, size_t index, const uint8_t mac[static 6]);
 void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *bytes, size_t n);
 
 /* ---- failover_round.c ---- */
 
-/* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
+/* Each runs one random cluster, and returns 0, or 1 after printing the violated invariant. */
+int sim_failover_run_event(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);
-unsigned sim_failover_schedule_members(uint64_t seed);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The Services' LAN of the failover simulator: carries probes, claims and ownership messages, and answers
- * checks as the nodes' kernels and the gateway would. A kernel's reply is decided when the request is sent. */
+/* The links of the failover simulator: the Services' LAN, and the management network if there is one. They carry probes,
+ * claims and ownership messages, and answer checks as the hosts' kernels would. A kernel's reply is decided when the
+ * request is sent. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,43 +12,114 @@
 
 struct frame {
         enum { PROBE, CLAIM, CHECK_REPLY, MESSAGE, DATAGRAM } type;
-        unsigned vip, mac; /* In a claim, `mac` is the node that the VIP is mapped to. */
+        enum sim_link link;
+        unsigned vip;
+        uint8_t mac[6]; /* In a claim: the address that the VIP is mapped to. */
+        bool reset;
         uint32_t token;
         uint64_t arrives_ms;
 };
 
-void sim_lan_mac(uint8_t mac[static 6], unsigned k)
+/* ---- Addresses and paths ---- */
+
+void sim_link_mac(uint8_t mac[static 6], enum sim_link link, unsigned k)
 {
-        memcpy(mac, (uint8_t[]){ 2, 0, 0, 1, (uint8_t)(k >> 8), (uint8_t)k }, 6);
+        memcpy(mac, (uint8_t[]){ 2, 0, 0, (uint8_t)link, (uint8_t)(k >> 8), (uint8_t)k }, 6);
 }
 
-static unsigned host_of(const uint8_t mac[static 6])
+static unsigned host_of(enum sim_link link, const uint8_t mac[static 6])
 {
-        return mac[1] == 0 && mac[3] == 1 ? (unsigned)mac[4] << 8 | mac[5] : SIM_NOBODY;
+        return mac[1] == 0 && mac[3] == link ? (unsigned)mac[4] << 8 | mac[5] : SIM_NOBODY;
 }
 
-bool sim_lan_reaches(const struct sim_failover *d, unsigned from, unsigned to)
+static bool lan_passes(const struct sim_host *a, const struct sim_host *b)
+{
+        return !a->no_carrier && !a->no_tx && !b->no_carrier && !b->no_rx && a->side == b->side;
+}
+
+bool sim_link_reaches(const struct sim_failover *d, enum sim_link link, unsigned from, unsigned to)
 {
         const struct sim_host *a = &d->nodes[from].host, *b = &d->nodes[to].host;
 
-        return !a->off && !a->no_carrier && !a->no_tx && !b->off && !b->no_carrier && !b->no_rx &&
-                a->side == b->side && !(d->isolated_ports && from < d->n && to < d->n);
+        if (a->off || b->off)
+                return false;
+        if (link == SIM_MANAGEMENT)
+                return !a->no_management && !b->no_management && a->management_side == b->management_side;
+        return lan_passes(a, b) && !(d->isolated_ports && from != d->n && to != d->n);
 }
 
-/* Returns the delay of one packet, or -1 if the packet does not arrive. */
-static int transit(struct sim_failover *d, unsigned from, unsigned to, bool gossip)
+bool sim_lan_connects(const struct sim_failover *d, unsigned a, unsigned b)
+{
+        return sim_link_reaches(d, SIM_LAN, a, b) && sim_link_reaches(d, SIM_LAN, b, a);
+}
+
+bool sim_lan_has_address(const struct sim_failover *d, unsigned k)
+{
+        return k >= d->n || !(d->unaddressed || d->nodes[k].host.no_address);
+}
+
+static bool has_address(const struct sim_failover *d, enum sim_link link, unsigned k)
+{
+        return link == SIM_MANAGEMENT || sim_lan_has_address(d, k);
+}
+
+static enum sim_link nodes_link(const struct sim_failover *d)
+{
+        return d->management ? SIM_MANAGEMENT : SIM_LAN;
+}
+
+bool sim_ip_reaches(const struct sim_failover *d, unsigned from, unsigned to)
+{
+        const enum sim_link link = nodes_link(d);
+
+        return sim_link_reaches(d, link, from, to) && has_address(d, link, from) && has_address(d, link, to);
+}
+
+static bool is_up(const struct sim_failover *d, unsigned link, unsigned k)
+{
+        return link == SIM_LAN ? !d->nodes[k].host.no_carrier : link == SIM_MANAGEMENT && d->management;
+}
+
+static bool may_announce_on(const struct sim_failover *d, enum sim_link link, unsigned k)
+{
+        return is_up(d, link, k) && (link == SIM_LAN || !d->named_interface);
+}
+
+struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k)
+{
+        const bool on_subnet = is_up(d, SIM_LAN, k) && sim_lan_has_address(d, k);
+        const enum sim_link link = !on_subnet && may_announce_on(d, SIM_MANAGEMENT, k) ? SIM_MANAGEMENT : SIM_LAN;
+        struct failover_link best = { .lan = link,
+                .fitness = on_subnet ? FITNESS_FIT : FITNESS_OFF_SUBNET,
+                .ambiguous = link == SIM_MANAGEMENT && is_up(d, SIM_LAN, k) };
+
+        if (!is_up(d, link, k))
+                return (struct failover_link){ .fitness = FITNESS_NO_LINK };
+        sim_link_mac(best.mac, link, k);
+        return best;
+}
+
+/* ---- Frames ---- */
+
+static int random_transit(struct sim_failover *d, unsigned from, unsigned to, bool passes)
 {
         int ms;
 
-        if (to > d->n || to == from)
-                return -1;
         if (d->sent && from < d->n && to < d->n)
                 d->sent[from * d->n + to]++;
-        if (gossip ? !sim_reaches(d->s, from, to, false) : !sim_lan_reaches(d, from, to))
+        if (!passes)
                 return -1;
         ms = sim_transit_ms(d->s, from, to);
         d->n_lost += ms < 0;
         return ms;
+}
+
+/* Returns the delay of one frame, or -1 if the frame does not arrive. */
+static int transit(struct sim_failover *d, enum sim_link link, unsigned from, unsigned to)
+{
+        const bool exists = to <= d->n + 1 && to != from;
+
+        return exists ? random_transit(d, from, to, sim_link_reaches(d, link, from, to)) : -1;
 }
 
 static void deliver(struct sim_failover *d, unsigned from, unsigned to, struct frame f, int delay_ms)
@@ -62,110 +134,195 @@ static void broadcast(struct sim_failover *d, unsigned from, struct frame f)
 {
         const struct ip ip = sim_vip_ip(f.vip);
 
-        for (unsigned k = 0; k < d->n; k++)
-                if (d->members[k] && d->members[k]->set && desired_find(d->members[k]->set, &ip) &&
-                        k != from && sim_lan_reaches(d, from, k))
+        for (unsigned k = 0; k < d->n; k++) {
+                const bool listens = k != from && d->members[k] && d->members[k]->set &&
+                        desired_find(d->members[k]->set, &ip);
+
+                if (listens && sim_link_reaches(d, f.link, from, k))
                         deliver(d, from, k, f, sim_transit_ms(d->s, from, k));
+        }
 }
 
-void sim_lan_resolve(struct sim_failover *d, unsigned vip, unsigned k)
+static struct frame claim(enum sim_link link, unsigned vip, unsigned k)
 {
-        if (d->resolved[vip] == k)
-                return;
-        if (d->s->trace)
-                printf("%8.3f client: VIP %u is at n%u\n", (double)d->s->now_ms / 1000, vip, k);
-        d->moves[vip] += d->resolved[vip] != SIM_NOBODY;
-        d->resolved[vip] = k;
-        d->s->interrupted = true;
+        struct frame f = { .type = CLAIM, .link = link, .vip = vip };
+
+        sim_link_mac(f.mac, link, k);
+        return f;
 }
+
+/* ---- ARP ---- */
 
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
 {
         struct sim_failover *d = m->cluster;
 
-        broadcast(d, m->k, (struct frame){ .type = CLAIM, .vip = vip, .mac = m->k });
-        if (sim_lan_reaches(d, m->k, d->n))
-                sim_lan_resolve(d, vip, m->k);
+        for (enum sim_link link = SIM_MANAGEMENT; link <= SIM_LAN; link++)
+                if (may_announce_on(d, link, m->k))
+                        broadcast(d, m->k, claim(link, vip, m->k));
+        if (!sim_link_reaches(d, SIM_LAN, m->k, d->n))
+                return;
+        d->s->interrupted |= d->clients[vip].at != m->k;
+        sim_client_follow(&d->clients[vip], m->k);
 }
 
-unsigned sim_lan_reply(const struct sim_failover *d, unsigned k, unsigned vip)
+/* Stores the MAC address with which node @k replies on @link. Returns false if it does not reply. */
+static bool get_reply(const struct sim_failover *d, enum sim_link link, unsigned k, unsigned vip, uint8_t mac[static 6])
 {
-        int index = sim_failover_index(d, k, vip);
-        const uint8_t *mac = index < 0
-                ? NULL
-                : failover_get_proxied(d->members[k]->failover, (size_t)index, SIM_LAN_INDEX, NULL);
+        const struct ip own = { IP_V4, { 10, link == SIM_LAN ? 255 : 0, 255, 1 } };
+        const int index = sim_failover_index(d, k, vip);
+        const uint8_t *proxied;
 
-        return mac ? host_of(mac) : index >= 0 && sim_failover_answers(d, k, vip) ? k : SIM_NOBODY;
+        if (index < 0)
+                return false;
+        proxied = failover_get_proxied(
+                d->members[k]->failover, (size_t)index, link, has_address(d, link, k) ? &own : NULL);
+        if (proxied)
+                memcpy(mac, proxied, 6);
+        else
+                sim_link_mac(mac, link, k);
+        return proxied || sim_failover_answers(d, k, vip);
+}
+
+/* An address that is not on the LAN serves as little as the gateway does. */
+unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip)
+{
+        const struct sim_failover *d = cluster;
+        uint8_t mac[6];
+
+        return get_reply(d, SIM_LAN, k, vip, mac) ? MIN(host_of(SIM_LAN, mac), d->n) : SIM_NOBODY;
+}
+
+static void probe_link(struct sim_failover_member *m, enum sim_link link, unsigned vip, const uint8_t *mac)
+{
+        struct sim_failover *d = m->cluster;
+        const struct frame f = { .type = PROBE, .link = link, .vip = vip };
+        const unsigned cached = d->clients[vip].at;
+        const bool proxy_replies = d->proxy && link == SIM_LAN && cached < d->n && cached != m->k &&
+                sim_link_reaches(d, link, m->k, d->n);
+
+        if (mac)
+                deliver(d, m->k, host_of(link, mac), f, transit(d, link, m->k, host_of(link, mac)));
+        else
+                broadcast(d, m->k, f);
+        if (proxy_replies)
+                deliver(d, cached, m->k, claim(link, vip, cached), transit(d, link, d->n, m->k));
 }
 
 unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac)
 {
         struct sim_failover_member *m = member;
-        struct sim_failover *d = m->cluster;
-        const struct frame f = { .type = PROBE, .vip = sim_vip_of(&m->set->vips[index].ip) };
-        unsigned cached = d->resolved[f.vip];
+        unsigned n = 0;
 
-        if (d->nodes[m->k].host.no_carrier)
-                return 0;
-        if (mac)
-                deliver(d, m->k, host_of(mac), f, transit(d, m->k, host_of(mac), false));
-        else
-                broadcast(d, m->k, f);
-        if (d->proxy && cached != SIM_NOBODY && cached != m->k && sim_lan_reaches(d, m->k, d->n))
-                deliver(d, cached, m->k, (struct frame){ .type = CLAIM, .vip = f.vip, .mac = cached },
-                        transit(d, d->n, m->k, false));
-        return 1;
+        for (enum sim_link link = SIM_MANAGEMENT; link <= SIM_LAN; link++) {
+                if (!may_announce_on(m->cluster, link, m->k))
+                        continue;
+                probe_link(m, link, sim_vip_of(&m->set->vips[index].ip), mac);
+                n++;
+        }
+        return n;
 }
 
-/* Sends a request to host @to, to which host @by replies. Returns true if the reply will arrive. */
-static bool exchange(struct sim_failover_member *m, unsigned to, unsigned by, uint32_t token)
+/* Handles a probe or a claim as speaker/dataplane/responder.c does. */
+static void on_arp(struct sim_failover_member *m, unsigned from, const struct frame *f)
 {
         struct sim_failover *d = m->cluster;
-        int there = transit(d, m->k, to, false);
-        int back = there < 0 || (by != to && (by > d->n || !sim_lan_reaches(d, to, by)))
-                ? -1
-                : transit(d, by, m->k, false);
+        const int index = sim_failover_index(d, m->k, f->vip);
+        const bool dropped = index < 0 || d->s->now_ms - f->arrives_ms >= failover_stall_ms(m->failover);
+        struct frame reply = { .type = CLAIM, .link = f->link, .vip = f->vip };
+        uint8_t eth_src[6];
+
+        if (dropped)
+                return;
+        sim_link_mac(eth_src, f->link, from);
+        if (f->type == CLAIM) {
+                if (host_of(f->link, f->mac) != m->k)
+                        failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, d->s->now_ms);
+                return;
+        }
+        if (get_reply(d, f->link, m->k, f->vip, reply.mac) && host_of(f->link, reply.mac) != from)
+                deliver(d, m->k, from, reply, transit(d, f->link, m->k, from));
+        else
+                failover_on_probe(m->failover, (size_t)index, eth_src, d->s->now_ms);
+}
+
+/* ---- Checks ---- */
+
+/* Sends the request of @c to host @to, to which host @by replies. Returns true if the reply will arrive. */
+static bool exchange(struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned by, bool reset)
+{
+        struct sim_failover *d = m->cluster;
+        const enum sim_link link = c->to.lan;
+        const int there = transit(d, link, m->k, to);
+        const bool replies = there >= 0 && by != SIM_NOBODY && (by == to || sim_link_reaches(d, link, to, by));
+        const int back = replies ? transit(d, link, by, m->k) : -1;
 
         if (back >= 0)
-                deliver(d, by, m->k, (struct frame){ .type = CHECK_REPLY, .token = token }, there + back);
+                deliver(d, by, m->k,
+                        (struct frame){ .type = CHECK_REPLY, .link = link, .token = c->token, .reset = reset },
+                        there + back);
         return back >= 0;
 }
 
-/* Returns the node that replies to a SYN for the VIP in a frame for node @to. */
-static unsigned syn_responder(const struct sim_failover *d, unsigned to, unsigned vip)
-{
-        if (to >= d->n || vip >= d->n_vips || sim_bit(d->api.deleted, vip))
-                return SIM_NOBODY;
-        if (d->nodes[to].host.no_forwarding && d->reroutes)
-                to = d->resolved[vip];
-        return to == SIM_NOBODY || d->nodes[to].host.no_forwarding ? SIM_NOBODY : to;
-}
-
-static bool is_standby_of(const struct sim_failover_member *m, unsigned k)
-{
-        const char *owner;
-
-        for (size_t i = 0; i < m->set->n && !m->forwarded[k]; i++)
-                if (failover_should_selftest(m->failover, i, &owner) && sim_member_index(owner) == k)
-                        return true;
-        return false;
-}
-
-/* Hosts that ignore pings are asked by ARP, and so less often, as in speaker/net/reach.c. */
-static void ask_witnesses(struct sim_failover_member *m, uint32_t token)
+static void send_vip_syn(struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned vip)
 {
         struct sim_failover *d = m->cluster;
+        const bool has_rules = !d->nodes[to].host.no_forwarding;
+        const bool rerouted = !has_rules && !d->ipvs && d->reroutes && d->clients[vip].at < d->n;
+        const unsigned by = rerouted ? d->clients[vip].at : to;
+        enum sim_syn_reply reply = d->ipvs ? SIM_RST : SIM_NO_REPLY;
 
-        if (d->drops_echo && d->s->now_ms < m->witness_query_ms)
-                return;
-        m->witness_query_ms = d->s->now_ms + FAILOVER_WITNESS_QUERY_MS(d->failover_ms);
-        if (!d->no_gateway)
-                (void)exchange(m, d->n, d->n, token);
-        /* Gossip on the LAN fills the neighbor table with the other nodes. */
-        for (unsigned i = 0; i < NEIGHBORS && !d->management; i++) {
-                unsigned k = (m->neighbor + i) % d->n;
+        if (!d->nodes[by].host.no_forwarding)
+                reply = sim_forward_syn(d, m->k, by, vip);
+        (void)exchange(m, c, to, reply == SIM_NO_REPLY ? SIM_NOBODY : by, reply == SIM_RST);
+}
 
-                if (exchange(m, k, k, token)) {
+static bool send_syn(struct sim_failover_member *m, const struct failover_check *c)
+{
+        struct sim_failover *d = m->cluster;
+        const unsigned to = host_of(c->to.lan, c->to.mac), vip = sim_vip_of(&c->to.ip);
+        const bool can_reply = to < d->n && has_address(d, c->to.lan, to);
+
+        if (!has_address(d, c->to.lan, m->k))
+                return false;
+        if (!can_reply)
+                return true;
+        if (vip == SIM_NOBODY) /* The port is memberlist's. */
+                (void)exchange(m, c, to, to, !d->members[to]);
+        else
+                send_vip_syn(m, c, to, vip);
+        return true;
+}
+
+/* A node does not answer a ping for a VIP. */
+static bool send_echo(struct sim_failover_member *m, const struct failover_check *c)
+{
+        struct sim_failover *d = m->cluster;
+        const unsigned to = host_of(c->to.lan, c->to.mac);
+        const bool link_local = c->to.ip.family == IP_NONE;
+        const bool has_source = link_local ? !d->no_link_local : has_address(d, c->to.lan, m->k);
+        const bool replies = !d->drops_echo &&
+                (link_local || (sim_vip_of(&c->to.ip) == SIM_NOBODY && has_address(d, c->to.lan, to)));
+
+        if (has_source)
+                (void)exchange(m, c, to, replies ? to : SIM_NOBODY, false);
+        return has_source;
+}
+
+static bool has_gateway(const struct sim_failover *d, unsigned link, unsigned k)
+{
+        return link == SIM_MANAGEMENT || (link == SIM_LAN && !d->no_gateway && sim_lan_has_address(d, k));
+}
+
+/* Gossip fills the neighbor table of its link with the other nodes. */
+static void ask_nodes(struct sim_failover_member *m, const struct failover_check *c)
+{
+        const struct sim_failover *d = m->cluster;
+
+        for (unsigned i = 0; i < NEIGHBORS; i++) {
+                const unsigned k = (m->neighbor + i) % d->n;
+
+                if (exchange(m, c, k, has_address(d, c->to.lan, k) ? k : SIM_NOBODY, false)) {
                         m->neighbor = k;
                         return;
                 }
@@ -173,83 +330,85 @@ static void ask_witnesses(struct sim_failover_member *m, uint32_t token)
         m->neighbor += NEIGHBORS;
 }
 
+/* Hosts that ignore pings are asked by ARP, and so less often, as in speaker/net/reach.c. */
+static bool ask_witnesses(struct sim_failover_member *m, const struct failover_check *c)
+{
+        struct sim_failover *d = m->cluster;
+        const bool on_lan = c->to.lan == SIM_LAN;
+        const bool gateway_runs = has_gateway(d, c->to.lan, m->k) && !(on_lan && d->router_down);
+
+        if (!has_address(d, c->to.lan, m->k))
+                return false;
+        if (d->drops_echo && d->s->now_ms < m->witness_query_ms)
+                return true;
+        m->witness_query_ms = d->s->now_ms + FAILOVER_WITNESS_QUERY_MS(d->failover_ms);
+        if (gateway_runs)
+                (void)exchange(m, c, d->n, d->n, false);
+        if (on_lan && d->has_neighbor)
+                (void)exchange(m, c, d->n + 1, d->n + 1, false);
+        if (c->to.lan == nodes_link(d))
+                ask_nodes(m, c);
+        return true;
+}
+
 bool sim_lan_check(void *member, const struct failover_check *c)
 {
         struct sim_failover_member *m = member;
-        struct sim_failover *d = m->cluster;
-        unsigned to = host_of(c->to.mac), vip = sim_vip_of(&c->to.ip), by;
 
-        if (d->nodes[m->k].host.no_carrier)
+        if (!is_up(m->cluster, c->to.lan, m->k))
                 return false;
         switch (c->type) {
-        case FAILOVER_CHECK_SYN:
-                by = vip == SIM_NOBODY ? to : syn_responder(d, to, vip);
-                if (exchange(m, to, by, c->token) && by == to && vip != SIM_NOBODY && is_standby_of(m, to))
-                        m->forwarded[to] = true;
-                break;
-        case FAILOVER_CHECK_ECHO: /* A node does not answer a ping for a VIP. */
-                (void)exchange(m, to, d->drops_echo || vip != SIM_NOBODY ? SIM_NOBODY : to, c->token);
-                break;
+        case FAILOVER_CHECK_SYN: return send_syn(m, c);
+        case FAILOVER_CHECK_ECHO: return send_echo(m, c);
+        case FAILOVER_CHECK_WITNESSES: return ask_witnesses(m, c);
         case FAILOVER_CHECK_RESOLVE: break;
-        case FAILOVER_CHECK_WITNESSES: ask_witnesses(m, c->token); break;
         }
         return true;
 }
+
+bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[static 6])
+{
+        const struct sim_failover_member *m = member;
+        const struct sim_failover *d = m->cluster;
+        const unsigned link = sim_lan_best_link(d, m->k).lan;
+
+        return has_gateway(d, link, m->k) && host_of(link, mac) == d->n;
+}
+
+/* ---- Ownership messages ---- */
 
 void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *bytes, size_t n)
 {
         struct sim_failover_member *m = member;
         struct sim_failover *d = m->cluster;
-        bool gossip = to->ip.family != IP_NONE;
-        unsigned k = gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : host_of(to->mac);
+        const bool gossip = to->ip.family != IP_NONE;
+        const unsigned k = gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : host_of(to->lan, to->mac);
+        const bool has_path = k < d->n && k != m->k && (gossip || (!d->drops_messages && is_up(d, to->lan, m->k)));
         unsigned copies = 1 + (d->s->duplicate && rng_below(&d->rng, 1000) < d->s->duplicate);
         uint8_t packet[sizeof(struct frame) + OWNERSHIP_MESSAGE_MAX];
 
-        if (k >= d->n || (!gossip && d->drops_messages))
+        if (!has_path)
                 return;
-        memcpy(packet, &(struct frame){ .type = gossip ? DATAGRAM : MESSAGE }, sizeof(struct frame));
+        memcpy(packet, &(struct frame){ .type = gossip ? DATAGRAM : MESSAGE, .link = to->lan }, sizeof(struct frame));
         memcpy(packet + sizeof(struct frame), bytes, n);
         while (copies-- > 0) {
-                int ms = transit(d, m->k, k, gossip);
+                const int ms = gossip ? random_transit(d, m->k, k, sim_reaches(d->s, m->k, k, false))
+                                      : transit(d, to->lan, m->k, k);
 
                 if (ms >= 0)
                         sim_send_frame(d->s, m->k, k, packet, sizeof(struct frame) + n, (unsigned)ms);
         }
 }
 
-/* Handles a probe or a claim as speaker/dataplane/responder.c does. */
-static void on_arp(struct sim_failover_member *m, unsigned from, const struct frame *f)
-{
-        struct sim_failover *d = m->cluster;
-        int index = sim_failover_index(d, m->k, f->vip);
-        uint8_t mac[6], eth_src[6];
-        unsigned reply;
-
-        if (index < 0 || d->s->now_ms - f->arrives_ms >= failover_stall_ms(m->failover))
-                return;
-        sim_lan_mac(eth_src, from);
-        sim_lan_mac(mac, f->mac);
-        if (f->type == CLAIM) {
-                if (f->mac != m->k)
-                        failover_on_claim(m->failover, (size_t)index, mac, eth_src, d->s->now_ms);
-                return;
-        }
-        reply = sim_lan_reply(d, m->k, f->vip);
-        if (reply == SIM_NOBODY || reply == from)
-                failover_on_probe(m->failover, (size_t)index, eth_src, d->s->now_ms);
-        else
-                deliver(d, m->k, from, (struct frame){ .type = CLAIM, .vip = f->vip, .mac = reply },
-                        transit(d, m->k, from, false));
-}
-
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n)
 {
-        struct failover_route route = { .lan = SIM_LAN_INDEX };
+        struct failover_route route;
         uint64_t now = m->cluster->s->now_ms;
         struct frame f;
 
         memcpy(&f, bytes, sizeof(f));
-        sim_lan_mac(route.mac, from);
+        route = (struct failover_route){ .lan = f.link };
+        sim_link_mac(route.mac, f.link, from);
         if (f.type == DATAGRAM)
                 route = (struct failover_route){
                         .ip = { IP_V4, { 10, 0, (uint8_t)((from + 1) >> 8), (uint8_t)(from + 1) } },
@@ -259,7 +418,7 @@ void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *
                 failover_on_message(
                         m->failover, &route, (const uint8_t *)bytes + sizeof(f), n - sizeof(f), now);
         else if (f.type == CHECK_REPLY)
-                failover_on_check_reply(m->failover, route.mac, f.token, false, now);
+                failover_on_check_reply(m->failover, route.mac, f.token, f.reset, now);
         else
                 on_arp(m, from, &f);
 }

@@ -8,90 +8,115 @@
 
 #include "test/sim/failover.h"
 
+static uint64_t first;
+static unsigned members;
+static bool trace;
 static bool keep_going; /* Run the remaining schedules after one has failed. */
 
 static int usage(void)
 {
-        fputs("sim [--first SEED] [--rounds N] [--duty-rounds N] [--seed SEED] [--duty-seed SEED] [--members N]\n"
+        fputs("sim [--first SEED] [--rounds N] [--duty-rounds N] [--events N] [--members N]\n"
+              "    [--seed SEED] [--duty-seed SEED] [--event-seed SEED]\n"
               "    [--trace] [--fault NAME] [--faults] [--figures PERCENT] [--outage MEMBERS:DEATHS] [--watch-cost MEMBERS]\n"
               "    [--false-alarms HOURS:PAIRS:LOST_OF_1000:SEED] [--failover-cost MEMBERS:VIPS] [--keep-going]\n",
                 stderr);
         return 2;
 }
 
-static int run(int (*round)(uint64_t seed, unsigned members, bool trace), const char *suffix, uint64_t first,
-        uint64_t rounds)
+static struct kind { /* A kind of random run. */
+        int (*run)(uint64_t seed, unsigned members, bool trace);
+        const char *plural, *count_flag, *seed_flag;
+        uint64_t count;
+        const char *seed; /* If not NULL: run only this one. */
+} kinds[] = {
+        { sim_run_schedule, "schedules", "--rounds", "--seed", 0, NULL },
+        { sim_failover_run_schedule, "schedules of failover", "--duty-rounds", "--duty-seed", 0, NULL },
+        { sim_failover_run_event, "single events", "--events", "--event-seed", 0, NULL },
+};
+
+static int run(const struct kind *kind)
 {
         int failed = 0;
 
-        for (uint64_t seed = first; seed < first + rounds && (keep_going || !failed); seed++)
-                failed |= round(seed, 0, false);
-        if (failed || rounds == 0)
+        if (kind->seed)
+                return kind->run(strtoull(kind->seed, NULL, 10), members, trace);
+        for (uint64_t seed = first; seed < first + kind->count && (keep_going || !failed); seed++)
+                failed |= kind->run(seed, 0, false);
+        if (failed || kind->count == 0)
                 return failed;
-        printf("%" PRIu64 " schedules%s, seeds %" PRIu64 " to %" PRIu64 "\n", rounds, suffix, first,
-                first + rounds - 1);
+        printf("%" PRIu64 " %s, seeds %" PRIu64 " to %" PRIu64 "\n", kind->count, kind->plural, first,
+                first + kind->count - 1);
         return 0;
+}
+
+/* Each of these three functions returns false if @flag is not one of its flags, or if the argument is invalid. */
+static bool parse_switch(const char *flag)
+{
+        if (strcmp(flag, "--trace") == 0)
+                trace = true;
+        else if (strcmp(flag, "--keep-going") == 0)
+                keep_going = true;
+        else if (strcmp(flag, "--faults") == 0)
+                for (size_t k = 0; sim_fault_name(k); k++)
+                        puts(sim_fault_name(k));
+        else
+                return false;
+        return true;
+}
+
+static bool parse_option(const char *flag, const char *arg)
+{
+        for (struct kind *kind = kinds; kind < kinds + ARRAY_LEN(kinds); kind++) {
+                if (strcmp(flag, kind->count_flag) == 0)
+                        return sscanf(arg, "%" SCNu64, &kind->count) == 1;
+                if (strcmp(flag, kind->seed_flag) == 0) {
+                        kind->seed = arg;
+                        return true;
+                }
+        }
+        if (strcmp(flag, "--first") == 0)
+                return sscanf(arg, "%" SCNu64, &first) == 1;
+        if (strcmp(flag, "--members") == 0)
+                return sscanf(arg, "%u", &members) == 1;
+        return strcmp(flag, "--fault") == 0 && sim_inject_fault(arg);
+}
+
+static bool measure(const char *flag, const char *arg)
+{
+        unsigned a = 0, b = 0, c = 0;
+        uint64_t seed = 0;
+        const int n = sscanf(arg, "%u:%u:%u:%" SCNu64, &a, &b, &c, &seed);
+
+        if (strcmp(flag, "--figures") == 0)
+                sim_print_timings(a);
+        else if (strcmp(flag, "--outage") == 0 && n == 2 && a > 2)
+                sim_measure_outage(a, b);
+        else if (strcmp(flag, "--watch-cost") == 0)
+                sim_measure_fast_ping_cost(a);
+        else if (strcmp(flag, "--failover-cost") == 0 && n == 2 && a > 1)
+                sim_measure_failover_cost(a, b);
+        else if (strcmp(flag, "--false-alarms") == 0 && n == 4)
+                sim_measure_false_failovers(a, b, c, seed);
+        else
+                return false;
+        return true;
 }
 
 int main(int argc, char **argv)
 {
-        uint64_t rounds = 0, failover_rounds = 0, first = 0;
-        unsigned members = 0, count, pairs, loss;
-        const char *seed = NULL, *failover_seed = NULL;
-        bool trace = false;
-
         setvbuf(stdout, NULL, _IOLBF, 0);
         for (int i = 1; i < argc; i++) {
-                const char *arg = i + 1 < argc ? argv[i + 1] : NULL;
+                bool valid;
 
-                if (strcmp(argv[i], "--trace") == 0) {
-                        trace = true;
+                if (parse_switch(argv[i]))
                         continue;
-                }
-                if (strcmp(argv[i], "--keep-going") == 0) {
-                        keep_going = true;
-                        continue;
-                }
-                if (strcmp(argv[i], "--faults") == 0) {
-                        for (size_t k = 0; sim_fault_name(k); k++)
-                                puts(sim_fault_name(k));
-                        return 0;
-                }
-                if (!arg)
-                        return usage();
-                if (strcmp(argv[i], "--rounds") == 0)
-                        rounds = strtoull(arg, NULL, 10);
-                else if (strcmp(argv[i], "--duty-rounds") == 0)
-                        failover_rounds = strtoull(arg, NULL, 10);
-                else if (strcmp(argv[i], "--duty-seed") == 0)
-                        failover_seed = arg;
-                else if (strcmp(argv[i], "--first") == 0)
-                        first = strtoull(arg, NULL, 10);
-                else if (strcmp(argv[i], "--seed") == 0)
-                        seed = arg;
-                else if (strcmp(argv[i], "--members") == 0)
-                        members = (unsigned)strtoul(arg, NULL, 10);
-                else if (strcmp(argv[i], "--figures") == 0)
-                        sim_print_timings((unsigned)strtoul(arg, NULL, 10));
-                else if (strcmp(argv[i], "--outage") == 0 && sscanf(arg, "%u:%u", &members, &count) == 2 &&
-                        members > 2)
-                        sim_measure_outage(members, count);
-                else if (strcmp(argv[i], "--watch-cost") == 0)
-                        sim_measure_fast_ping_cost((unsigned)strtoul(arg, NULL, 10));
-                else if (strcmp(argv[i], "--failover-cost") == 0 &&
-                        sscanf(arg, "%u:%u", &members, &count) == 2 && members > 1)
-                        sim_measure_failover_cost(members, count);
-                else if (strcmp(argv[i], "--false-alarms") == 0 &&
-                        sscanf(arg, "%u:%u:%u:%" SCNu64, &count, &pairs, &loss, &first) == 4)
-                        sim_measure_false_failovers(count, pairs, loss, first);
-                else if (strcmp(argv[i], "--fault") != 0 || !sim_inject_fault(arg))
+                valid = i + 1 < argc && (parse_option(argv[i], argv[i + 1]) || measure(argv[i], argv[i + 1]));
+                if (!valid)
                         return usage();
                 i++;
         }
-        if (seed)
-                return sim_run_schedule(strtoull(seed, NULL, 10), members, trace);
-        if (failover_seed)
-                return sim_failover_run_schedule(strtoull(failover_seed, NULL, 10), members, trace);
-        return run(sim_run_schedule, "", first, rounds) ||
-                run(sim_failover_run_schedule, " of failover", first, failover_rounds);
+        for (const struct kind *kind = kinds; kind < kinds + ARRAY_LEN(kinds); kind++)
+                if (run(kind) != 0)
+                        return 1;
+        return 0;
 }

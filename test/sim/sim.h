@@ -118,7 +118,7 @@ void sim_wake(struct sim *s, unsigned k);
 unsigned sim_member_index(const char *name); /* returns k for the member name "n<k>" */
 bool sim_is_running(const struct sim *s, unsigned k); /* true if the node is up and not paused */
 
-/* ---- Entry points in round.c, timings.c and fault.c ---- */
+/* ---- Entry points in round.c, timings.c and bugs.c ---- */
 
 /* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
 int sim_run_schedule(uint64_t seed, unsigned members, bool trace);

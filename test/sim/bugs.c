@@ -3,7 +3,7 @@
  * linker's --wrap option routes calls between source files through the wrappers here. */
 #include <string.h>
 
-#include "speaker/failover/internal.h"
+#include "speaker/failover/failover.h"
 #include "speaker/memberlist/swim_internal.h"
 #include "test/sim/sim.h"
 
@@ -17,46 +17,57 @@ enum {
         LEFT_IS_DEAD,
         NO_SUSPICION,
         NO_HEALING,
-        FIRST_FAILOVER_FAULT,
-        NEVER_STANDS_DOWN = FIRST_FAILOVER_FAULT,
-        NO_WITNESSES,
-        NO_FORWARDING_CHECK,
+        KEEPS_ANSWERING,
+        SLOW_TAKEOVER,
         ENDLESS_GRACE,
+        NO_FAILBACK,
+        LATE_TAKEOVER,
         IGNORE_PING_REPLIES,
+        DOUBLE_EVENTS,
+        NO_FORWARDING_CHECK,
+        NO_GRACE,
+        N_BUGS
 };
-static const char *const names[] = {
-        "mute-refutations",
-        "deaf-to-acks",
-        "tell-once",
-        "no-misses",
-        "old-news",
-        "left-is-dead",
-        "no-suspicion",
-        "no-healing",
-        "failover-never-stands-down",
-        "failover-no-witnesses",
-        "failover-no-forwarding-check",
-        "failover-endless-grace",
-        "failover-ignores-ping-replies",
+
+/* A name that starts with "failover-" must be caught by the schedules, and one with "event-" by the single events. */
+static const struct {
+        const char *name, *invariant;
+} bugs[N_BUGS] = {
+        [NO_REFUTATIONS] = { "mute-refutations", NULL },
+        [IGNORE_ACKS] = { "deaf-to-acks", NULL },
+        [NO_RETRANSMITS] = { "tell-once", NULL },
+        [NO_MISSES] = { "no-misses", NULL },
+        [ACCEPT_STALE_ALIVE] = { "old-news", NULL },
+        [LEFT_IS_DEAD] = { "left-is-dead", NULL },
+        [NO_SUSPICION] = { "no-suspicion", NULL },
+        [NO_HEALING] = { "no-healing", NULL },
+        [KEEPS_ANSWERING] = { "failover-keeps-answering", "single owner" },
+        [SLOW_TAKEOVER] = { "failover-slow-takeover", "answered" },
+        [ENDLESS_GRACE] = { "failover-endless-grace", "no idle wait" },
+        [NO_FAILBACK] = { "failover-no-failback", "right owner" },
+        [LATE_TAKEOVER] = { "event-late-takeover", "no longer outage" },
+        [IGNORE_PING_REPLIES] = { "event-ignores-ping-replies", "no needless move" },
+        [DOUBLE_EVENTS] = { "event-double-events", "true events" },
+        [NO_FORWARDING_CHECK] = { "event-no-forwarding-check", "promised time" },
+        [NO_GRACE] = { "event-no-grace", "promised stay" },
 };
-static const char *const invariants[] = { "single owner", "answered", "served", "no idle wait", "stable" };
 static unsigned injected;
 
 const char *sim_fault_name(size_t i)
 {
-        return i < ARRAY_LEN(names) ? names[i] : NULL;
+        return i + 1 < N_BUGS ? bugs[i + 1].name : NULL;
 }
 
 const char *sim_fault_invariant(void)
 {
-        return injected >= FIRST_FAILOVER_FAULT ? invariants[injected - FIRST_FAILOVER_FAULT] : NULL;
+        return bugs[injected].invariant;
 }
 
 bool sim_inject_fault(const char *name)
 {
-        for (unsigned i = 0; i < ARRAY_LEN(names); i++)
-                if (strcmp(names[i], name) == 0) {
-                        injected = i + 1;
+        for (unsigned i = NONE + 1; i < N_BUGS; i++)
+                if (strcmp(bugs[i].name, name) == 0) {
+                        injected = i;
                         return true;
                 }
         return false;
@@ -137,38 +148,44 @@ WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *tar
 
 /* ---- Bugs in the failover code ---- */
 
-/* An owner that has lost a conflict keeps the VIP. */
-WRAP(void, failover_stand_down, struct failover *d, struct failover_vip *v, enum failover_cause why,
-        struct failover_peer *to, uint64_t now_ms)
+static struct failover_conf original; /* All speakers have the same callbacks. */
+
+static void keep_answering(void *ctx, size_t vip, bool answers)
 {
-        if (injected != NEVER_STANDS_DOWN || v->owner != d->self || why != FAILOVER_CAUSE_PEER_CONFLICT ||
-                !to)
-                __real_failover_stand_down(d, v, why, to, now_ms);
+        if (answers)
+                original.set_answering(ctx, vip, true);
 }
 
-/* A standby always doubts its own link, so each takeover is late. */
-WRAP(bool, failover_is_witnessed, const struct failover *d, uint64_t now_ms)
+static void emit_twice(void *ctx, const struct failover_event *ev)
 {
-        return injected != NO_WITNESSES && __real_failover_is_witnessed(d, now_ms);
+        original.event(ctx, ev);
+        original.event(ctx, ev);
 }
 
 WRAP(int, failover_new, struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
 {
-        struct failover_conf changed = *conf;
+        struct failover_conf changed = original = *conf;
 
-        if (injected == NO_FORWARDING_CHECK)
-                changed.forwarding = FAILOVER_FORWARDING_OFF;
-        if (injected == ENDLESS_GRACE && conf->restart_grace_ms > 0)
-                changed.restart_grace_ms = UINT32_MAX;
+        switch (injected) {
+        case KEEPS_ANSWERING: changed.set_answering = keep_answering; break;
+        case SLOW_TAKEOVER: changed.failover_ms = 30000; break;
+        case ENDLESS_GRACE: changed.restart_grace_ms = UINT32_MAX; break;
+        case NO_FAILBACK: changed.failback_ms = FAILOVER_NO_FAILBACK; break;
+        case LATE_TAKEOVER: changed.failover_ms = 9000; break;
+        case DOUBLE_EVENTS: changed.event = emit_twice; break;
+        case NO_FORWARDING_CHECK: changed.forwarding = FAILOVER_FORWARDING_OFF; break;
+        case NO_GRACE: changed.restart_grace_ms = 0; break;
+        default: break;
+        }
         return __real_failover_new(ret, &changed, now_ms);
 }
 
-/* A node whose speaker is away is taken for dead. */
+/* The replies of one node are ignored half of the time, so it seems to fail. */
 WRAP(void, failover_on_check_reply, struct failover *d, const uint8_t mac[static 6], uint32_t token,
         bool reset, uint64_t now_ms)
 {
-        const struct failover_peer *p = failover_peer_by_mac(d, mac);
+        const bool ignored = injected == IGNORE_PING_REPLIES && mac[5] == 0 && now_ms / 4000 % 2 == 0;
 
-        if (injected != IGNORE_PING_REPLIES || !p || p->contact == CONTACT_OK)
+        if (!ignored)
                 __real_failover_on_check_reply(d, mac, token, reset, now_ms);
 }

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements metallb.h. */
+#include "test/sim/metallb.h"
+
+#include "test/sim/internal.h"
+
+#define ANNOUNCEMENTS   5 /* MetalLB repeats an announcement for 5 s. */
+#define ANNOUNCEMENT_MS 1100
+
+/* MetalLB's speaker does nothing before it has read the API. */
+static bool is_running(const struct sim_failover *d, unsigned k)
+{
+        return sim_is_running(d->s, k) && d->members[k]->synced && !d->members[k]->leaving_ms;
+}
+
+/* Memberlist falls back to TCP if a ping over UDP goes unanswered. */
+static bool can_ping(const struct sim *s, unsigned a, unsigned b)
+{
+        return a == b || sim_reaches(s, a, b, true) || (sim_reaches(s, a, b, false) && sim_reaches(s, b, a, false));
+}
+
+/* Returns from when the running speaker @a takes @b for dead. */
+static uint64_t death_ms(const struct sim_metallb *m, unsigned a, unsigned b)
+{
+        const struct sim_failover *d = m->cluster;
+        const bool connected = can_ping(d->s, a, b);
+        const bool says_goodbye = connected && sim_is_running(d->s, b) && d->members[b]->leaving_ms;
+
+        if (connected && is_running(d, b))
+                return UINT64_MAX;
+        if (says_goodbye || !m->speakers[a].running)
+                return 0;
+        return MIN(m->dead_ms[a * d->n + b], d->s->now_ms + m->detect_ms);
+}
+
+static void announce_again(struct sim_metallb_speaker *s, uint64_t now_ms)
+{
+        s->rounds = ANNOUNCEMENTS;
+        s->announce_ms = now_ms;
+}
+
+/* Each change of the members makes a speaker announce all its IPs again. */
+static void update_members(struct sim_metallb *m, unsigned a)
+{
+        const struct sim_failover *d = m->cluster;
+        struct sim_metallb_speaker *s = &m->speakers[a];
+        unsigned n_members = 0;
+
+        for (unsigned b = 0; b < d->n && is_running(d, a); b++) {
+                const uint64_t at_ms = m->dead_ms[a * d->n + b] = death_ms(m, a, b);
+
+                if (at_ms <= d->s->now_ms)
+                        continue;
+                n_members++;
+                m->next_death_ms = MIN(m->next_death_ms, at_ms);
+        }
+        if (n_members != s->n_members)
+                announce_again(s, d->s->now_ms);
+        s->n_members = n_members;
+        s->running = is_running(d, a);
+}
+
+static bool is_member(const struct sim_metallb *m, unsigned a, unsigned b)
+{
+        return b != SIM_NOBODY && m->dead_ms[a * m->cluster->n + b] > m->cluster->s->now_ms;
+}
+
+/* Returns the owner in the view of speaker @a, or SIM_NOBODY. */
+static unsigned elect(const struct sim_metallb *m, unsigned a, unsigned vip)
+{
+        const struct sim_failover *d = m->cluster;
+        const struct sim_api *view = m->prompt ? &d->api : &d->members[a]->view;
+        const unsigned first = m->first[vip];
+        const bool first_wins = is_member(m, a, first) && sim_api_is_eligible(d, view, vip, first);
+
+        for (unsigned i = view->preferred ? 0 : d->n; i < 2 * d->n; i++) {
+                const unsigned k = sim_api_ranked(d, view, vip, i);
+
+                if (!is_member(m, a, k))
+                        continue;
+                return first_wins && (i >= d->n || sim_bit(view->preferred, first)) ? first : k;
+        }
+        return SIM_NOBODY;
+}
+
+static void announce(struct sim_metallb *m, unsigned k)
+{
+        const struct sim_failover *d = m->cluster;
+        struct sim_metallb_speaker *s = &m->speakers[k];
+
+        s->rounds--;
+        s->announce_ms = d->s->now_ms + ANNOUNCEMENT_MS;
+        for (unsigned vip = 0; vip < d->n_vips && sim_link_reaches(d, SIM_LAN, k, d->n); vip++)
+                if (sim_bit(s->owned, vip))
+                        sim_client_follow(&m->clients[vip], k);
+}
+
+static void run_speaker(struct sim_metallb *m, unsigned k)
+{
+        const struct sim_failover *d = m->cluster;
+        struct sim_metallb_speaker *s = &m->speakers[k];
+        unsigned owned = 0;
+
+        for (unsigned vip = 0; vip < d->n_vips && s->running; vip++)
+                owned |= (unsigned)(elect(m, k, vip) == k) << vip;
+        if (owned & ~s->owned)
+                announce_again(s, d->s->now_ms);
+        s->owned = owned;
+        if (s->rounds > 0 && d->s->now_ms >= s->announce_ms)
+                announce(m, k);
+}
+
+static unsigned reply(const void *model, unsigned k, unsigned vip)
+{
+        return sim_bit(((const struct sim_metallb *)model)->speakers[k].owned, vip) ? k : SIM_NOBODY;
+}
+
+void sim_metallb_update(struct sim_metallb *m)
+{
+        const struct sim_failover *d = m->cluster;
+        const bool members_changed = m->n_changes != d->n_changes || d->s->now_ms >= m->next_death_ms;
+
+        if (members_changed) {
+                m->n_changes = d->n_changes;
+                m->next_death_ms = UINT64_MAX;
+                for (unsigned k = 0; k < d->n; k++)
+                        update_members(m, k);
+        }
+        for (unsigned k = 0; k < d->n; k++)
+                run_speaker(m, k);
+        for (unsigned vip = 0; vip < d->n_vips; vip++)
+                sim_client_update(&m->clients[vip], d, vip, reply, m);
+}
+
+void sim_metallb_init(struct sim_metallb *m, const struct sim_failover *cluster, uint64_t detect_ms, bool prompt)
+{
+        *m = (struct sim_metallb){ .cluster = cluster,
+                .detect_ms = detect_ms, .prompt = prompt,
+                .speakers = sim_alloc(cluster->n, sizeof(*m->speakers)),
+                .dead_ms = sim_alloc((size_t)cluster->n * cluster->n, sizeof(*m->dead_ms)) };
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++)
+                m->first[vip] = m->clients[vip].at = cluster->clients[vip].at;
+        sim_metallb_update(m);
+        for (unsigned k = 0; k < cluster->n; k++)
+                m->speakers[k].rounds = 0;
+}
+
+void sim_metallb_fini(struct sim_metallb *m)
+{
+        free(m->speakers);
+        free(m->dead_ms);
+}

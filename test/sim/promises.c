@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Where the surroundings allow proof, docs/failover.md promises more than MetalLB does: an IP is served again within a
+ * given time, or does not move at all. Without these checks, a speaker that merely copied MetalLB would pass. */
+#include "test/sim/schedule.h"
+
+#define PROXY_MAX_MS     400 /* Longest silence of a speaker before a standby answers on its behalf. */
+#define HANDOVER_MS      500
+#define FORWARDING_MS    3000
+#define STALE_OWNER_MS   3000
+#define SPEAKER_START_MS 1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
+
+/* True if the event hits the VIP's owner, and no other node. */
+static bool hits_only_owner(const struct schedule *r, unsigned vip)
+{
+        const unsigned owner = r->d.clients[vip].at;
+
+        return r->d.n <= 64 && owner < r->d.n && r->events[0].nodes == UINT64_C(1) << owner;
+}
+
+/* True if the nodes can test each other on the LAN. */
+static bool can_test(const struct schedule *r)
+{
+        return !r->d.unaddressed && !r->d.isolated_ports;
+}
+
+static bool has_witness(const struct schedule *r)
+{
+        const struct sim_failover *d = &r->d;
+        const bool by_gateway = !d->no_gateway && !faults_include(r, FAULT_ROUTER_DOWN);
+
+        return can_test(r) && (by_gateway || d->has_neighbor || (!d->management && d->n > 2));
+}
+
+static bool is_comparable(const struct schedule *r, unsigned vip)
+{
+        const unsigned service = sim_tested_service(&r->d, vip);
+
+        return can_test(r) && service != SIM_NOBODY && sim_service_is_comparable(&r->d.services[service]);
+}
+
+/* True if another candidate can answer on behalf of the owner. */
+static bool has_proxy(const struct schedule *r, unsigned vip)
+{
+        const struct sim_failover *d = &r->d;
+
+        for (unsigned k = 0; k < d->n && can_test(r); k++)
+                if (k != d->clients[vip].at && k != r->broken_node && sim_api_is_eligible(d, &d->api, vip, k))
+                        return true;
+        return false;
+}
+
+static bool ends_within_grace(const struct schedule *r)
+{
+        const uint64_t away_ms = r->events[0].duration_ms + SPEAKER_START_MS + schedule_network_ms(r);
+
+        return away_ms < MIN(r->d.restart_grace_ms, 35000u);
+}
+
+static uint64_t takeover_ms(const struct schedule *r)
+{
+        return has_witness(r) ? SIM_T(r) + SIM_HEARTBEAT(r) + SIM_ROUND(r) : NO_PROMISE;
+}
+
+static uint64_t proxy_ms(const struct schedule *r, unsigned vip)
+{
+        const bool proxies = has_proxy(r, vip) && r->d.restart_grace_ms > 0;
+
+        return proxies ? 2 * SIM_HEARTBEAT(r) + MIN(SIM_T(r) / 2, PROXY_MAX_MS) + 4 * SIM_ROUND(r) : NO_PROMISE;
+}
+
+static uint64_t forwarding_ms(const struct schedule *r, bool provable)
+{
+        return provable ? FORWARDING_MS + (SIM_T(r) > FAILOVER_TIME_MS ? SIM_T(r) : 0) : NO_PROMISE;
+}
+
+static uint64_t link_drop_ms(const struct schedule *r)
+{
+        const bool both_ways = faults_include(r, FAULT_NO_TX) && faults_include(r, FAULT_NO_RX);
+
+        if (r->d.management)
+                return forwarding_ms(r, has_witness(r) && !r->d.drops_echo);
+        return both_ways ? takeover_ms(r) : NO_PROMISE;
+}
+
+static uint64_t time_ms(const struct schedule *r, unsigned vip)
+{
+        switch (r->events[0].kind) {
+        case EVENT_POWER_LOSS:
+        case EVENT_CARRIER_LOSS: return takeover_ms(r);
+        case EVENT_LINK_DROP: return link_drop_ms(r);
+        case EVENT_NO_FORWARDING: return forwarding_ms(r, is_comparable(r, vip));
+        case EVENT_CRASH:
+        case EVENT_PAUSE: return proxy_ms(r, vip);
+        case EVENT_REBOOT:
+        case EVENT_LIVENESS_PROBE:
+        case EVENT_DRAIN: return HANDOVER_MS;
+        case EVENT_REPLACEMENT: return can_test(r) ? 0 : HANDOVER_MS;
+        case EVENT_POD_MOVE: return faults_include(r, FAULT_NO_API) && r->d.services[vip].local ? STALE_OWNER_MS : NO_PROMISE;
+        default: return NO_PROMISE;
+        }
+}
+
+uint64_t promise_time_ms(const struct schedule *r, unsigned vip)
+{
+        const bool applies = hits_only_owner(r, vip) && r->broken_node == SIM_NOBODY && r->faults[0].repeats == 0;
+        const uint64_t ms = applies ? time_ms(r, vip) : NO_PROMISE;
+
+        return ms == NO_PROMISE ? ms : ms + schedule_network_ms(r);
+}
+
+bool promise_stay(const struct schedule *r, unsigned vip)
+{
+        switch (r->events[0].kind) {
+        case EVENT_CRASH:
+        case EVENT_REPLACEMENT:
+        case EVENT_ROLLING_UPDATE: return has_proxy(r, vip) && ends_within_grace(r);
+        case EVENT_GOSSIP_CUT: return can_test(r) && !r->d.drops_messages && r->broken_node == SIM_NOBODY;
+        default: return false;
+        }
+}
