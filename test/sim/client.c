@@ -16,8 +16,8 @@ void sim_client_follow(struct sim_client *c, unsigned k)
         c->stale_ms = 0;
 }
 
-static struct replies ask(
-        const struct sim_client *c, const struct sim_failover *d, unsigned vip, sim_reply_fn reply, const void *ctx)
+static struct replies ask(const struct sim_client *c, const struct sim_failover *d, unsigned vip,
+        sim_reply_fn reply, const void *ctx)
 {
         struct replies r = { .last = SIM_NOBODY };
 

@@ -13,7 +13,8 @@ static const char *const lan_name[] = { "eth0" };
 
 bool sim_api_reaches(const struct sim_failover *d, unsigned k)
 {
-        return !d->api_down && !d->nodes[k].host.no_api && sim_ip_reaches(d, k, d->n) && sim_ip_reaches(d, d->n, k);
+        return !d->api_down && !d->nodes[k].host.no_api && sim_ip_reaches(d, k, d->n) &&
+                sim_ip_reaches(d, d->n, k);
 }
 
 void sim_api_changed(struct sim_failover *d)
@@ -33,8 +34,9 @@ bool sim_api_is_eligible(const struct sim_failover *d, const struct sim_api *api
 {
         const unsigned service = vip % SIM_FAILOVER_VIPS;
         const uint64_t endpoints = api->endpoints[service];
-        const bool has_endpoint = d->services[service].local ? sim_bit(endpoints, k)
-                                                             : endpoints | api->endpoints[service + SIM_FAILOVER_VIPS];
+        const bool has_endpoint = d->services[service].local
+                ? sim_bit(endpoints, k)
+                : endpoints | api->endpoints[service + SIM_FAILOVER_VIPS];
 
         return has_endpoint && !sim_bit(api->excluded, k) && !sim_bit(api->deleted, vip);
 }
@@ -43,7 +45,8 @@ unsigned sim_api_ranked(const struct sim_failover *d, const struct sim_api *api,
 {
         unsigned k = sim_failover_ranking(d, vip)[i < d->n ? i : i - d->n];
 
-        return sim_bit(api->preferred, k) == (i < d->n) && sim_api_is_eligible(d, api, vip, k) ? k : SIM_NOBODY;
+        return sim_bit(api->preferred, k) == (i < d->n) && sim_api_is_eligible(d, api, vip, k) ? k
+                                                                                               : SIM_NOBODY;
 }
 
 static bool is_draining(const struct sim_api *api, unsigned k)
@@ -91,8 +94,11 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
 
                 if (k == SIM_NOBODY || !present[k])
                         continue;
-                entries[n++] =
-                        (struct candidate_list_entry){ .node = d->s->nodes[k].name, .interfaces = lan_name, .n_interfaces = d->named_interface, .score = i < d->n, .draining = is_draining(&m->view, k) };
+                entries[n++] = (struct candidate_list_entry){ .node = d->s->nodes[k].name,
+                        .interfaces = lan_name,
+                        .n_interfaces = d->named_interface,
+                        .score = i < d->n,
+                        .draining = is_draining(&m->view, k) };
                 m->published[vip] |= k == m->k;
         }
         m->published[vip] &= n > 0;
@@ -263,7 +269,8 @@ static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)
                 }
                 m->pod_read_ms[k] = 0;
                 if (sim_api_reaches(d, m->k))
-                        failover_on_pod(m->failover, d->s->nodes[k].name, &d->nodes[k].reported.speaker, now_ms);
+                        failover_on_pod(
+                                m->failover, d->s->nodes[k].name, &d->nodes[k].reported.speaker, now_ms);
         }
 }
 

@@ -92,7 +92,9 @@ static void plan_power_loss(struct schedule *r, struct event *e)
 /* All processes get SIGTERM, and the kernel stays up for a while. */
 static void plan_reboot(struct schedule *r, struct event *e)
 {
-        const struct event off = { .nodes = e->nodes, .begin_ms = e->begin_ms + e->duration_ms, .duration_ms = 5000 };
+        const struct event off = {
+                .nodes = e->nodes, .begin_ms = e->begin_ms + e->duration_ms, .duration_ms = 5000
+        };
 
         e->duration_ms += off.duration_ms;
         stop_processes(r, e, FAULT_SIGTERM);
@@ -145,7 +147,8 @@ static void plan_rolling_update(struct schedule *r, struct event *e)
                 step.nodes = mask_of((unsigned)((first + i) % r->d.n));
                 e->nodes |= step.nodes;
                 plan_replacement(r, &step);
-                step.begin_ms += (i + 1) % unavailable ? below(r, 20) : step.duration_ms + 1000 + below(r, 1000);
+                step.begin_ms +=
+                        (i + 1) % unavailable ? below(r, 20) : step.duration_ms + 1000 + below(r, 1000);
         }
 }
 

@@ -16,7 +16,7 @@
 #define PEER_LIST_MAX        1024
 #define HANDOVER_MS          150
 #define REFRESH_MS           30000
-#define OWN_POD_MS 300 /* Longest time for which a stopping speaker reads its own Pod. */
+#define OWN_POD_MS           300 /* Longest time for which a stopping speaker reads its own Pod. */
 
 /* ---- Callbacks from the failover state machine ---- */
 
@@ -56,7 +56,8 @@ static void on_get_link(void *ctx, size_t index UNUSED, struct failover_link *re
 /* True if the speaker makes an ipMoved event of @ev. */
 static bool is_move(const struct failover_event *ev)
 {
-        return (ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED) && ev->move != FAILOVER_MOVE_NONE;
+        return (ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED) &&
+                ev->move != FAILOVER_MOVE_NONE;
 }
 
 static void on_failover_event(void *ctx, const struct failover_event *ev)
@@ -350,7 +351,8 @@ static void notify_speaker(struct sim_failover_member *m, const struct sim_host 
                 publish_meta(m);
                 restart_announcements(m);
         }
-        m->stalled |= s->nodes[m->k].paused && s->now_ms - s->nodes[m->k].silent_ms >= failover_stall_ms(m->failover);
+        m->stalled |= s->nodes[m->k].paused &&
+                s->now_ms - s->nodes[m->k].silent_ms >= failover_stall_ms(m->failover);
         m->tick_pending = true;
         sim_pause(s, m->k, host->paused);
         if (gets_sigterm)

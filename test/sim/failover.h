@@ -246,14 +246,15 @@ enum sim_syn_reply sim_forward_syn(struct sim_failover *d, unsigned from, unsign
 
 /* ---- client.c ---- */
 
-#define SIM_CLIENT_CACHE_MS 5000 /* The client asks again after this time without a reply from its cached address. */
+#define SIM_CLIENT_CACHE_MS \
+        5000 /* The client asks again after this time without a reply from its cached address. */
 
 /* Returns the node whose MAC address node @k gives in reply to a request for the VIP, or SIM_NOBODY. */
 typedef unsigned (*sim_reply_fn)(const void *ctx, unsigned k, unsigned vip);
 void sim_client_follow(struct sim_client *c, unsigned k); /* The client learns the address of node @k. */
 /* Asks for the VIP, and updates all fields of @c. */
-void sim_client_update(
-        struct sim_client *c, const struct sim_failover *d, unsigned vip, sim_reply_fn reply, const void *ctx);
+void sim_client_update(struct sim_client *c, const struct sim_failover *d, unsigned vip, sim_reply_fn reply,
+        const void *ctx);
 
 /* ---- lan.c ---- */
 

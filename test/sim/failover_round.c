@@ -33,7 +33,8 @@ static void begin_episode(struct schedule *r)
 }
 
 /* Returns a settled cluster, in which nothing has changed for M. */
-static struct schedule *schedule_new(uint64_t seed, unsigned n, const char *replay_flag, uint64_t salt, bool trace)
+static struct schedule *schedule_new(
+        uint64_t seed, unsigned n, const char *replay_flag, uint64_t salt, bool trace)
 {
         struct schedule *r = sim_alloc(1, sizeof(*r));
 
@@ -65,8 +66,8 @@ static uint64_t draw_begin_ms(struct schedule *r)
 
 int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
 {
-        struct schedule *r =
-                schedule_new(seed, members ? members : draw_members(seed, false), "--event-seed", 0x6576656e74, trace);
+        struct schedule *r = schedule_new(
+                seed, members ? members : draw_members(seed, false), "--event-seed", 0x6576656e74, trace);
         const enum event_kind kind = event_pick(r);
 
         begin_episode(r);
@@ -103,7 +104,8 @@ static void set_api_outage(struct schedule *r, bool on)
 /* While the API server is down, a speaker restarts from its state file, and later a node loses power. */
 static void run_api_outage(struct schedule *r)
 {
-        const enum event_kind kinds[] = { schedule_one_in(r, 2) ? EVENT_CRASH : EVENT_LIVENESS_PROBE, EVENT_POWER_LOSS };
+        const enum event_kind kinds[] = { schedule_one_in(r, 2) ? EVENT_CRASH : EVENT_LIVENESS_PROBE,
+                EVENT_POWER_LOSS };
 
         begin_episode(r);
         set_api_outage(r, true);

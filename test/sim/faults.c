@@ -72,7 +72,9 @@ static void add_to_host(const struct schedule *r, const struct fault *f, struct 
                 *((bool *)h + kinds[f->kind].offset) = true;
         switch (f->kind) {
         case FAULT_LAN_PARTITION: h->side = h->side * (FAULTS_MAX + 1) + side; break;
-        case FAULT_MANAGEMENT_PARTITION: h->management_side = h->management_side * (FAULTS_MAX + 1) + side; break;
+        case FAULT_MANAGEMENT_PARTITION:
+                h->management_side = h->management_side * (FAULTS_MAX + 1) + side;
+                break;
         case FAULT_LATENCY: h->latency_ms = f->value; break;
         case FAULT_API_LAG: h->api_lag_ms = f->value; break;
         case FAULT_PODS: set_pods(h, f); break;
@@ -148,9 +150,9 @@ static void toggle(struct schedule *r, struct fault *f)
         f->n_changes++;
         if (r->s->trace)
                 printf("%8.3f -- %s of %s, nodes %#" PRIx64 "%s%s, Services %#x, value %u\n",
-                        (double)r->s->now_ms / 1000, is_active(f) ? "begin" : "end", kinds[f->kind].name, f->nodes,
-                        f->gateway_port ? " and the gateway" : "", f->neighbor ? " and the neighbor" : "",
-                        f->services, f->value);
+                        (double)r->s->now_ms / 1000, is_active(f) ? "begin" : "end", kinds[f->kind].name,
+                        f->nodes, f->gateway_port ? " and the gateway" : "",
+                        f->neighbor ? " and the neighbor" : "", f->services, f->value);
         if (f->kind == FAULT_GOSSIP_CUT)
                 toggle_gossip_cut(r, f);
 }

@@ -14,10 +14,11 @@
 
 #include "test/sim/schedule.h"
 
-#define CLAIM_MS      3000 /* Wait for a better candidate that does not know a new VIP. */
-#define VERIFYING_MS  1000 /* Time to recognize a reply from a proxy. */
-#define REFRESH_MS    33000 /* Longest interval between announcements. */
-#define RECOVERY_MS   900000 /* Limit for memberlist's recovery and the failback delays, which double with each fault. */
+#define CLAIM_MS     3000 /* Wait for a better candidate that does not know a new VIP. */
+#define VERIFYING_MS 1000 /* Time to recognize a reply from a proxy. */
+#define REFRESH_MS   33000 /* Longest interval between announcements. */
+#define RECOVERY_MS \
+        900000 /* Limit for memberlist's recovery and the failback delays, which double with each fault. */
 #define STEP_MS       250
 #define JUDGE_STEP_MS 50
 
@@ -72,8 +73,8 @@ bool schedule_is_fit(const struct schedule *r, unsigned k, unsigned vip)
 {
         const struct sim_failover *d = &r->d;
 
-        return sim_carries_traffic(d, k) && sim_api_is_eligible(d, &d->api, vip, k) && lists_itself(d, k, vip) &&
-                !d->members[k]->leaving_ms && !may_be_deleted(d, k, vip);
+        return sim_carries_traffic(d, k) && sim_api_is_eligible(d, &d->api, vip, k) &&
+                lists_itself(d, k, vip) && !d->members[k]->leaving_ms && !may_be_deleted(d, k, vip);
 }
 
 static bool has_fit_node(const struct schedule *r, unsigned vip)
@@ -129,8 +130,8 @@ static bool is_unanswered(const struct schedule *r, unsigned vip)
 /* With overlapping faults a node may have to sit out each wait in turn. */
 static uint64_t overlap_ms(const struct schedule *r)
 {
-        return schedule_network_ms(r) + 2 * SIM_T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * SIM_T(r) / 3 + SIM_M(r) +
-                CLAIM_MS + VERIFYING_MS;
+        return schedule_network_ms(r) + 2 * SIM_T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * SIM_T(r) / 3 +
+                SIM_M(r) + CLAIM_MS + VERIFYING_MS;
 }
 
 static uint64_t bound_ms(const struct schedule *r, enum invariant which)
@@ -150,7 +151,8 @@ static void check_bound(struct schedule *r, unsigned vip, enum invariant which, 
         const uint64_t from_ms = MAX(*since_ms, MAX(r->changed_ms, r->d.started_ms));
 
         if (*since_ms && r->s->now_ms - from_ms > bound_ms(r, which))
-                schedule_fail(r, which, vip, "has been in violation since %.3f s, and the bound is %" PRIu64 " ms",
+                schedule_fail(r, which, vip,
+                        "has been in violation since %.3f s, and the bound is %" PRIu64 " ms",
                         (double)*since_ms / 1000, bound_ms(r, which));
         if (!violated)
                 *since_ms = 0;
@@ -160,13 +162,15 @@ static void check_bound(struct schedule *r, unsigned vip, enum invariant which, 
 
 /* ---- Observation ---- */
 
-static void trace_client(struct schedule *r, const char *whose, unsigned vip, const struct sim_client *c, unsigned *was)
+static void trace_client(
+        struct schedule *r, const char *whose, unsigned vip, const struct sim_client *c, unsigned *was)
 {
         const unsigned now = c->at << 2 | (unsigned)c->served << 1 | c->new_served;
 
         if (now != *was)
-                printf("%8.3f %s client: VIP %u is at n%d%s%s\n", (double)r->s->now_ms / 1000, whose, vip, (int)c->at,
-                        c->served ? "" : ", not served", c->new_served ? "" : ", new clients not served");
+                printf("%8.3f %s client: VIP %u is at n%d%s%s\n", (double)r->s->now_ms / 1000, whose, vip,
+                        (int)c->at, c->served ? "" : ", not served",
+                        c->new_served ? "" : ", new clients not served");
         *was = now;
 }
 
@@ -192,7 +196,8 @@ void schedule_observe(struct schedule *r)
 void schedule_run(struct schedule *r, uint64_t until_ms)
 {
         while (r->s->now_ms < until_ms && !r->failed) {
-                sim_failover_step(&r->d, MIN(until_ms, r->s->now_ms + (r->judge.active ? JUDGE_STEP_MS : STEP_MS)));
+                sim_failover_step(
+                        &r->d, MIN(until_ms, r->s->now_ms + (r->judge.active ? JUDGE_STEP_MS : STEP_MS)));
                 schedule_observe(r);
         }
 }

@@ -66,8 +66,9 @@ static bool is_probing(const struct sim_failover *d, unsigned vip)
 {
         for (unsigned k = 0; k < d->n; k++) {
                 const int index = sim_failover_index(d, k, vip);
-                const enum failover_state state =
-                        index < 0 ? FAILOVER_BACKUP : failover_get_state(d->members[k]->failover, (size_t)index);
+                const enum failover_state state = index < 0
+                        ? FAILOVER_BACKUP
+                        : failover_get_state(d->members[k]->failover, (size_t)index);
 
                 if (state == FAILOVER_PROBING || state == FAILOVER_VERIFYING)
                         return true;
@@ -146,10 +147,12 @@ static void check_promised_time(struct schedule *r, unsigned vip)
         if (v->recovered || v->promised_ms == NO_PROMISE)
                 return;
         if (v->avoidable_ms && r->s->now_ms - v->avoidable_ms > v->promised_ms)
-                schedule_fail(r, PROMISED_TIME, vip, "has not been served since %.3f s, and the bound is %" PRIu64 " ms",
+                schedule_fail(r, PROMISED_TIME, vip,
+                        "has not been served since %.3f s, and the bound is %" PRIu64 " ms",
                         (double)v->avoidable_ms / 1000, v->promised_ms);
         if (!is_avoidable(r, vip))
-                v->recovered = v->avoidable_ms != 0 || r->s->now_ms >= r->events[0].begin_ms + r->events[0].duration_ms;
+                v->recovered = v->avoidable_ms != 0 ||
+                        r->s->now_ms >= r->events[0].begin_ms + r->events[0].duration_ms;
         else if (v->avoidable_ms == 0)
                 v->avoidable_ms = r->s->now_ms;
 }
@@ -184,8 +187,8 @@ void judge_observe(struct schedule *r)
         for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
                 const struct sim_client *c = &r->d.clients[vip];
 
-                r->judge.verdicts[vip].excused =
-                        !(c->served && c->new_served) && (judge_is_departure(r, vip) || is_probing(&r->d, vip));
+                r->judge.verdicts[vip].excused = !(c->served && c->new_served) &&
+                        (judge_is_departure(r, vip) || is_probing(&r->d, vip));
                 count_failures(r, vip);
                 check_promised_time(r, vip);
         }
@@ -208,12 +211,13 @@ void judge_begin(struct schedule *r)
 
 /* ---- Verdicts ---- */
 
-static void check_outage(struct schedule *r, unsigned vip, const char *whom, uint64_t ours_ms, uint64_t metallb_ms)
+static void check_outage(
+        struct schedule *r, unsigned vip, const char *whom, uint64_t ours_ms, uint64_t metallb_ms)
 {
         if (ours_ms > metallb_ms + OUTAGE_SLACK_MS)
                 schedule_fail(r, NO_LONGER_OUTAGE, vip,
-                        "did not serve %s for %" PRIu64 " ms, and with MetalLB for %" PRIu64 " ms", whom, ours_ms,
-                        metallb_ms);
+                        "did not serve %s for %" PRIu64 " ms, and with MetalLB for %" PRIu64 " ms", whom,
+                        ours_ms, metallb_ms);
 }
 
 /* A client whose cache is stale when the run ends has one move still to come. */
@@ -239,12 +243,14 @@ static void check_moves(struct schedule *r, unsigned vip)
         const unsigned exempt = smaller_side_may_win(r) ? 2 : 0;
 
         if (moves > MAX(metallb, 2 * v->failures) + exempt)
-                schedule_fail(r, NO_NEEDLESS_MOVE, vip, "moved %u times, with MetalLB %u times, and its owner failed %u times",
-                        moves, metallb, v->failures);
+                schedule_fail(r, NO_NEEDLESS_MOVE, vip,
+                        "moved %u times, with MetalLB %u times, and its owner failed %u times", moves,
+                        metallb, v->failures);
         if (v->promised_stay && moves > 0)
                 schedule_fail(r, PROMISED_STAY, vip, "moved %u times", moves);
         if (r->d.reported[vip] > moves + exempt)
-                schedule_fail(r, TRUE_EVENTS, vip, "moved %u times, and has %u events", moves, r->d.reported[vip]);
+                schedule_fail(
+                        r, TRUE_EVENTS, vip, "moved %u times, and has %u events", moves, r->d.reported[vip]);
 }
 
 void judge_end(struct schedule *r)

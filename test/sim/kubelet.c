@@ -97,7 +97,8 @@ static void report(struct sim_failover *d, unsigned k)
                 return;
         }
         if (node->report_ms == 0)
-                node->report_ms = d->s->now_ms + REPORT_MIN_MS + rng_below(&d->rng, REPORT_MAX_MS - REPORT_MIN_MS);
+                node->report_ms =
+                        d->s->now_ms + REPORT_MIN_MS + rng_below(&d->rng, REPORT_MAX_MS - REPORT_MIN_MS);
         if (d->s->now_ms < node->report_ms) {
                 wake_at(d, node->report_ms);
                 return;
@@ -131,7 +132,8 @@ static void update_endpoints(struct sim_failover *d)
                 uint64_t nodes = 0;
 
                 for (unsigned k = 0; k < MIN(d->n, (unsigned)SIM_POD_NODES); k++)
-                        nodes |= (uint64_t)(sim_bit(d->nodes[k].reported.ready, i) && sim_has_pod(d, i, k)) << k;
+                        nodes |= (uint64_t)(sim_bit(d->nodes[k].reported.ready, i) && sim_has_pod(d, i, k))
+                                << k;
                 d->api.endpoints[i] = nodes & ~d->api.not_ready;
         }
 }

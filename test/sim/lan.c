@@ -88,7 +88,8 @@ static bool may_announce_on(const struct sim_failover *d, enum sim_link link, un
 struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k)
 {
         const bool on_subnet = is_up(d, SIM_LAN, k) && sim_lan_has_address(d, k);
-        const enum sim_link link = !on_subnet && may_announce_on(d, SIM_MANAGEMENT, k) ? SIM_MANAGEMENT : SIM_LAN;
+        const enum sim_link link =
+                !on_subnet && may_announce_on(d, SIM_MANAGEMENT, k) ? SIM_MANAGEMENT : SIM_LAN;
         struct failover_link best = { .lan = link,
                 .fitness = on_subnet ? FITNESS_FIT : FITNESS_OFF_SUBNET,
                 .ambiguous = link == SIM_MANAGEMENT && is_up(d, SIM_LAN, k) };
@@ -167,7 +168,8 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
 }
 
 /* Stores the MAC address with which node @k replies on @link. Returns false if it does not reply. */
-static bool get_reply(const struct sim_failover *d, enum sim_link link, unsigned k, unsigned vip, uint8_t mac[static 6])
+static bool get_reply(
+        const struct sim_failover *d, enum sim_link link, unsigned k, unsigned vip, uint8_t mac[static 6])
 {
         const struct ip own = { IP_V4, { 10, link == SIM_LAN ? 255 : 0, 255, 1 } };
         const int index = sim_failover_index(d, k, vip);
@@ -249,22 +251,26 @@ static void on_arp(struct sim_failover_member *m, unsigned from, const struct fr
 /* ---- Checks ---- */
 
 /* Sends the request of @c to host @to, to which host @by replies. Returns true if the reply will arrive. */
-static bool exchange(struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned by, bool reset)
+static bool exchange(
+        struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned by, bool reset)
 {
         struct sim_failover *d = m->cluster;
         const enum sim_link link = c->to.lan;
         const int there = transit(d, link, m->k, to);
-        const bool replies = there >= 0 && by != SIM_NOBODY && (by == to || sim_link_reaches(d, link, to, by));
+        const bool replies =
+                there >= 0 && by != SIM_NOBODY && (by == to || sim_link_reaches(d, link, to, by));
         const int back = replies ? transit(d, link, by, m->k) : -1;
 
         if (back >= 0)
                 deliver(d, by, m->k,
-                        (struct frame){ .type = CHECK_REPLY, .link = link, .token = c->token, .reset = reset },
+                        (struct frame){
+                                .type = CHECK_REPLY, .link = link, .token = c->token, .reset = reset },
                         there + back);
         return back >= 0;
 }
 
-static void send_vip_syn(struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned vip)
+static void send_vip_syn(
+        struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned vip)
 {
         struct sim_failover *d = m->cluster;
         const bool has_rules = !d->nodes[to].host.no_forwarding;
@@ -382,14 +388,17 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
         struct sim_failover_member *m = member;
         struct sim_failover *d = m->cluster;
         const bool gossip = to->ip.family != IP_NONE;
-        const unsigned k = gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : host_of(to->lan, to->mac);
-        const bool has_path = k < d->n && k != m->k && (gossip || (!d->drops_messages && is_up(d, to->lan, m->k)));
+        const unsigned k =
+                gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : host_of(to->lan, to->mac);
+        const bool has_path =
+                k < d->n && k != m->k && (gossip || (!d->drops_messages && is_up(d, to->lan, m->k)));
         unsigned copies = 1 + (d->s->duplicate && rng_below(&d->rng, 1000) < d->s->duplicate);
         uint8_t packet[sizeof(struct frame) + OWNERSHIP_MESSAGE_MAX];
 
         if (!has_path)
                 return;
-        memcpy(packet, &(struct frame){ .type = gossip ? DATAGRAM : MESSAGE, .link = to->lan }, sizeof(struct frame));
+        memcpy(packet, &(struct frame){ .type = gossip ? DATAGRAM : MESSAGE, .link = to->lan },
+                sizeof(struct frame));
         memcpy(packet + sizeof(struct frame), bytes, n);
         while (copies-- > 0) {
                 const int ms = gossip ? random_transit(d, m->k, k, sim_reaches(d->s, m->k, k, false))

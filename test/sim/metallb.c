@@ -16,7 +16,8 @@ static bool is_running(const struct sim_failover *d, unsigned k)
 /* Memberlist falls back to TCP if a ping over UDP goes unanswered. */
 static bool can_ping(const struct sim *s, unsigned a, unsigned b)
 {
-        return a == b || sim_reaches(s, a, b, true) || (sim_reaches(s, a, b, false) && sim_reaches(s, b, a, false));
+        return a == b || sim_reaches(s, a, b, true) ||
+                (sim_reaches(s, a, b, false) && sim_reaches(s, b, a, false));
 }
 
 /* Returns from when the running speaker @a takes @b for dead. */
@@ -132,10 +133,12 @@ void sim_metallb_update(struct sim_metallb *m)
                 sim_client_update(&m->clients[vip], d, vip, reply, m);
 }
 
-void sim_metallb_init(struct sim_metallb *m, const struct sim_failover *cluster, uint64_t detect_ms, bool prompt)
+void sim_metallb_init(
+        struct sim_metallb *m, const struct sim_failover *cluster, uint64_t detect_ms, bool prompt)
 {
         *m = (struct sim_metallb){ .cluster = cluster,
-                .detect_ms = detect_ms, .prompt = prompt,
+                .detect_ms = detect_ms,
+                .prompt = prompt,
                 .speakers = sim_alloc(cluster->n, sizeof(*m->speakers)),
                 .dead_ms = sim_alloc((size_t)cluster->n * cluster->n, sizeof(*m->dead_ms)) };
         for (unsigned vip = 0; vip < cluster->n_vips; vip++)

@@ -24,13 +24,15 @@ struct sim_metallb {
         struct sim_metallb_speaker *speakers;
         /* At index a * n + b: from when speaker a takes b for dead; UINT64_MAX while it hears b. */
         uint64_t *dead_ms;
-        uint64_t next_death_ms, n_changes; /* The members are up to date until either is reached or differs. */
+        uint64_t next_death_ms,
+                n_changes; /* The members are up to date until either is reached or differs. */
         unsigned first[SIM_FAILOVER_VIPS]; /* A node that precedes the hash order, or SIM_NOBODY. */
         struct sim_client clients[SIM_FAILOVER_VIPS];
 };
 
 /* Starts the model with the owners that the cluster's clients use now. */
-void sim_metallb_init(struct sim_metallb *m, const struct sim_failover *cluster, uint64_t detect_ms, bool prompt);
+void sim_metallb_init(
+        struct sim_metallb *m, const struct sim_failover *cluster, uint64_t detect_ms, bool prompt);
 void sim_metallb_fini(struct sim_metallb *m);
 /* Advances the model and its clients to the cluster's time. Call it before and after each change of the faults. */
 void sim_metallb_update(struct sim_metallb *m);

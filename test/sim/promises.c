@@ -3,11 +3,12 @@
  * given time, or does not move at all. Without these checks, a speaker that merely copied MetalLB would pass. */
 #include "test/sim/schedule.h"
 
-#define PROXY_MAX_MS     400 /* Longest silence of a speaker before a standby answers on its behalf. */
-#define HANDOVER_MS      500
-#define FORWARDING_MS    3000
-#define STALE_OWNER_MS   3000
-#define SPEAKER_START_MS 1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
+#define PROXY_MAX_MS   400 /* Longest silence of a speaker before a standby answers on its behalf. */
+#define HANDOVER_MS    500
+#define FORWARDING_MS  3000
+#define STALE_OWNER_MS 3000
+#define SPEAKER_START_MS \
+        1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
 
 /* True if the event hits the VIP's owner, and no other node. */
 static bool hits_only_owner(const struct schedule *r, unsigned vip)
@@ -65,7 +66,8 @@ static uint64_t proxy_ms(const struct schedule *r, unsigned vip)
 {
         const bool proxies = has_proxy(r, vip) && r->d.restart_grace_ms > 0;
 
-        return proxies ? 2 * SIM_HEARTBEAT(r) + MIN(SIM_T(r) / 2, PROXY_MAX_MS) + 4 * SIM_ROUND(r) : NO_PROMISE;
+        return proxies ? 2 * SIM_HEARTBEAT(r) + MIN(SIM_T(r) / 2, PROXY_MAX_MS) + 4 * SIM_ROUND(r)
+                       : NO_PROMISE;
 }
 
 static uint64_t forwarding_ms(const struct schedule *r, bool provable)
@@ -95,14 +97,17 @@ static uint64_t time_ms(const struct schedule *r, unsigned vip)
         case EVENT_LIVENESS_PROBE:
         case EVENT_DRAIN: return HANDOVER_MS;
         case EVENT_REPLACEMENT: return can_test(r) ? 0 : HANDOVER_MS;
-        case EVENT_POD_MOVE: return faults_include(r, FAULT_NO_API) && r->d.services[vip].local ? STALE_OWNER_MS : NO_PROMISE;
+        case EVENT_POD_MOVE:
+                return faults_include(r, FAULT_NO_API) && r->d.services[vip].local ? STALE_OWNER_MS
+                                                                                   : NO_PROMISE;
         default: return NO_PROMISE;
         }
 }
 
 uint64_t promise_time_ms(const struct schedule *r, unsigned vip)
 {
-        const bool applies = hits_only_owner(r, vip) && r->broken_node == SIM_NOBODY && r->faults[0].repeats == 0;
+        const bool applies =
+                hits_only_owner(r, vip) && r->broken_node == SIM_NOBODY && r->faults[0].repeats == 0;
         const uint64_t ms = applies ? time_ms(r, vip) : NO_PROMISE;
 
         return ms == NO_PROMISE ? ms : ms + schedule_network_ms(r);

@@ -59,7 +59,8 @@ struct fault {
         bool gateway_port, neighbor; /* These hosts are affected too. */
         unsigned services, value;
         uint64_t begin_ms, duration_ms;
-        unsigned repeats; /* Number of times that the fault comes back, each after a pause of `duration_ms`. */
+        unsigned
+                repeats; /* Number of times that the fault comes back, each after a pause of `duration_ms`. */
         unsigned n_changes; /* How often the fault has begun or ended. It is active while this is odd. */
         int cut;
 };
@@ -171,7 +172,8 @@ struct schedule {
         struct judge judge;
         /* For each VIP: since when each invariant's condition has been violated; 0 if it holds. */
         uint64_t since_ms[SIM_FAILOVER_VIPS][RIGHT_OWNER];
-        unsigned traced_at[SIM_FAILOVER_VIPS][2]; /* Where our client and MetalLB's were last printed to be. */
+        unsigned traced_at[SIM_FAILOVER_VIPS]
+                          [2]; /* Where our client and MetalLB's were last printed to be. */
         bool failed;
 };
 
@@ -219,7 +221,8 @@ bool faults_include(const struct schedule *r, enum fault_kind kind);
 
 /* ---- invariants.c ---- */
 
-void schedule_fail(struct schedule *r, enum invariant which, unsigned vip, const char *fmt, ...) PRINTF_LIKE(4, 5);
+void schedule_fail(struct schedule *r, enum invariant which, unsigned vip, const char *fmt, ...)
+        PRINTF_LIKE(4, 5);
 /* Runs the cluster until @until_ms or the first violation. */
 void schedule_run(struct schedule *r, uint64_t until_ms);
 /* Call before and after changing the faults. */

@@ -21,7 +21,8 @@ bool sim_has_pod(const struct sim_failover *d, unsigned service, unsigned k)
 {
         const struct sim_host *h = &d->nodes[k].host;
 
-        return k < SIM_POD_NODES && (sim_bit(d->services[service].nodes, k) || sim_bit(h->added_pods, service)) &&
+        return k < SIM_POD_NODES &&
+                (sim_bit(d->services[service].nodes, k) || sim_bit(h->added_pods, service)) &&
                 !sim_bit(h->removed_pods, service);
 }
 
@@ -49,7 +50,8 @@ static enum sim_pod_state pod_state(const struct sim_failover *d, unsigned k, un
 
 bool sim_serves(const struct sim_failover *d, unsigned k, unsigned service)
 {
-        const bool forwards = sim_carries_traffic(d, k) && !sim_bit(d->api.deleted, service % SIM_FAILOVER_VIPS);
+        const bool forwards =
+                sim_carries_traffic(d, k) && !sim_bit(d->api.deleted, service % SIM_FAILOVER_VIPS);
 
         for (uint64_t left = forwards ? endpoints_of(d, k, service) : 0; left; left &= left - 1)
                 if (pod_state(d, k, service, (unsigned)__builtin_ctzll(left)) == SIM_POD_SERVES)

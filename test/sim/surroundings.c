@@ -118,7 +118,8 @@ static void draw_broken_node(struct schedule *r)
 {
         const unsigned k = sim_failover_ranking(&r->d, 0)[1];
         const uint64_t how = r->d.management ? schedule_below(r, 3) : 0;
-        const bool breaks = r->d.n < SIM_POD_NODES && schedule_one_in(r, 4) && !is_first_for_any_vip(&r->d, k);
+        const bool breaks =
+                r->d.n < SIM_POD_NODES && schedule_one_in(r, 4) && !is_first_for_any_vip(&r->d, k);
 
         r->broken_node = breaks ? k : SIM_NOBODY;
         if (!breaks)
@@ -152,8 +153,9 @@ static void print_surroundings(const struct schedule *r)
 {
         const struct sim_failover *d = &r->d;
 
-        printf("-- %u nodes, failover %u ms, grace %u ms, failback %d ms, delay %u ms, loss %u, late %u", d->n,
-                d->failover_ms, d->restart_grace_ms, (int)d->failback_ms, r->s->delay_max, r->s->loss, r->s->late);
+        printf("-- %u nodes, failover %u ms, grace %u ms, failback %d ms, delay %u ms, loss %u, late %u",
+                d->n, d->failover_ms, d->restart_grace_ms, (int)d->failback_ms, r->s->delay_max, r->s->loss,
+                r->s->late);
         print_if(d->management, "management network");
         print_if(d->named_interface, "named interface");
         print_if(d->unaddressed, "no addresses");
