@@ -14,8 +14,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: bfdprofiles.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -104,8 +102,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: bgpadvertisements.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -303,8 +299,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: bgppeers.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   conversion:
     strategy: Webhook
@@ -610,8 +604,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: communities.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -664,8 +656,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: configurationstates.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -757,8 +747,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: ipaddresspools.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -999,8 +987,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: l2advertisements.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -1258,8 +1244,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: servicebgpstatuses.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced
@@ -1332,8 +1316,6 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: servicel2statuses.metallb.io
-  annotations:
-    argocd.argoproj.io/sync-wave: '-1'
 spec:
   group: metallb.io
   scope: Namespaced

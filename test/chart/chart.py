@@ -8,6 +8,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -58,8 +59,9 @@ class Objects(list[dict[str, Any]]):
         return only
 
 
-def _template(values: Any, release: str, namespace: str, chart: Path, check: bool) -> subprocess.CompletedProcess[str]:
-    args = ["template", release, str(chart), "-n", namespace, "--kube-version", KUBE_VERSION]
+def _template(values: Any, release: str, namespace: str, chart: Path, check: bool,
+              apis: Iterable[str] = ()) -> subprocess.CompletedProcess[str]:
+    args = ["template", release, str(chart), "-n", namespace, "--kube-version", KUBE_VERSION, *(f"--api-versions={a}" for a in apis)]
     for one in values if isinstance(values, list) else [values]:
         if isinstance(one, Path):
             args += ["-f", str(one)]
@@ -82,9 +84,10 @@ def objects(text: str) -> Objects:
 
 
 def render(values: Any = None, *, release: str = "metallb", namespace: str = "metallb-system",
-           chart: Path = CHART) -> Objects:
-    """Renders the chart. `values` is a dict, a Path, "key=json", or a list of the latter two."""
-    return objects(_template(values, release, namespace, chart, True).stdout)
+           chart: Path = CHART, apis: Iterable[str] = ()) -> Objects:
+    """Renders the chart. `values` is a dict, a Path, "key=json", or a list of the latter two. `apis` are the cluster's kinds, as
+    "group/version/Kind"."""
+    return objects(_template(values, release, namespace, chart, True, apis).stdout)
 
 
 def render_error(values: Any, chart: Path = CHART) -> str:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks for drift with Argo CD's own diff engine (test/gitops) and its default settings, after the programs have run for a while. What the
-programs write (certificates, CA bundles, statuses, annotations, a Secret, a Lease) must not show as drift; real changes must.
+"""Runs Argo CD's own engine (test/gitops) with its default settings. The first sync must end without a manual step. After the programs have
+run for a while, what they write (certificates, CA bundles, statuses, annotations, a Secret, a Lease) must not show as drift; real changes
+must.
 
 The webhooks are enabled. GITOPS_SECONDS is how long the programs run before the comparison (default 60)."""
 from __future__ import annotations
@@ -18,7 +19,7 @@ import yaml
 from test.chart.chart import CHART_TESTS, Objects, objects, render
 from test.lab.api import METALLB
 from test.lab.lab import Lab, tool
-from test.lab.process import NotYet
+from test.lab.process import NotYet, Process
 
 NS = "metallb"
 RUNS_S = float(os.environ.get("GITOPS_SECONDS", "60"))
@@ -53,11 +54,116 @@ def drifted(lab: Lab, found: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def apply_like_argo(lab: Lab, found: Objects, *args: str) -> None:
-    """Applies the objects in the order of Argo CD's sync waves, one call per wave."""
+    """Applies the CRDs and then the other objects, as Argo CD does."""
     for crds in (True, False):
         part = [o for o in found if (o["kind"] == "CustomResourceDefinition") == crds]
         lab.kubectl("apply", "--field-manager=argocd-controller", *args, "-n", NS, "-f", "-", input=yaml.safe_dump_all(part))
         lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
+
+
+def cluster_kinds(lab: Lab) -> list[str]:
+    """Returns the kinds that Argo CD passes to Helm."""
+    return ["/".join(row.split()[-3::2]) for row in lab.kubectl("api-resources", "--no-headers").splitlines()]
+
+
+def start_sync(lab: Lab, found: Objects, *flags: str) -> Process:
+    manifests = lab.dir / "application.json"
+    manifests.write_text("".join(json.dumps(o) + "\n" for o in found))
+    sync = lab.process("argocd", ["sh", "-c", f'exec "$@" <{manifests}', "sh", tool("argodiff"), "-sync", "-namespace", NS,
+                                  "-kubeconfig", str(lab.kubeconfig), *flags], netns=lab.cp.name)
+    sync.start()
+    return sync
+
+
+def wait_synced(lab: Lab, sync: Process) -> None:
+    lab.wait_for("the sync ends", lambda: not sync.alive or NotYet([s["message"] for s in sync.lines()][-1:]), 90, 0.5)
+    assert sync.exit_code == 0, sync.tail(3)
+
+
+def run_workloads(lab: Lab, sync: Process) -> None:
+    """Starts the Pods as a cluster with a slow image pull would: after Argo CD has applied all that it can apply without them."""
+    lab.wait_for("the workloads are applied", lambda: sync.lines(applied=lambda names: "Deployment/metallb-controller" in names), 120, 0.5)
+    lab.start_programs()
+    lab.webhook_endpoints()
+    for plural, name, counts in (
+            ("deployments", "controller", ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")),
+            ("daemonsets", "speaker", ("desiredNumberScheduled", "updatedNumberScheduled", "numberReady", "numberAvailable"))):
+        lab.api.patch(f"/apis/apps/v1/namespaces/{NS}/{plural}/metallb-{name}/status",
+                      {"status": {"observedGeneration": 1, **dict.fromkeys(counts, 1)}})
+
+
+def pool(name: str, addresses: str) -> dict[str, Any]:
+    return {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": name, "namespace": NS},
+            "spec": {"addresses": [addresses]}}
+
+
+def application(name: str, pools_in_values: bool, apis: list[str]) -> Objects:
+    """Returns the objects of a parent chart: this chart, a pool and an advertisement called `name`, and a LoadBalancer Service."""
+    own = [pool(name, "192.0.2.240/28"), {"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": name}}]
+    values = {"ipAddressPools": [{"name": name, **own[0]["spec"]}], "l2Advertisements": [{"name": name}]}
+    found = render(values if pools_in_values else None, namespace=NS, apis=apis)
+    return tracked(Objects([*found, *([] if pools_in_values else own), Lab.service_object("ingress", namespace=NS)]), 3)
+
+
+@pytest.fixture
+def empty() -> Iterator[Lab]:
+    with Lab(1, manifests=None, namespace=NS, prefix="metallb-", api_args=["--enable-aggregator-routing=true"]) as lab:
+        yield lab
+
+
+def first_sync(lab: Lab, found: Objects, *flags: str) -> list[dict[str, Any]]:
+    """Asserts that the Application becomes Synced and Healthy, and returns the states of the operation."""
+    sync = start_sync(lab, found, *flags)
+    run_workloads(lab, sync)
+    wait_synced(lab, sync)
+    lab.wait_address("ingress", NS)
+    results = argo_diff(lab, found)
+    assert {k: v for k, v in results.items() if not v["live"] or v["different"] or v["health"] not in ("", "Healthy")} == {}
+    return sync.lines()
+
+
+@pytest.mark.parametrize("name,pools_in_values,flags", [
+    ("home", True, []), ("production", True, ["-server-side"]), ("home", False, ["-server-side"]), ("production", False, [])],
+    ids=["values, pool first", "values, webhook first, server-side", "own, pool first, server-side", "own, webhook first"])
+def test_first_sync_with_a_load_balancer_service(empty: Lab, name: str, pools_in_values: bool, flags: list[str]) -> None:
+    """Argo CD applies pools and the webhook configuration in the order of their names. With managedNamespaceMetadata, as with any hook or
+    wave, a sync has several steps. It then retries a rejected pool only when the Service is healthy, which needs that pool."""
+    states = first_sync(empty, application(name, pools_in_values, cluster_kinds(empty)), "-managed-namespace", *flags)
+    order = states[-1]["applied"].index
+    assert (order(f"IPAddressPool/{name}") < order("ValidatingWebhookConfiguration/metallb-webhook-configuration")) == (name == "home")
+    assert not [s for s in states if s["failed"]]
+
+
+@pytest.mark.parametrize("flags", [[], ["-server-side"]], ids=["client-side", "server-side"])
+def test_first_sync_retries_a_rejected_pool(empty: Lab, flags: list[str]) -> None:
+    """Rendered without the cluster's kinds, as for the plain manifests, the webhook rejects the pool. The chart has no waves, so the sync
+    fails at once and is retried."""
+    states = first_sync(empty, application("production", True, []), *flags)
+    assert [s for s in states if "IPAddressPool/production" in s["failed"]] and states[-1]["attempt"] > 0
+
+
+def test_only_new_objects_of_argo_cd_pass_an_unreachable_webhook(empty: Lab) -> None:
+    """A reachable webhook validates them like all others. Going back to a chart without the additional webhooks removes them."""
+    lab = empty
+    first_sync(lab, application("production", False, cluster_kinds(lab)), "-server-side")
+
+    def apply(name: str, addresses: str, manager: str = "argocd-controller") -> str:
+        return lab.kubectl("apply", "--server-side", f"--field-manager={manager}", "-f", "-", input=json.dumps(pool(name, addresses)),
+                           check=False)
+
+    for manager in ("argocd-controller", "kubectl"):
+        assert "denied the request" in apply("overlapping", "192.0.2.240/29", manager)
+    assert lab.controller
+    lab.controller.stop()
+    assert "failed calling webhook" in apply("new", "198.51.100.0/28", "kubectl")
+    without_options = lab.api.exchange("POST", f"{METALLB}/namespaces/{NS}/ipaddresspools", pool("new", "198.51.100.0/28"))
+    assert "failed calling webhook" in str(without_options)
+    assert "serverside-applied" in apply("new", "198.51.100.0/28")
+    assert "failed calling webhook" in apply("new", "198.51.100.0/27")
+    plain = tracked(render(namespace=NS), 3)
+    wait_synced(lab, start_sync(lab, plain, "-server-side"))
+    assert [(w["name"], w.get("matchConditions")) for w in lab.api.get(HOOKS)["webhooks"]] == [
+        (w["name"], None) for w in plain.get("ValidatingWebhookConfiguration")["webhooks"]]
 
 
 def user_objects() -> Objects:
@@ -74,7 +180,7 @@ def argo() -> Iterator[tuple[Lab, Objects]]:
     """Applies the gitops user's release with Argo CD's defaults and runs the programs."""
     with Lab(2, manifests=None, namespace=NS, prefix="metallb-", api_args=["--enable-aggregator-routing=true"]) as lab:
         lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NS}})
-        found = tracked(render(USER / "values.yaml", namespace=NS), 3)
+        found = tracked(render(USER / "values.yaml", namespace=NS, apis=cluster_kinds(lab)), 3)
         apply_like_argo(lab, found)
         lab.api.create(f"/apis/discovery.k8s.io/v1/namespaces/{NS}/endpointslices", {
             "addressType": "IPv4", "ports": [{"name": "", "port": 9443, "protocol": "TCP"}],
@@ -132,11 +238,9 @@ def test_argo_cd_reports_healthy(argo: tuple[Lab, Objects]) -> None:
             assert v["health"] == "", v
 
 
-def test_crds_are_in_an_earlier_sync_wave(argo: tuple[Lab, Objects]) -> None:
+def test_all_objects_are_in_one_sync_wave(argo: tuple[Lab, Objects]) -> None:
     lab, found = argo
-    waves = {k: v["wave"] for k, v in argo_diff(lab, found).items()}
-    assert {w for k, w in waves.items() if k.startswith("CustomResourceDefinition/")} == {-1}
-    assert {w for k, w in waves.items() if not k.startswith("CustomResourceDefinition/")} == {0}
+    assert {v["wave"] for v in argo_diff(lab, found).values()} == {0}
 
 
 def test_runtime_objects_have_no_argo_cd_tracking_marks(argo: tuple[Lab, Objects]) -> None:

@@ -1,6 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Renders the pools and advertisements from the values. Fields are copied one by one, because `default`, `with` and `merge` drop
-false and 0. */}}
+false and 0. They have no Argo CD sync wave: a later wave waits for LoadBalancer Services, which wait for the pools. */}}
 {{- $fields := dict
       "IPAddressPool" (list "addresses" "autoAssign" "avoidBuggyIPs" "serviceAllocation")
       "L2Advertisement" (list "ipAddressPools" "ipAddressPoolSelectors" "nodeSelectors" "interfaces" "serviceSelectors" "preferredNodeSelectors") }}
@@ -22,7 +22,7 @@ false and 0. */}}
 {{- fail (printf "%s[%d].%s: unknown field of %s. Use one of %s." $key $n $field $kind (join ", " (index $fields $kind))) }}
 {{- end }}
 {{- end }}
-{{- $argo := dict "argocd.argoproj.io/sync-wave" "1" "argocd.argoproj.io/sync-options" "SkipDryRunOnMissingResource=true" }}
+{{- $argo := dict "argocd.argoproj.io/sync-options" "SkipDryRunOnMissingResource=true" }}
 ---
 apiVersion: metallb.io/v1beta1
 kind: {{ $kind }}

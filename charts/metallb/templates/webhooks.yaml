@@ -32,6 +32,12 @@ metadata:
     {{- include "metallb.labels" . | nindent 4 }}
 webhooks:
   {{- $policy := dig "crds" "validationFailurePolicy" "Fail" .Values.AsMap }}
+  {{- /* Argo CD creates pools before the controller runs. If a sync has a hook, a wave or a managed namespace, Argo CD retries a
+  rejected pool only when all LoadBalancer Services have an IP, which is never. A second webhook therefore validates the pools and
+  advertisements that Argo CD creates, and accepts them while it is unreachable. A cluster that lists the kind
+  ValidatingAdmissionPolicy (1.30) has matchConditions; the version number is no proof, because `helm template` invents one. */}}
+  {{- $split := and (eq $policy "Fail") (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy") }}
+  {{- $byArgo := "request.operation == 'CREATE' && has(request.options.fieldManager) && request.options.fieldManager == 'argocd-controller'" }}
   {{- range list
         (dict "kind" "bgppeer" "plural" "bgppeers" "version" "v1beta2" "second" "UPDATE")
         (dict "kind" "ipaddresspool" "plural" "ipaddresspools" "version" "v1beta1" "second" "UPDATE")
@@ -39,19 +45,32 @@ webhooks:
         (dict "kind" "community" "plural" "communities" "version" "v1beta1" "second" "UPDATE")
         (dict "kind" "bfdprofile" "plural" "bfdprofiles" "version" "v1beta1" "second" "DELETE")
         (dict "kind" "l2advertisement" "plural" "l2advertisements" "version" "v1beta1" "second" "UPDATE") }}
-  - name: {{ .kind }}validationwebhook.metallb.io
+  {{- $hook := . }}
+  {{- $entries := list (dict "prefix" "" "policy" $policy) }}
+  {{- if and $split (has .kind (list "ipaddresspool" "l2advertisement")) }}
+  {{- $entries = list
+        (dict "prefix" "" "policy" $policy "condition" (dict "name" "not-created-by-argo-cd" "expression" (printf "!(%s)" $byArgo)))
+        (dict "prefix" "argocd." "policy" "Ignore" "condition" (dict "name" "created-by-argo-cd" "expression" $byArgo)) }}
+  {{- end }}
+  {{- range $entries }}
+  - name: {{ .prefix }}{{ $hook.kind }}validationwebhook.metallb.io
     admissionReviewVersions: [v1]
     clientConfig:
       service:
         name: metallb-webhook-service
         namespace: {{ $.Release.Namespace | quote }}
-        path: /validate-metallb-io-{{ .version }}-{{ .kind }}
-    failurePolicy: {{ $policy }}
+        path: /validate-metallb-io-{{ $hook.version }}-{{ $hook.kind }}
+    failurePolicy: {{ .policy }}
+    {{- with .condition }}
+    matchConditions:
+      {{- toYaml (list .) | nindent 6 }}
+    {{- end }}
     rules:
       - apiGroups: [metallb.io]
-        apiVersions: [{{ .version }}]
-        operations: [CREATE, {{ .second }}]
-        resources: [{{ .plural }}]
+        apiVersions: [{{ $hook.version }}]
+        operations: [CREATE, {{ $hook.second }}]
+        resources: [{{ $hook.plural }}]
     sideEffects: None
+  {{- end }}
   {{- end }}
 {{- end }}

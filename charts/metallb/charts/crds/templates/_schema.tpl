@@ -8,13 +8,11 @@
 {{- $marks := default dict ($live.metadata).annotations }}
 {{- $owner := printf "%s/%s" (get $marks "meta.helm.sh/release-namespace") (get $marks "meta.helm.sh/release-name") }}
 {{- $adopted := and $live (or (hasKey $marks "metallb.io/adopted") (ne $owner (printf "%s/%s" .Release.Namespace .Release.Name))) -}}
+{{- if or .Values.keep $adopted -}}
 annotations:
-  # Argo CD applies the CRDs before the pools.
-  argocd.argoproj.io/sync-wave: "-1"
 {{- if $adopted }}
   metallb.io/adopted: "true"
 {{- end }}
-{{- if or .Values.keep $adopted }}
   helm.sh/resource-policy: keep
 {{- end }}
 {{- end }}
