@@ -34,7 +34,7 @@ tls:
   minVersion: ""
   # Comma-separated IANA names of TLS 1.2 cipher suites. Requires `minVersion: VersionTLS12`.
   cipherSuites: ""
-  # Comma-separated numbers of TLS groups.
+  # Comma-separated numbers of TLS groups: 23 (P-256), 24 (P-384), 25 (P-521) or 29 (X25519).
   curvePreferences: ""
   # Secret with `tls.crt` and `tls.key` for the controller's metrics. If empty, the certificate is self-signed.
   controllerMetricsTLSSecret: ""
@@ -214,7 +214,7 @@ controller:
   # Mark the Pods of a dead node as not ready, so that they leave their Services in about 2 s instead of 50 s. Lets the controller
   # patch the status of Pods in all namespaces.
   markDeadPods: false
-  # Additional flags. `/controller --help` lists them.
+  # Additional flags. `/controller --help` lists them. The chart does not check them.
   extraArgs: []
   image:
     # Image repository. The default stands for the chart's own image, which also replaces MetalLB's. `image.registry` is prepended
@@ -286,7 +286,8 @@ controller:
   extraContainers: []
 
 speaker:
-  # Run a speaker on each node. The speakers announce the IPs with ARP and NDP.
+  # Run a speaker on each node. The speakers announce the IPs with ARP and NDP. Set it to false if something else announces them,
+  # such as the CNI plugin; there are then no warnings or alerts about announcing.
   enabled: true
   # `all`, `debug`, `info`, `warn`, `error` or `none`.
   logLevel: info
@@ -313,7 +314,7 @@ speaker:
   failbackDelay: null
   # Announce the Services of a `metallb.io/spread-group` from different nodes. With false, the annotation is ignored.
   spreadGroups: true
-  # Additional flags. `/speaker --help` lists them.
+  # Additional flags. `/speaker --help` lists them. The chart does not check them.
   extraArgs: []
   # Run as user 0 instead of 65534, for container runtimes or registries that drop file capabilities. The only capability is
   # NET_RAW in both cases.
@@ -411,6 +412,7 @@ crds:
   # another installation are always kept.
   keep: false
   # Whether changes to pools and advertisements are rejected (`Fail`) or accepted (`Ignore`) while the webhook is unreachable.
+  # On Kubernetes 1.30 and later, those that Argo CD creates are accepted in both cases, so that the first sync can finish.
   validationFailurePolicy: Fail
 
 seccomp:

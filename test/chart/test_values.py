@@ -185,6 +185,7 @@ def image_values(component: str, *, repository: str | None = None, tag: str | No
     return {component: {"image": {k: v for k, v in image.items() if v}}}
 
 
+RSA, ECDSA = (f"TLS_ECDHE_{key}_WITH_AES_128_GCM_SHA256" for key in ("RSA", "ECDSA"))
 DIGEST = "sha256:" + "5e" * 32
 # Values that are accepted and do not change the rendered objects.
 NO_EFFECT: list[dict[str, Any]] = [
@@ -344,10 +345,12 @@ REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key that the 
     ({"namespaceOverride": "lb"}, "namespaceOverride", "-n lb"),
     ({"ipAddressPools": [{"name": "a"}, {"addresses": ["10.0.0.0/28"]}]}, "ipAddressPools[1].name", "missing"),
     ({"l2Advertisements": [{"name": "a"}, {"name": "b"}, {"name": "a"}]}, "l2Advertisements[2].name", "twice"),
-    ({"ipAddressPools": [{"name": "a"}, {"name": "b", "spec": {"auto-assign": False}}]}, "ipAddressPools[1].auto-assign", "autoAssign"),
+    ({"ipAddressPools": [{"name": "a"}, {"name": "b", "spec": {"auto-assign": False}}]}, "ipAddressPools[1].spec.auto-assign",
+     "autoAssign"),
     ({"speaker": {"secretKey": "gossip"}}, "speaker.secretKey", "speaker.secretName"),
-    ({"tls": {"cipherSuites": "A"}}, "tls.cipherSuites", "VersionTLS12"),
-    ({"tls": {"cipherSuites": "A", "minVersion": "VersionTLS13"}}, "tls.cipherSuites", "VersionTLS12"),
+    ({"tls": {"cipherSuites": RSA}}, "tls.cipherSuites", "VersionTLS12"),
+    ({"tls": {"cipherSuites": RSA, "minVersion": "VersionTLS13"}}, "tls.cipherSuites", "VersionTLS12"),
+    ({"controller": {"tlsCipherSuites": "A"}}, "controller.tlsCipherSuites", "IANA names"),
     # Rejected by values.schema.json.
     ({"ipAddressPools": ["10.0.0.0/28"]}, "/ipAddressPools/0", "got string"),
     ({"ipAddressPools": {"home": {"addresses": ["10.0.0.0/28"]}}}, "/ipAddressPools", "got object"),
@@ -364,19 +367,25 @@ REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key that the 
     ({"speaker": {"memberlist": {"mlBindPort": 70000}}}, "/speaker/memberlist/mlBindPort", "maximum"),
     ({"controller": {"livenessProbe": None}}, "/controller", "livenessProbe"),
     ({"controller": {"webhookMode": True}}, "/controller/webhookMode", "must be one of"),
-    ({"controller": {"replicas": "2"}}, "/controller/replicas", "got string"),
+    ({"controller": {"replicas": True}}, "/controller/replicas", "got boolean"),
     ({"controller": {"podDisruptionBudget": {"minAvailable": 1}}}, "/controller/podDisruptionBudget", "minAvailable"),
     ({"controller": {"tlsMinVersion": "1.2"}}, "/controller/tlsMinVersion", "must be one of"),
     ({"imagePullSecrets": ["name"]}, "/imagePullSecrets/0", "got string"),
     ({"crds": {"validationFailurePolicy": "Maybe"}}, "/crds/validationFailurePolicy", "must be one of"),
     ({"prometheus": {"podMonitor": {"interval": True}}}, "/prometheus/podMonitor/interval", "got boolean"),
-    ({"prometheus": {"metricsPort": "9120"}}, "/prometheus/metricsPort", "got string")]
+    ({"prometheus": {"metricsPort": 91.2}}, "/prometheus/metricsPort", "got number")]
 
 
 @pytest.mark.parametrize("values,key,expected", REJECTED, ids=[k for _, k, _ in REJECTED])
 def test_invalid_values_are_rejected_with_a_message(values: dict[str, Any], key: str, expected: str) -> None:
     output = render_error(values)
     assert key in output and expected in output, output
+
+
+def test_texts_without_effect_are_not_checked() -> None:
+    render({"speaker": {"memberlist": {"enabled": False, "mlBindAddrOverride": "eth0"}},
+            "prometheus": {"prometheusRule": {"addressPoolUsage": {"excludePools": "*"}}}})
+    assert "$(METALLB_HOST)" in str(render({"speaker": {"memberlist": {"mlBindAddrOverride": "$(METALLB_HOST)"}}}))
 
 
 def test_port_of_a_disabled_listener_can_be_reused() -> None:
@@ -474,7 +483,7 @@ def test_values_reach_the_pods() -> None:
                             "serviceAccount": {"create": False, "name": "own"}, "livenessProbe": {"port": 1234},
                             "revisionHistoryLimit": 0}
     found = render({"controller": both, "imagePullSecrets": [{"name": "s"}], "loadBalancerClass": "l/b",
-                    "tls": {"minVersion": "VersionTLS12", "cipherSuites": "A", "curvePreferences": "29",
+                    "tls": {"minVersion": "VersionTLS12", "cipherSuites": RSA, "curvePreferences": "29",
                             "controllerMetricsTLSSecret": "c", "speakerMetricsTLSSecret": "s"},
                     "speaker": {**both, "ignoreExcludeLB": True, "wanConfig": True, "refreshInterval": 0, "gratuitousARPInterval": 60,
                                 "tolerations": [{"operator": "Exists"}], "secretName": "key", "runAsRoot": True,
@@ -494,7 +503,7 @@ def test_values_reach_the_pods() -> None:
         assert spec["imagePullSecrets"] == [{"name": "s"}] and spec["containers"][1]["name"] == "more"
         container = spec["containers"][0]
         assert container["command"] == ["/x"]
-        assert {"--lb-class=l/b", "--tls-min-version=VersionTLS12", "--tls-cipher-suites=A", "--tls-curve-preferences=29",
+        assert {"--lb-class=l/b", "--tls-min-version=VersionTLS12", f"--tls-cipher-suites={RSA}", "--tls-curve-preferences=29",
                 "--metrics-cert-dir=/etc/metrics", "--kubeconfig=/k", "--health-probe-port=1234"} <= set(container["args"])
         assert container["readinessProbe"]["httpGet"]["port"] == 1234
         assert {"name": "metrics-certs", "secret": {"secretName": component[0], "defaultMode": 0o644}} in spec["volumes"]
@@ -530,7 +539,7 @@ def test_the_security_context_of_bitnamis_old_values(given: dict[str, Any], pod_
 
 @pytest.mark.parametrize("tls,old,flags", [
     ({}, {"tlsMinVersion": "VersionTLS12", "tlsCipherSuites": ""}, ["min-version=VersionTLS12"]),
-    ({}, {"tlsCipherSuites": "A,B"}, ["cipher-suites=A,B", "min-version=VersionTLS12"]),
+    ({}, {"tlsCipherSuites": f"{RSA},{ECDSA}"}, [f"cipher-suites={RSA},{ECDSA}", "min-version=VersionTLS12"]),
     ({}, {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": "A"}, ["min-version=VersionTLS13"]),
     ({"minVersion": "VersionTLS13"}, {"tlsMinVersion": "VersionTLS12", "tlsCipherSuites": "A"}, ["min-version=VersionTLS13"])])
 def test_tls_of_the_controller_as_before_0_16(tls: dict[str, str], old: dict[str, str], flags: list[str]) -> None:
@@ -587,8 +596,7 @@ def test_pools_and_advertisements_of_the_values() -> None:
         assert [o["spec"] for o in found.of("L2Advertisement")] == [{}, {"interfaces": ["12:30", "eth0"]}]
         for o in (*found.of("IPAddressPool"), *found.of("L2Advertisement")):
             assert o["apiVersion"] == "metallb.io/v1beta1" and o["metadata"]["namespace"] == "lb" and "labels" not in o["metadata"]
-            assert o["metadata"]["annotations"] == {"argocd.argoproj.io/sync-wave": "1",
-                                                    "argocd.argoproj.io/sync-options": "SkipDryRunOnMissingResource=true"}
+            assert o["metadata"]["annotations"] == {"argocd.argoproj.io/sync-options": "SkipDryRunOnMissingResource=true"}
 
 
 @pytest.mark.parametrize("key,plural", [("ipAddressPools", "ipaddresspools"), ("l2Advertisements", "l2advertisements")])
@@ -658,8 +666,8 @@ def test_types_that_other_charts_take() -> None:
     assert found.container("Deployment")["command"] == ["/x", "y"]
     assert found.get("NetworkPolicy")["spec"]["egress"] == [{"ports": [{"protocol": "TCP", "port": 443}]}]
     assert found.container("DaemonSet")["readinessProbe"]["httpGet"]["port"] == 1234
-    assert "--tls-curve-preferences=4588" in args(render({"tls": {"curvePreferences": 4588}}), "DaemonSet")
-    assert "networkpolicies/apiPort" in render_error({"networkpolicies": {"apiPort": "https"}})
+    assert "--tls-curve-preferences=23" in args(render({"tls": {"curvePreferences": 23}}), "DaemonSet")
+    assert "networkpolicies.apiPort" in render_error({"networkpolicies": {"apiPort": "https"}})
 
 
 def test_labels_need_no_quotes() -> None:
@@ -690,7 +698,7 @@ def render_with_name(name_value: str) -> list[Any]:
     values = {"nameOverride": name_value, "fullnameOverride": name_value, "imagePullSecrets": [{"name": name_value}],
               "loadBalancerClass": name_value,
               "controller": {**own, "replicas": 2, "extraArgs": [f"--webhook-secret={name_value}"]},
-              "speaker": {**own, "secretName": name_value, "memberlist": {"mlBindAddrOverride": name_value}},
+              "speaker": {**own, "secretName": name_value},
               "tls": {"controllerMetricsTLSSecret": name_value, "speakerMetricsTLSSecret": name_value},
               "networkpolicies": {"enabled": True},
               "ipAddressPools": [{"name": name_value, "labels": {"a": name_value}, "annotations": {"a": name_value}}]}
@@ -802,3 +810,16 @@ def test_mark_dead_pods_adds_its_flags_and_permissions_only_when_on(on: bool) ->
     assert granted == ({("metallb:controller", "pods/status", "patch"), ("metallb:controller", "leases", "list", "watch")} if on else set())
     (egress,) = found.get("NetworkPolicy", "controller")["spec"]["egress"]
     assert [p["port"] for p in egress["ports"]] == ([6443, 9, 7946, 10250] if on else [6443])
+
+
+def test_controller_is_told_only_if_there_are_no_speakers() -> None:
+    default = args(render(), "Deployment")
+    assert "--speakers" not in str(default)
+    assert [a for a in args(render({"speaker": {"enabled": False}}), "Deployment") if a not in default] == ["--speakers=false"]
+
+
+@pytest.mark.parametrize("pools", [[], [{"name": "a"}]], ids=["no pools", "pools"])
+def test_no_note_about_announcing_without_speakers(pools: list[dict[str, str]]) -> None:
+    output = render_notes({"speaker": {"enabled": False, "image": {"tag": "v0.14.5"}}, "ipAddressPools": pools})
+    assert not re.findall(r"(?i)announc|speaker|advertisement|l2status", output)
+    assert ("kind: IPAddressPool" in output) == (not pools) and "kubectl get pods" in output

@@ -151,19 +151,21 @@ cipher suites imply TLS 1.2. With TLS 1.3 they are dropped, because MetalLB igno
 {{- $root := index . 0 }}
 {{- $tls := dig "tls" dict $root.Values.AsMap }}
 {{- $ciphers := $tls.cipherSuites }}
+{{- $ciphersKey := "tls.cipherSuites" }}
 {{- $least := $tls.minVersion }}
 {{- if and (eq (index . 1) "controller") (not (or $ciphers $least)) }}
 {{- $least = $root.Values.controller.tlsMinVersion }}
 {{- if ne (toString $least) "VersionTLS13" }}
 {{- $ciphers = $root.Values.controller.tlsCipherSuites }}
+{{- $ciphersKey = "controller.tlsCipherSuites" }}
 {{- if $ciphers }}{{ $least = default "VersionTLS12" $least }}{{ end }}
 {{- end }}
 {{- end }}
 {{- with $ciphers }}
-- --tls-cipher-suites={{ . }}
+- --tls-cipher-suites={{ include "metallb.cipherSuites" (list $ciphersKey .) }}
 {{- end }}
 {{- with $tls.curvePreferences }}
-- --tls-curve-preferences={{ . }}
+- --tls-curve-preferences={{ include "metallb.curves" (list "tls.curvePreferences" .) }}
 {{- end }}
 {{- with $least }}
 - --tls-min-version={{ . }}
@@ -232,11 +234,6 @@ cipher suites imply TLS 1.2. With TLS 1.3 they are dropped, because MetalLB igno
 {{- with merge (deepCopy (default dict (index $root.Values (index . 1)).podAnnotations)) $scrape }}
 {{- toYaml . }}
 {{- end }}
-{{- end }}
-
-{{/* Converts a number of seconds to a duration, which the Prometheus Operator requires. */}}
-{{- define "metallb.interval" -}}
-{{- if kindIs "string" . }}{{ . }}{{ if regexMatch "^[0-9]+$" . }}s{{ end }}{{ else }}{{ int . }}s{{ end }}
 {{- end }}
 
 {{- define "metallb.webhookMode" -}}

@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Rejects values that would mislead. Each message names the key and the fix. Renders nothing. */}}
+{{- include "metallb.readValues" . }}
 {{- if .Values.configInline }}
 {{- fail "configInline: ConfigMap configuration was removed in MetalLB 0.13. Create IPAddressPool and L2Advertisement objects, and remove this key." }}
 {{- end }}
@@ -28,6 +29,22 @@
 {{- end }}
 {{- if and (include "metallb.gossip" .) (include "metallb.otherSecretKey" .) (not .Values.speaker.secretName) }}
 {{- fail "speaker.secretKey: the Secret that the controller creates has only the field secretkey. Set speaker.secretName to your own Secret, or remove speaker.secretKey." }}
+{{- end }}
+{{- if has (toString .Values.speaker.announceRate) (list "1" "2" "3" "4") }}
+{{- fail (printf "speaker.announceRate: %v is too low. Use 5 to 1000, or 0 for no limit." .Values.speaker.announceRate) }}
+{{- end }}
+{{- if and (include "metallb.gossip" .) .Values.speaker.memberlist.mlBindAddrOverride }}
+{{- include "metallb.checkIP" (list "speaker.memberlist.mlBindAddrOverride" .Values.speaker.memberlist.mlBindAddrOverride) }}
+{{- end }}
+{{- range $n, $pattern := (.Values.speaker.excludeInterfaces).patterns }}
+{{- include "metallb.checkInterfacePattern" (list (printf "speaker.excludeInterfaces.patterns[%d]" $n) $pattern) }}
+{{- end }}
+{{- range $alert, $settings := .Values.prometheus.prometheusRule }}
+{{- if and $.Values.prometheus.prometheusRule.enabled (kindIs "map" $settings) }}
+{{- range $key, $pattern := pick $settings "excludePools" "excludeReasons" }}
+{{- include "metallb.checkPattern" (list (printf "prometheus.prometheusRule.%s.%s" $alert $key) $pattern $pattern) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- $tls := dig "tls" dict .Values.AsMap }}
 {{- if and $tls.cipherSuites (ne (toString $tls.minVersion) "VersionTLS12") }}

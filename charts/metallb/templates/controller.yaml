@@ -1,4 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{- include "metallb.readValues" . }}
 {{- if .Values.controller.enabled }}
 {{- $full := include "metallb.fullname" . }}
 {{- $replicas := dig "replicas" nil .Values.controller }}
@@ -102,7 +103,7 @@ spec:
             - --log-level={{ . }}
             {{- end }}
             {{- with .Values.loadBalancerClass }}
-            - --lb-class={{ . }}
+            - {{ print "--lb-class=" . | quote }}
             {{- end }}
             - --webhook-mode={{ include "metallb.webhookMode" . }}
             {{- with dig "reuseDelay" "" .Values.controller }}
@@ -113,6 +114,9 @@ spec:
             {{- end }}
             {{- if .Values.controller.markDeadPods }}
             - --mark-dead-pods
+            {{- end }}
+            {{- if not .Values.speaker.enabled }}
+            - --speakers=false
             {{- end }}
             {{- with include "metallb.tlsArgs" (list . "controller") | trim }}
             {{- . | nindent 12 }}

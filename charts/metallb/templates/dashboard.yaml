@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Grafana's sidecar finds this ConfigMap by its label. */}}
+{{- include "metallb.readValues" . }}
 {{- $dashboard := dig "grafanaDashboard" dict .Values.prometheus }}
 {{- if $dashboard.enabled }}
 apiVersion: v1

@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The speakers have no policy, because policies do not apply to the host network. */}}
+{{- include "metallb.readValues" . }}
 {{- $policies := dig "networkpolicies" dict .Values.AsMap }}
 {{- if $policies.enabled }}
 apiVersion: networking.k8s.io/v1

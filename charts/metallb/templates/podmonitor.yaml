@@ -1,4 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{- include "metallb.readValues" . }}
 {{- $monitor := .Values.prometheus.podMonitor }}
 {{- if $monitor.enabled }}
 {{- $full := include "metallb.fullname" . }}
@@ -37,7 +38,7 @@ spec:
         {{- dig "tlsConfig" (dict "insecureSkipVerify" true) $monitor | toYaml | nindent 8 }}
       {{- end }}
       {{- with $monitor.interval }}
-      interval: {{ include "metallb.interval" . }}
+      interval: {{ . }}
       {{- end }}
       {{- with $monitor.metricRelabelings }}
       metricRelabelings:

@@ -1,6 +1,7 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Renders the pools and advertisements from the values. Fields are copied one by one, because `default`, `with` and `merge` drop
 false and 0. They have no Argo CD sync wave: a later wave waits for LoadBalancer Services, which wait for the pools. */}}
+{{- include "metallb.readValues" . }}
 {{- $fields := dict
       "IPAddressPool" (list "addresses" "autoAssign" "avoidBuggyIPs" "serviceAllocation")
       "L2Advertisement" (list "ipAddressPools" "ipAddressPoolSelectors" "nodeSelectors" "interfaces" "serviceSelectors" "preferredNodeSelectors") }}

@@ -1,4 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{- include "metallb.readValues" . }}
 {{- if and .Values.prometheus.rbacPrometheus (or .Values.prometheus.podMonitor.enabled (.Values.prometheus.serviceMonitor).enabled) }}
 {{- $full := include "metallb.fullname" . }}
 apiVersion: rbac.authorization.k8s.io/v1

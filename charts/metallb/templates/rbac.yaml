@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The RBAC permissions of the controller and the speakers. A permission is cluster-wide only if it has to be. */}}
+{{- include "metallb.readValues" . }}
 {{- if .Values.rbac.create }}
 {{- $full := include "metallb.fullname" . }}
 {{- $labels := include "metallb.labels" . }}

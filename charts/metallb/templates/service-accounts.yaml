@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* A ServiceAccount that both components share is rendered once, with the annotations of both. */}}
+{{- include "metallb.readValues" . }}
 {{- $both := and .Values.controller.serviceAccount.create (eq (include "metallb.controller.serviceAccountName" .) (include "metallb.speaker.serviceAccountName" .)) }}
 {{- range $component := ternary (list "controller") (list "controller" "speaker") (or $both (not .Values.speaker.enabled)) }}
 {{- $values := index $.Values $component }}

@@ -1,4 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{- include "metallb.readValues" . }}
 {{- $monitor := dig "serviceMonitor" dict .Values.prometheus }}
 {{- if $monitor.enabled }}
 {{- $full := include "metallb.fullname" . }}
@@ -29,7 +30,7 @@ spec:
         {{- default (dict "insecureSkipVerify" true) $own.tlsConfig | toYaml | nindent 8 }}
       {{- end }}
       {{- with $monitor.interval }}
-      interval: {{ include "metallb.interval" . }}
+      interval: {{ . }}
       {{- end }}
       {{- with $monitor.metricRelabelings }}
       metricRelabelings:

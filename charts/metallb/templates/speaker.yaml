@@ -1,4 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{- include "metallb.readValues" . }}
 {{- if .Values.speaker.enabled }}
 {{- $full := include "metallb.fullname" . }}
 {{- $port := include "metallb.metricsPortName" . }}
@@ -88,7 +89,7 @@ spec:
             - --log-level={{ . }}
             {{- end }}
             {{- with .Values.loadBalancerClass }}
-            - --lb-class={{ . }}
+            - {{ print "--lb-class=" . | quote }}
             {{- end }}
             {{- if .Values.speaker.wanConfig }}
             - --ml-wan-config
@@ -120,7 +121,7 @@ spec:
             {{- end }}
             {{- $failback := dig "failbackDelay" nil .Values.speaker }}
             {{- if not (kindIs "invalid" $failback) }}
-            - --failback-delay={{ kindIs "string" $failback | ternary $failback (int $failback) }}
+            - --failback-delay={{ $failback }}
             {{- end }}
             {{- if .Values.controller.markDeadPods }}
             - --report-dead-nodes
@@ -204,7 +205,7 @@ spec:
           volumeMounts:
             {{- if $gossip }}
             - name: memberlist
-              mountPath: {{ $keyPath }}
+              mountPath: {{ $keyPath | quote }}
               readOnly: true
             {{- end }}
             {{- if $exclude }}

@@ -6,6 +6,7 @@ what the check needs but cannot read Secrets or change Services and pools. The t
 `helm template` prints hooks too, and `kubectl apply` would start the Pod. The lookup prevents that: it returns a list, even an
 empty one, only when Helm is connected to a cluster.
 */}}
+{{- include "metallb.readValues" . }}
 {{- if and (dig "tests" "enabled" true .Values.AsMap) .Values.controller.enabled .Values.speaker.enabled }}
 {{- if lookup "v1" "Service" .Release.Namespace "" }}
 {{- $name := printf "%s-test" (include "metallb.fullname" .) }}

@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The controller fills the Secret and adds the caBundle. The chart sets neither, so GitOps tools see no drift. */}}
+{{- include "metallb.readValues" . }}
 apiVersion: v1
 kind: Secret
 metadata:

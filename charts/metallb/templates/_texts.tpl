@@ -1,0 +1,78 @@
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{/* Checks the texts that a program parses at startup, so that a mistake stops Helm instead of the Pods. Each template takes
+(key, value). test/chart/test_programs.py compares these checks with the programs. */}}
+
+{{/* (key, value, usable items, items that the programs skip, fix): a comma-separated list, without spaces and repetitions. */}}
+{{- define "metallb.tlsList" -}}
+{{- $args := . }}
+{{- $items := regexFindAll "[^,\\s]+" (toString (index . 1)) -1 | uniq }}
+{{- $usable := false }}
+{{- range $items }}
+{{- if has . (index $args 2) }}
+{{- $usable = true }}
+{{- else if not (has . (index $args 3)) }}
+{{- fail (printf "%s: %q is unknown. %s" (index $args 0) (trunc 80 .) (index $args 4)) }}
+{{- end }}
+{{- end }}
+{{- if not $usable }}
+{{- fail (printf "%s: metallb-c supports none of these. %s" (index . 0) (index . 4)) }}
+{{- end }}
+{{- join "," $items }}
+{{- end }}
+
+{{- define "metallb.cipherSuites" -}}
+{{- $usable := list
+      "TLS_AES_128_GCM_SHA256" "TLS_AES_256_GCM_SHA384" "TLS_CHACHA20_POLY1305_SHA256" "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
+      "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384" "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
+      "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256" "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"
+      "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256"
+      "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256" "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA" "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA"
+      "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA" "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA" "TLS_RSA_WITH_AES_128_GCM_SHA256"
+      "TLS_RSA_WITH_AES_256_GCM_SHA384" "TLS_RSA_WITH_AES_128_CBC_SHA256" "TLS_RSA_WITH_AES_128_CBC_SHA"
+      "TLS_RSA_WITH_AES_256_CBC_SHA" }}
+{{- $skipped := list
+      "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA" "TLS_RSA_WITH_3DES_EDE_CBC_SHA" "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA"
+      "TLS_ECDHE_RSA_WITH_RC4_128_SHA" "TLS_RSA_WITH_RC4_128_SHA" }}
+{{- include "metallb.tlsList" (concat . (list $usable $skipped "Use IANA names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256.")) }}
+{{- end }}
+
+{{- define "metallb.curves" -}}
+{{- $fix := "Use one or more of 23 (P-256), 24 (P-384), 25 (P-521) and 29 (X25519)." }}
+{{- include "metallb.tlsList" (concat . (list (list "23" "24" "25" "29") (list "4587" "4588" "4589") $fix)) }}
+{{- end }}
+
+{{/* The kubelet replaces $(NAME) with an environment variable, so such a value cannot be checked. */}}
+{{- define "metallb.checkIP" -}}
+{{- $text := index . 1 }}
+{{- $byte := "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])" }}
+{{- $v4 := printf "(%s\\.){3}%s" $byte $byte }}
+{{- $v6 := regexReplaceAll (printf ":%s$" $v4) $text ":0:0" }}
+{{- $groups := "[[:xdigit:]]{1,4}(:[[:xdigit:]]{1,4})*" }}
+{{- $n := len (regexFindAll "[^:]+" $v6 -1) }}
+{{- $full := and (regexMatch (printf "^%s$" $groups) $v6) (eq $n 8) }}
+{{- $short := and (regexMatch (printf "^(%s)?::(%s)?$" $groups $groups) $v6) (lt $n 8) }}
+{{- if not (or (regexMatch (printf "^%s$" $v4) $text) $full $short (contains "$(" $text)) }}
+{{- fail (printf "%s: %q is not an IP address. Use an address such as 0.0.0.0, or remove this key." (index . 0) (trunc 60 $text)) }}
+{{- end }}
+{{- end }}
+
+{{/* (key, value, the value in RE2 syntax). With an empty alternative, every valid expression matches "", and an invalid one
+matches nothing. */}}
+{{- define "metallb.checkPattern" -}}
+{{- if not (regexMatch (print "|" (index . 2)) "") }}
+{{- fail (printf "%s: %q is not a regular expression. Use RE2 syntax, in which .* matches any text." (index . 0) (trunc 100 (index . 1))) }}
+{{- end }}
+{{- end }}
+
+{{/* The speaker also accepts PCRE's lookarounds, atomic groups, possessive quantifiers, large counts and a few escapes, which are
+replaced for the check. */}}
+{{- define "metallb.checkInterfacePattern" -}}
+{{- if gt (len (index . 1)) 512 }}
+{{- fail (printf "%s: the pattern is longer than 512 bytes. Split it into several patterns." (index . 0)) }}
+{{- end }}
+{{- $re2 := index . 1 }}
+{{- range $pcre, $replacement := dict `\(\?(<?[=!]|>)` "(?:" `([*+?}])\+` "${1}" `\{[0-9]{4}\}` "{1}" `\\[hHRNZ]` `\d` }}
+{{- $re2 = regexReplaceAll $pcre $re2 $replacement }}
+{{- end }}
+{{- include "metallb.checkPattern" (append . $re2) }}
+{{- end }}
