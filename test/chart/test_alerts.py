@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import re
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -226,6 +227,15 @@ def test_dashboard_counts_unannounced_ips(series: Series, unannounced: int, tmp_
     assert r.returncode == 0, r.stdout + r.stderr
 
 
+def test_dashboard_plots_only_reasons_for_not_announcing(tmp_path: Path) -> None:
+    series = {**known(A, "announced", 3), **known(B, "notOwner", 3), **known(B, "noEndpoints", 1)}
+    r = promtool(tmp_path, [], [{
+        "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
+        "promql_expr_test": [{"expr": panels()["IPs that a node does not announce, by reason"], "eval_time": "2m", "exp_samples": [
+            {"labels": '{reason="notOwner"}', "value": 3}, {"labels": '{reason="noEndpoints"}', "value": 1}]}]}])
+    assert r.returncode == 0, r.stdout + r.stderr
+
+
 def test_values_customize_the_rules(groups: list[dict[str, Any]], tmp_path: Path) -> None:
     rules: dict[str, Any] = {"enabled": True, "addressTwoMACs": {"enabled": False}, "takeoversFrequent": {"spans": 9},
                              "addressNotAnnounced": {"excludeReasons": "noEndpoints", "labels": {"team": "net"}},
@@ -248,3 +258,10 @@ def test_values_customize_the_rules(groups: list[dict[str, Any]], tmp_path: Path
 def test_rules_with_the_values_of_an_old_release(version: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
     old = {r["alert"] for g in group(RULE, chart_with_reused_values(version, tmp_path)) for r in g["rules"]}
     assert old == {r["alert"] for g in groups for r in g["rules"]}
+
+
+def test_no_alert_about_announcing_without_speakers() -> None:
+    rules = group({**RULE, "speaker": {"enabled": False}})[0]["rules"]
+    assert not [r["alert"] for r in rules if re.search("metallb_(speaker|layer2|memberlist)_", r["expr"])]
+    assert {r["alert"] for r in rules} == {*FULL, "MetalLBAddressPoolExhaustionPredicted", "MetalLBStaleConfig", "MetalLBConfigNotLoaded",
+                                           "MetalLBAPIWritesFailing", "MetalLBCertificateExpires"}

@@ -1,10 +1,12 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Alerts that MetalLB also has keep their names and severities, because Alertmanager routes depend on them. */}}
+{{- include "metallb.readValues" . }}
 {{- $rule := .Values.prometheus.prometheusRule }}
 {{- if $rule.enabled }}
 {{- $full := include "metallb.fullname" . }}
 {{- /* A job is named after the Service, or after the label app.kubernetes.io/name. */}}
 {{- $job := printf "job=~%q" (printf "%s.*|%s" $full (include "metallb.name" .)) }}
+{{- $speakers := .Values.speaker.enabled }}
 {{- $total := "max by (pool) (metallb_allocator_addresses_total)" }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -91,7 +93,7 @@ spec:
           labels:
             {{- dig "addressPoolExhaustionPredicted" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
-        {{- if dig "addressNotAnnounced" "enabled" true $rule }}
+        {{- if and $speakers (dig "addressNotAnnounced" "enabled" true $rule) }}
         {{- $reasons := dig "addressNotAnnounced" "excludeReasons" "" $rule | toString }}
         - alert: MetalLBAddressNotAnnounced
           annotations:
@@ -101,15 +103,13 @@ spec:
             max(sum by (instance) (metallb_speaker_addresses{ {{- $job }},reason!="noIPAllocated",reason!~{{ $reasons | quote }}}))
             - (count(count by (service, ip) (metallb_speaker_announced{ {{- $job -}} })) or vector(0)) > 0
             {{- /* Also fire if no speaker of metallb-c or MetalLB is running. */}}
-            {{- if .Values.speaker.enabled }}
             or (sum(max by (pool) (metallb_allocator_addresses_in_use_total)) > 0
             unless on () (metallb_layer2_owned_addresses or metallb_speaker_announced))
-            {{- end }}
           for: 2m
           labels:
             {{- dig "addressNotAnnounced" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
-        {{- if dig "addressTwoMACs" "enabled" true $rule }}
+        {{- if and $speakers (dig "addressTwoMACs" "enabled" true $rule) }}
         - alert: MetalLBAddressTwoMACs
           annotations:
             summary: {{ `'More than one node announces {{ $labels.ip }}'` }}
@@ -119,7 +119,7 @@ spec:
           labels:
             {{- dig "addressTwoMACs" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
         {{- end }}
-        {{- if dig "addressAnsweredWrong" "enabled" true $rule }}
+        {{- if and $speakers (dig "addressAnsweredWrong" "enabled" true $rule) }}
         - alert: MetalLBAddressAnsweredWrong
           annotations:
             summary: {{ `'The self-test on {{ $labels.instance }} fails for {{ $value }} IPs'` }}
@@ -129,7 +129,7 @@ spec:
           labels:
             {{- dig "addressAnsweredWrong" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
         {{- end }}
-        {{- if dig "addressConflict" "enabled" true $rule }}
+        {{- if and $speakers (dig "addressConflict" "enabled" true $rule) }}
         - alert: MetalLBAddressConflict
           annotations:
             summary: {{ `'{{ $labels.instance }} detected an IP address conflict'` }}
@@ -140,7 +140,7 @@ spec:
           labels:
             {{- dig "addressConflict" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
         {{- end }}
-        {{- if dig "takeoversFrequent" "enabled" true $rule }}
+        {{- if and $speakers (dig "takeoversFrequent" "enabled" true $rule) }}
         - alert: MetalLBTakeoversFrequent
           annotations:
             summary: {{ `'IPs fail over frequently'` }}
@@ -152,7 +152,7 @@ spec:
           labels:
             {{- dig "takeoversFrequent" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
-        {{- if dig "speakerWithoutPeers" "enabled" true $rule }}
+        {{- if and $speakers (dig "speakerWithoutPeers" "enabled" true $rule) }}
         - alert: MetalLBSpeakerWithoutPeers
           annotations:
             summary: {{ `'The speaker {{ $labels.instance }} cannot reach any other speaker'` }}
