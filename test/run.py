@@ -31,7 +31,7 @@ GATE: dict[str, Part] = {
     "threads": lambda: stages.unit_stage("tsan", only=stages.THREADS),
     "corpus": stages.corpus_stage,
     "sim-quick": lambda: stages.sim_stage(250, 250),
-    "values": lambda: stages.templates_stage("alerts", "invariants", "metrics_doc", "seccomp", "values"),
+    "values": lambda: stages.templates_stage("alerts", "invariants", "metrics_doc", "seccomp", "value_forms", "values"),
     "gate-lab": stages.gate_lab_stage,
 }
 LONG: dict[str, Part] = {
@@ -51,9 +51,10 @@ LONG: dict[str, Part] = {
     "migration": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("previous_release"),
     "docs": e2e("lab_sandbox", "demo", "cli", "metrics", "docs", "docs_live", "docs_static"),
-    "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py", "test/chart/test_first_steps.py"),
+    "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py", "test/chart/test_first_steps.py",
+                                        "test/chart/test_programs.py"),
     "helm4": lambda: stages.files_stage(*(f"test/chart/test_{n}.py" for n in ("values", "invariants", "install", "first_steps")),
-                                        "test/e2e/test_migrate_helm.py", env=(("TEST_HELM", "helm4"),)),
+                                        "test/chart/test_value_forms.py", "test/e2e/test_migrate_helm.py", env=(("TEST_HELM", "helm4"),)),
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
     "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
                                            variants=("release",)),
