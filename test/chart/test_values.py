@@ -823,3 +823,12 @@ def test_no_note_about_announcing_without_speakers(pools: list[dict[str, str]]) 
     output = render_notes({"speaker": {"enabled": False, "image": {"tag": "v0.14.5"}}, "ipAddressPools": pools})
     assert not re.findall(r"(?i)announc|speaker|advertisement|l2status", output)
     assert ("kind: IPAddressPool" in output) == (not pools) and "kubectl get pods" in output
+
+
+@pytest.mark.parametrize("policy,apis,names", [
+    ("Fail", [], []), ("Ignore", ["admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"], []),
+    ("Fail", ["admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"], ["ipaddresspools", "l2advertisements"])])
+def test_webhooks_for_argo_cd_only_where_they_are_needed_and_work(policy: str, apis: list[str], names: list[str]) -> None:
+    hooks = render({"crds": {"validationFailurePolicy": policy}}, apis=apis).get("ValidatingWebhookConfiguration")["webhooks"]
+    assert [w["rules"][0]["resources"][0] for w in hooks if w["failurePolicy"] != policy] == names
+    assert len([w for w in hooks if "matchConditions" in w]) == 2 * len(names) and len(hooks) == 6 + len(names)
