@@ -117,10 +117,9 @@ static void seek_restart_proof(struct failover *fo, const struct failover_vip *v
         const struct failover_situation *s, uint64_t now_ms)
 {
         const bool is_next = s->order->ahead <= 1 || v->state == FAILOVER_PROXYING;
-        const bool could_extend = s->reached && fo->conf.restart_grace_ms > fo->ms.m;
         const bool needs_proof = is_unexplained(v->owner) && !failover_owner_has_restarted(fo, v) &&
                 now_ms - v->in.absence.since_ms >= FAILOVER_REPLY_MS;
-        const bool asks = is_next && could_extend && needs_proof;
+        const bool asks = is_next && s->reached && needs_proof;
 
         if (asks)
                 failover_read_pod(fo, v->owner, now_ms);
@@ -137,7 +136,7 @@ static bool is_proxy_ahead(const struct failover_situation *s)
 static bool defers_to_proxy(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
 {
-        const uint64_t longest_ms = failover_stay_ms(RESTART_PROVEN, fo->conf.restart_grace_ms, &fo->ms);
+        const uint64_t longest_ms = MAX(fo->conf.restart_grace_ms, fo->ms.m);
         const bool knows_better = is_proxy_ahead(s) || (s->proxy && !s->reached);
 
         return knows_better &&

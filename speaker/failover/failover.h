@@ -192,7 +192,7 @@ enum failover_state failover_get_state(const struct failover *fo, size_t vip);
 /* True if this node should send the gratuitous ARP or unsolicited neighbor advertisement that is due for the VIP. */
 bool failover_may_announce(const struct failover *fo, size_t vip, uint64_t now_ms);
 /* True if this node should reply with its own MAC address to a request from @mac. A mute successor gets no
- * reply, because it waits for this node to stop replying. */
+ * reply, because it waits for this node to stop replying. Nor does a client in the quiet time after a provisional takeover. */
 bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t mac[static 6]);
 /* Returns the MAC address with which this node replies on the owner's behalf on interface @lan, or NULL. @own
  * is an address of that interface, or NULL. */

@@ -189,7 +189,7 @@ struct failover_rival { /* The other host that claims a VIP. */
 struct failover_tenure { /* What this node has learned since it became the owner of a VIP. */
         uint64_t began_ms;
         uint64_t link_lost_ms; /* Since when the link is worse than `link_fitness`; 0 if it is not. */
-        uint64_t quiet_until_ms; /* A provisional owner repeats no announcement until then; 0 if it may. */
+        uint64_t quiet_until_ms; /* When the quiet time of a provisional owner ends; 0 if it has. */
         struct failover_peer *replaced; /* The previous owner, while the move has not been reported. */
         uint8_t move; /* The cause of that move. */
         uint8_t link_fitness;

@@ -69,7 +69,7 @@ enum failover_restart failover_restart_proof(const struct failover_absence_evide
         if (!e->eligible)
                 return RESTART_REFUSED;
         if (e->announced)
-                return can_stay ? RESTART_ANNOUNCED : RESTART_REFUSED;
+                return can_stay ? RESTART_PROVEN : RESTART_REFUSED;
         if (e->restarted)
                 return can_stay ? RESTART_PROVEN : RESTART_UNPROVEN;
         return RESTART_UNPROVEN;
@@ -80,8 +80,7 @@ uint64_t failover_stay_ms(enum failover_restart restart, uint64_t grace_ms, cons
         switch (restart) {
         case RESTART_STOPPED: return 0;
         case RESTART_REFUSED: return ms->t;
-        case RESTART_ANNOUNCED: return MAX(grace_ms, ms->t);
-        case RESTART_PROVEN: return MAX(grace_ms, ms->m);
+        case RESTART_PROVEN: return MAX(grace_ms, ms->t);
         case RESTART_UNPROVEN: break;
         }
         return ms->m;

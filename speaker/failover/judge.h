@@ -67,8 +67,7 @@ enum failover_restart { /* How long the VIP stays on the node. */
         RESTART_STOPPED, /* Not at all, as with MetalLB. */
         RESTART_REFUSED, /* For T. MetalLB would have moved the VIP already, and the speaker may still hand it over. */
         RESTART_UNPROVEN, /* For M, as with MetalLB. */
-        RESTART_ANNOUNCED, /* For the restart grace. */
-        RESTART_PROVEN, /* For the restart grace, and at least for M. */
+        RESTART_PROVEN, /* For the restart grace, and at least for T. */
 };
 enum failover_restart failover_restart_proof(const struct failover_absence_evidence *e);
 uint64_t failover_stay_ms(enum failover_restart restart, uint64_t grace_ms, const struct failover_timing *ms);

@@ -57,8 +57,9 @@ static void step_rechecking(struct failover *fo, struct failover_vip *v, uint64_
 
 /* ---- After a provisional takeover ---- */
 
-/* Clients may have missed the announcements, so the VIP is announced again when this node reaches them. Until M has
- * passed it repeats none, because one that crossed a healed partition would take clients from the old owner. */
+/* Until M has passed, a provisional owner is quiet after its first announcement. A later one, or a reply, could cross
+ * a partition that has just healed, and take clients from the old owner. Clients may have missed that announcement,
+ * so it is repeated when the quiet time ends and when this node reaches them. */
 static void step_provisional(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         const struct failover_lan_evidence *lan = failover_lan_evidence(fo, v->link.lan);
@@ -252,8 +253,6 @@ static void stay_active(struct failover *fo, struct failover_vip *v, uint64_t no
         failover_enter(fo, v, FAILOVER_ACTIVE, now_ms);
         if (corrects_caches)
                 failover_announce(fo, v);
-        if (v->tenure.provisional)
-                step_provisional(fo, v, now_ms);
         failover_step_conflict(fo, v, now_ms);
 }
 
@@ -265,6 +264,8 @@ void failover_step_owner(struct failover *fo, struct failover_vip *v, uint64_t n
                 step_rechecking(fo, v, now_ms);
                 return;
         }
+        if (v->tenure.provisional)
+                step_provisional(fo, v, now_ms);
         successor = choose_successor(fo, v, now_ms);
         if (has_other_offer(fo, v, successor))
                 successor = NULL;

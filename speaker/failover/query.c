@@ -23,10 +23,12 @@ bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t 
 {
         const struct failover_vip *v = &fo->vips[vip];
         const struct failover_peer *successor = failover_successor(v);
-        const bool is_mute_successor =
-                failover_peer_is_mute(successor) && failover_peer_by_mac(fo, mac) == successor;
 
-        return failover_state_answers(v->state) && !is_mute_successor;
+        if (!failover_state_answers(v->state))
+                return false;
+        if (v->tenure.quiet_until_ms != 0)
+                return failover_peer_by_mac(fo, mac);
+        return !failover_peer_is_mute(successor) || failover_peer_by_mac(fo, mac) != successor;
 }
 
 /* Returns the MAC address of the node's interface in the subnet of @ip, or NULL. */

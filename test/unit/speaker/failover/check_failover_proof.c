@@ -215,6 +215,7 @@ START_TEST(side_without_the_gateway_loses_and_reports_no_move)
         failover_fixture_run(&w, _i ? 20000 : 4000);
         ck_assert(failover_fixture_answers(&w, 1, A));
         ck_assert_int_eq(failover_may_announce(w.nodes[1].failover, 0, w.now_ms), _i);
+        ck_assert_int_eq(failover_should_reply(w.nodes[1].failover, 0, (const uint8_t[6]){ 4, 4 }), _i);
         cut_off_standbys(false);
         failover_fixture_run(&w, 2 * DELAY_MS);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);

@@ -151,7 +151,7 @@ START_TEST(no_restart_grace_hands_over)
                 failover_fixture_crash(&w, 0);
         failover_fixture_run(&w, 10000);
         expect_one_move(1, _i ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_SPEAKER_DOWN, 0);
-        ck_assert_uint_lt(w.silent_ms[0], _i ? 1 : FAILOVER_METALLB_MS + 200);
+        ck_assert_uint_lt(w.silent_ms[0], _i ? 1 : 1000);
 }
 END_TEST
 

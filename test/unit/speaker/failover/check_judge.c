@@ -91,7 +91,7 @@ static const struct {
         { "announced, but not covered", { .eligible = true, .announced = true }, 60000, 800 },
         { "announced beside MetalLB", { CAN_STAY, .announced = true, .mute_candidate = true }, 60000, 800 },
         { "restarted", { CAN_STAY, .restarted = true }, 60000, 60000 },
-        { "restarted, with a short grace", { CAN_STAY, .restarted = true }, 2000, 5000 },
+        { "restarted, with a short grace", { CAN_STAY, .restarted = true }, 2000, 2000 },
         { "restarted, but draining", { CAN_STAY, .restarted = true, .draining = true }, 60000, 5000 },
         { "ineligible", { .covered = true, .restarted = true }, 60000, 800 },
 };
