@@ -50,8 +50,8 @@ static const struct flag_def defs[] = {
                 "Milliseconds that a node must be silent before another node takes over its IPs. 50 to "
                 "30000."),
         FLAG_INT("restart-grace", struct speaker_options, restart_grace_s, "60", NULL, 0, 3600,
-                "Seconds for which IPs stay on a running node while its speaker is down. 0 moves them at "
-                "once."),
+                "Seconds for which IPs stay on a node while Kubernetes replaces its speaker. 0 moves them "
+                "at once."),
         FLAG_STRING("forwarding-check", struct speaker_options, forwarding_check, "act", NULL,
                 "What to do if a node stops forwarding traffic for an IP: act (move the IP), warn or off."),
         FLAG_BOOL("report-dead-nodes", struct speaker_options, report_dead_nodes, NULL, NULL,

@@ -305,7 +305,7 @@ speaker:
   announceRate: null
   # Milliseconds that a node must be silent before another node takes over its IPs, 50 to 30000. Null means 800.
   failoverTimeMs: null
-  # Seconds for which IPs stay on a running node while its speaker is down, up to 3600. 0 moves them at once. Null means 60.
+  # Seconds for which IPs stay on a node while Kubernetes replaces its speaker, up to 3600. 0 moves them at once. Null means 60.
   restartGrace: null
   # What to do if a node stops forwarding traffic for an IP: `act` (move the IP), `warn` or `"off"`. Null means `act`.
   forwardingCheck: null

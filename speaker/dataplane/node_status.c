@@ -27,17 +27,6 @@ void engine_notify_node_status(struct engine *e)
         engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS });
 }
 
-/* This node is no candidate for a VIP that it only probes, so its fitness for that VIP means nothing. */
-static void drop_probe_only(const struct engine *e, struct dataplane_node_status *s)
-{
-        size_t n = 0;
-
-        for (size_t i = 0; i < s->n_unfit; i++)
-                if (!desired_find(e->desired, &s->unfit[i].ip)->probe_only)
-                        s->unfit[n++] = s->unfit[i];
-        s->n_unfit = n;
-}
-
 struct dataplane_node_status *engine_get_node_status(const struct engine *e)
 {
         CLEANUP(freep) struct failover_blocked_vip *blocked = calloc(BLOCKED_MAX, sizeof(*blocked));
@@ -55,7 +44,6 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
         if (e->selftest)
                 s->n_failures = selftest_get_failures(e->selftest, s->failures);
         s->n_unfit = failover_get_unfit(e->failover, s->unfit, ARRAY_LEN(s->unfit));
-        drop_probe_only(e, s);
         s->n_unchecked = failover_get_unchecked(e->failover, s->unchecked, ARRAY_LEN(s->unchecked));
         copy = (struct failover_blocked_vip *)(s + 1);
         names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
