@@ -16,6 +16,7 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
+#include "controller/leader/controller_pods.h"
 #include "controller/leader/lock.h"
 
 #define READ_TIMEOUT_MS 3000
@@ -183,6 +184,9 @@ static void build_path(const struct elector *el, struct leader_lock_op op, struc
         } else if (op.target == LEADER_LOCK_ON_POOLS) {
                 kube_path(path, "metallb.io", "v1beta1", el->ns, "ipaddresspools", NULL, NULL);
                 buf_adds(path, "?limit=1");
+        } else if (op.target == LEADER_LOCK_ON_PODS) {
+                kube_path(path, "", "v1", el->ns, "pods", NULL, NULL);
+                buf_addf(path, "?%s", CONTROLLER_PODS_QUERY);
         } else {
                 kube_path(path, "metallb.io", "v1beta1", el->ns, "configurationstates",
                         op.action == LEASE_UPDATE ? LEADER_LOCK_CONFSTATE_NAME : NULL, NULL);
@@ -193,7 +197,7 @@ static void build_path(const struct elector *el, struct leader_lock_op op, struc
 
 static int send_op(struct elector *el, struct leader_lock_op op)
 {
-        static const char *const resources[] = { "leases", "configurationstates", "ipaddresspools" };
+        static const char *const resources[] = { "leases", "configurationstates", "ipaddresspools", "pods" };
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         bool on_lease = op.target == LEADER_LOCK_ON_LEASE;
@@ -340,10 +344,8 @@ const char *elector_status_text(struct elector *el)
 
         if (el->lock.releasing)
                 return "shutting down";
-        if (el->lock.lockless)
-                return "leader without a Lease";
         if (elector_is_leading(el))
-                return "leader";
+                return el->lock.lockless ? "leader without a Lease" : "leader";
         if (is_lease_denied(el)) {
                 (void)snprintf(el->status_text, sizeof(el->status_text),
                         "the API server rejects the Lease (%d)", el->denied_status);

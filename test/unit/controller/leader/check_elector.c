@@ -285,7 +285,7 @@ START_TEST(leads_without_lease_permission)
         fixture_init(&s);
         fake_cluster_set_fault(s.api, role_fault, &role);
         s.a = start_elector(&s, "pod-a", on_a);
-        fake_run_for(&s.loop, 4000);
+        fake_run_for(&s.loop, uses_annotation ? 4000 : 11000);
         ck_assert(!s.a_leads);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         ck_assert_str_eq(elector_status_text(s.a), uses_annotation ? "leader" : "leader without a Lease");

@@ -25,6 +25,8 @@ struct server {
         bool lacks_confstate_crd; /* The installed CRDs predate ConfigurationState. */
         unsigned
                 lease_denial_percent; /* Percentage of Lease requests that are denied although the role allows them. */
+        bool denies_pods; /* The role does not allow listing Pods. */
+        const char *pods[N]; /* Names of the controller Pods; NULL for a Pod that does not exist. */
         struct rng rng;
         unsigned n_denied, n_state_writes;
 };
@@ -44,6 +46,7 @@ struct process {
         struct leader_lock l;
         struct sim_request f, late;
         uint64_t down_until_ms; /* UINT64_MAX means that the process is not running and will not restart. */
+        uint64_t cut_until_ms; /* Requests that begin before this time are lost. */
 };
 
 struct sim {
@@ -109,8 +112,28 @@ static cJSON *list_of(const cJSON *o)
         return list;
 }
 
+static cJSON *list_of_pods(const struct server *s)
+{
+        cJSON *list = list_of(NULL);
+
+        for (int i = 0; i < N; i++) {
+                cJSON *pod, *meta;
+
+                if (!s->pods[i])
+                        continue;
+                pod = cJSON_CreateObject();
+                meta = cJSON_AddObjectToObject(pod, "metadata");
+                cJSON_AddStringToObject(meta, "name", s->pods[i]);
+                cJSON_AddStringToObject(cJSON_AddObjectToObject(meta, "labels"), "component", "controller");
+                cJSON_AddItemToArray(cJSON_GetObjectItem(list, "items"), pod);
+        }
+        return list;
+}
+
 static bool is_denied(struct server *s, enum leader_lock_target on)
 {
+        if (on == LEADER_LOCK_ON_PODS && s->denies_pods)
+                return true;
         switch (s->role) {
         case ROLE_METALLB_C:
                 return on == LEADER_LOCK_ON_LEASE && rng_below(&s->rng, 100) < s->lease_denial_percent;
@@ -132,6 +155,8 @@ static void apply(struct server *s, struct sim_request *f)
                 s->n_denied++;
         } else if (f->op.target == LEADER_LOCK_ON_POOLS) {
                 f->json = list_of(NULL);
+        } else if (f->op.target == LEADER_LOCK_ON_PODS) {
+                f->json = list_of_pods(s);
         } else if (f->op.target == LEADER_LOCK_ON_CONFSTATE && s->lacks_confstate_crd) {
                 f->result = LEASE_MISSING;
         } else if (f->op.action != LEASE_READ) {
@@ -166,22 +191,17 @@ static const char *annotation_value(const struct server *s)
         return text ? text : "";
 }
 
-/* Sets the Lease marker, as the controller's confstate writer does while the process leads by the Lease. */
-static void set_lease_marker(struct server *s)
+/* Creates the ConfigurationState if it is missing, as the leader does. */
+static void create_confstate(struct server *s)
 {
-        cJSON *meta, *all;
+        cJSON *meta;
 
-        if (s->role == ROLE_NONE || strcmp(annotation_value(s), LEADER_LOCK_LEASE_MARKER) == 0)
+        if (s->confstate || is_denied(s, LEADER_LOCK_ON_CONFSTATE))
                 return;
-        if (!s->confstate) {
-                s->confstate = cJSON_CreateObject();
-                meta = cJSON_AddObjectToObject(s->confstate, "metadata");
-                cJSON_AddStringToObject(meta, "name", LEADER_LOCK_CONFSTATE_NAME);
-                cJSON_AddObjectToObject(meta, "annotations");
-        }
-        all = cJSON_GetObjectItem(cJSON_GetObjectItem(s->confstate, "metadata"), "annotations");
-        cJSON_DeleteItemFromObject(all, LEADER_LOCK_ANNOTATION);
-        cJSON_AddStringToObject(all, LEADER_LOCK_ANNOTATION, LEADER_LOCK_LEASE_MARKER);
+        s->confstate = cJSON_CreateObject();
+        meta = cJSON_AddObjectToObject(s->confstate, "metadata");
+        cJSON_AddStringToObject(meta, "name", LEADER_LOCK_CONFSTATE_NAME);
+        cJSON_AddObjectToObject(meta, "annotations");
         set_rv(s, s->confstate);
 }
 
@@ -217,6 +237,8 @@ static void request_begin(struct sim *w, struct process *p)
                 .apply_ms = rng_below(rng, 100) < w->fault_percent ? UINT64_MAX
                                                                    : t + rng_below(rng, slow ? 20000 : 50),
                 .timeout_ms = t + (op.action == LEASE_READ ? 3000 : 4500) };
+        if (t < p->cut_until_ms)
+                p->f.apply_ms = UINT64_MAX;
         p->f.answer_ms = p->f.apply_ms == UINT64_MAX || rng_below(rng, 100) < w->fault_percent
                 ? UINT64_MAX
                 : p->f.apply_ms + rng_below(rng, slow ? 5000 : 50);
@@ -243,7 +265,7 @@ static void request_end(struct process *p, uint64_t now_ms)
 static void start(struct sim *w, int i, const char *name)
 {
         request_drop(&w->p[i].f);
-        w->p[i].name = name;
+        w->p[i].name = w->s.pods[i] = name;
         w->p[i].down_until_ms = 0;
         ck_assert_int_eq(leader_lock_init(&w->p[i].l, name, w->now_ms), 0);
 }
@@ -252,6 +274,8 @@ static void kill_process(struct sim *w, int i, uint64_t until_ms)
 {
         request_drop(&w->p[i].f);
         w->p[i].down_until_ms = until_ms;
+        if (until_ms == UINT64_MAX)
+                w->s.pods[i] = NULL;
 }
 
 static void process_step(struct sim *w, struct process *p)
@@ -330,8 +354,8 @@ static const struct {
         { "our roles", ROLE_METALLB_C, false, 0, 500, false, false },
         { "our roles, old kinds", ROLE_METALLB_C, true, 0, 500, false, false },
         { "MetalLB's", ROLE_UPSTREAM, false, 5000, 9000, true, false },
-        { "MetalLB's, old kinds", ROLE_UPSTREAM, true, 5000, 9000, false, true },
-        { "those of 0.14", ROLE_UPSTREAM_0_14, false, 5000, 9000, false, true },
+        { "MetalLB's, old kinds", ROLE_UPSTREAM, true, 12000, 13500, false, true },
+        { "those of 0.14", ROLE_UPSTREAM_0_14, false, 12000, 13500, false, true },
         { "an API server that knows none", ROLE_NONE, false, UINT64_MAX, UINT64_MAX, false, false },
 };
 
@@ -353,7 +377,8 @@ START_TEST(single_process_picks_expected_lock)
                 w.led_ms = 0;
                 (void)run(&w, -1, 600000);
                 ck_assert_uint_eq(w.led_ms, 600000); /* Leadership is never interrupted. */
-                ck_assert_uint_le(w.s.n_denied, 22); /* About two denied requests per minute. */
+                /* Two denied requests per minute, or per renewal without a lock. */
+                ck_assert_uint_le(w.s.n_denied, start_cases[_i].lockless ? 302 : 22);
         }
         if (start_cases[_i].role == ROLE_METALLB_C)
                 ck_assert_uint_eq(w.s.n_state_writes, 0);
@@ -469,6 +494,130 @@ START_TEST(revoked_lease_falls_back_to_annotation)
 }
 END_TEST
 
+static void start_leader(struct sim *w, enum role role, uint64_t seed)
+{
+        sim_init(w, role, seed);
+        start(w, 0, "a");
+        ck_assert_uint_lt(run(w, 0, 60000), 60000);
+}
+
+/* A process leads without a lock. Then roles that allow a lock arrive, and so does a second process. The bits
+ * of the case select the variations. */
+START_TEST(second_process_waits_for_a_lockless_leader)
+{
+        bool is_cut_off = _i & 1, has_old_lease = _i & 2, gets_lease = _i & 4, is_early = _i & 8;
+        struct sim w;
+
+        start_leader(&w, has_old_lease ? ROLE_METALLB_C : ROLE_UPSTREAM_0_14, (uint64_t)_i);
+        leader_lock_release(&w.p[0].l);
+        (void)run(&w, -1, 500);
+        w.s.role = ROLE_UPSTREAM_0_14;
+        w.s.denies_pods = _i & 16;
+        start(&w, 0, "a");
+        (void)run(&w, -1, 20000 + rng_below(&w.s.rng, 4000));
+        ck_assert_int_eq(w.leader, 0);
+        start(&w, 1, "b");
+        (void)run(&w, -1, is_early ? 11000 : 0);
+        w.s.role = gets_lease ? ROLE_METALLB_C : ROLE_UPSTREAM;
+        w.p[0].cut_until_ms = is_cut_off ? w.now_ms + 90000 : 0;
+        w.led_ms = 0;
+        (void)run(&w, -1, 120000);
+        ck_assert_int_eq(w.leader, is_cut_off ? 1 : 0);
+        ck_assert_uint_ge(w.led_ms, is_cut_off ? 105000 : 120000);
+        ck_assert(!w.p[0].l.lockless && !w.p[1].l.lockless);
+        sim_fini(&w);
+}
+END_TEST
+
+/* A rollback: the lock of the old process must expire before the new process leads without one. */
+START_TEST(lockless_leader_waits_for_the_old_lock)
+{
+        struct sim w;
+
+        start_leader(&w, _i & 1 ? ROLE_UPSTREAM : ROLE_METALLB_C, (uint64_t)_i);
+        if (_i == 3)
+                start(&w, 1, "b");
+        (void)run(&w, -1, 20500);
+        w.s.role = ROLE_UPSTREAM_0_14;
+        if (_i != 3)
+                start(&w, 1, "b");
+        ck_assert_uint_le(run(&w, 1, 60000), 20000);
+        sim_fini(&w);
+}
+END_TEST
+
+/* A lockless leader that was cut off resumes as soon as it sees that the roles are unchanged. */
+START_TEST(lockless_leader_pauses_while_cut_off)
+{
+        struct sim w;
+
+        start_leader(&w, _i ? ROLE_UPSTREAM : ROLE_UPSTREAM_0_14, 1);
+        w.s.lacks_confstate_crd = true;
+        start(&w, 0, "a");
+        (void)run(&w, -1, 20000);
+        ck_assert_int_eq(w.leader, 0);
+        w.p[0].cut_until_ms = w.now_ms + 30000;
+        (void)run(&w, -1, 12000);
+        ck_assert_int_eq(w.leader, -1);
+        ck_assert_uint_le(run(&w, 0, 60000), 18000 + 5000);
+        sim_fini(&w);
+}
+END_TEST
+
+/* The Pod of another controller delays the first lock only while it exists. */
+START_TEST(wait_ends_with_the_other_pod)
+{
+        struct sim w;
+
+        sim_init(&w, ROLE_METALLB_C, 1);
+        w.s.pods[1] = "b";
+        start(&w, 0, "a");
+        ck_assert_uint_eq(run(&w, 0, 3000), UINT64_MAX);
+        w.s.pods[1] = _i ? "b" : NULL;
+        ck_assert_uint_le(run(&w, 0, 60000), _i ? 10500 : 1500);
+        sim_fini(&w);
+}
+END_TEST
+
+START_TEST(lease_holder_restores_the_marker)
+{
+        struct sim w;
+
+        start_leader(&w, ROLE_METALLB_C, 1);
+        w.led_ms = 0;
+        for (unsigned i = 1; i <= 2; i++) {
+                modify_confstate(&w.s, true);
+                create_confstate(&w.s);
+                (void)run(&w, -1, i == 1 ? 2000 : 66000);
+                ck_assert_str_eq(annotation_value(&w.s), LEADER_LOCK_LEASE_MARKER);
+                ck_assert_uint_eq(w.s.n_state_writes, i);
+        }
+        ck_assert_uint_eq(w.led_ms, 68000);
+        sim_fini(&w);
+}
+END_TEST
+
+/* A process that is denied the Lease has taken the annotation lock, or has taken and released it. */
+START_TEST(lease_holder_does_not_overwrite_a_valid_record)
+{
+        static const char *const records[] = { "{\"holderIdentity\":\"b\"}", "{\"holderIdentity\":\"\"}" };
+        struct sim w;
+
+        start_leader(&w, ROLE_METALLB_C, 1);
+        create_confstate(&w.s);
+        cJSON_AddStringToObject(
+                cJSON_GetObjectItem(cJSON_GetObjectItem(w.s.confstate, "metadata"), "annotations"),
+                LEADER_LOCK_ANNOTATION, records[_i]);
+        w.led_ms = 0;
+        (void)run(&w, -1, 10000);
+        ck_assert_str_eq(annotation_value(&w.s), _i ? LEADER_LOCK_LEASE_MARKER : records[0]);
+        ck_assert(_i ? w.led_ms == 10000 : w.leader == -1);
+        ck_assert_uint_le(run(&w, 0, 60000), 5000);
+        ck_assert_str_eq(annotation_value(&w.s), LEADER_LOCK_LEASE_MARKER);
+        sim_fini(&w);
+}
+END_TEST
+
 /* ---- simulation with random faults ---- */
 
 /* True if a running process holds a lock. That process's Pod owns the ConfigurationState, so the object is
@@ -509,12 +658,38 @@ START_TEST(never_two_leaders)
                         modify_confstate(&w.s, !has_owner(&w) && rng_below(&rng, 2) == 0);
                 w.s.role = w.now_ms < denies_all_until_ms ? ROLE_NONE : role;
                 step(&w);
-                if (w.leader >= 0 && w.p[w.leader].l.leads_by_lease && rng_below(&rng, 100) == 0)
-                        set_lease_marker(&w.s);
+                if (w.leader >= 0 && t % 500 == 0)
+                        create_confstate(&w.s);
         }
         /* The threshold is low, because a process that once had the Lease permission takes a long time to
          * conclude that it was revoked. */
         ck_assert_msg(w.led_ms > 100000, "seed %d: led only %" PRIu64 " ms of 1,000,000", _i, w.led_ms);
+        sim_fini(&w);
+}
+END_TEST
+
+/* Rolling updates among all roles, with lost and slow requests. Roles that allow no lock permit only one
+ * process, so under them the old Pod ends before a second process can conclude that there is no lock. */
+START_TEST(never_two_leaders_in_rolling_updates)
+{
+        static const char *const names[] = { "a", "b", "c", "d", "e", "f", "g", "h" };
+        struct rng rng = { .state = (uint64_t)_i + 1 };
+        struct sim w;
+
+        start_leader(&w, ROLE_UPSTREAM_0_14, (uint64_t)_i + 100);
+        for (int i = 1; i < (int)ARRAY_LEN(names); i++) {
+                int old = (i - 1) % N;
+
+                w.fault_percent = (unsigned)_i % 3 * 5;
+                w.s.role = (enum role)rng_below(&rng, ROLE_NONE);
+                w.p[old].cut_until_ms = w.now_ms + rng_below(&rng, 2) * rng_below(&rng, 30000);
+                start(&w, i % N, names[i]);
+                (void)run(&w, -1, w.s.role == ROLE_UPSTREAM_0_14 ? 11000 : rng_below(&rng, 80000));
+                kill_process(&w, old, UINT64_MAX);
+                w.fault_percent = 0; /* Only uninterrupted denials prove that a permission is missing. */
+                ck_assert_uint_lt(run(&w, i % N, 120000), 120000);
+                (void)run(&w, -1, rng_below(&rng, 10000));
+        }
         sim_fini(&w);
 }
 END_TEST
@@ -531,7 +706,14 @@ int main(void)
         tcase_add_loop_test(tc, rolling_update_changes_roles, 0, 10);
         tcase_add_loop_test(tc, leader_switches_to_lease_when_permitted, 0, 2);
         tcase_add_test(tc, revoked_lease_falls_back_to_annotation);
+        tcase_add_loop_test(tc, second_process_waits_for_a_lockless_leader, 0, 32);
+        tcase_add_loop_test(tc, lockless_leader_waits_for_the_old_lock, 0, 4);
+        tcase_add_loop_test(tc, lockless_leader_pauses_while_cut_off, 0, 2);
+        tcase_add_loop_test(tc, wait_ends_with_the_other_pod, 0, 2);
+        tcase_add_test(tc, lease_holder_restores_the_marker);
+        tcase_add_loop_test(tc, lease_holder_does_not_overwrite_a_valid_record, 0, 2);
         tcase_add_loop_test(tc, never_two_leaders, 0, 60);
+        tcase_add_loop_test(tc, never_two_leaders_in_rolling_updates, 0, 60);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests which lists of Pods prove that no other controller runs. */
+#include "controller/leader/controller_pods.h"
+
+#include <string.h>
+
+#include "test/lib/unit.h"
+
+#define POD(name, key, component, phase) \
+        "{\"metadata\":{\"name\":\"" name "\",\"labels\":{\"" key "\":\"" component \
+        "\"}},\"status\":{\"phase\":\"" phase "\"}}"
+#define OWN       POD("own", "component", "controller", "Running")
+#define WITH(pod) "{\"items\":[" OWN "," pod "]}"
+
+static const struct {
+        const char *list;
+        bool is_alone;
+} rows[] = {
+        { "{\"items\":[]}", true },
+        { "{\"items\":[" OWN "]}", true },
+        { WITH(POD("b", "component", "controller", "Running")), false },
+        { WITH(POD("b", "app.kubernetes.io/component", "controller", "Pending")), false },
+        { WITH(POD("b", "component", "controller", "Failed")), true },
+        { WITH(POD("b", "component", "controller", "Succeeded")), true },
+        { WITH(POD("b", "component", "frr-k8s", "Running")), true },
+        { WITH("{}"), true },
+        { "{\"metadata\":{\"continue\":\"x\"},\"items\":[" OWN "]}", false },
+        { NULL, false },
+};
+
+START_TEST(list_gives_the_expected_result)
+{
+        CLEANUP(json_deletep) cJSON *list = NULL;
+
+        if (rows[_i].list)
+                ck_assert_int_eq(json_parse(&list, rows[_i].list, strlen(rows[_i].list)), 0);
+        ck_assert_int_eq(controller_pods_is_alone(list, "own"), rows[_i].is_alone);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("controller_pods");
+        TCase *tc = tcase_create("controller_pods");
+
+        tcase_add_loop_test(tc, list_gives_the_expected_result, 0, (int)ARRAY_LEN(rows));
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
