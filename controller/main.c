@@ -23,7 +23,6 @@
 #include "common/runtime/signals.h"
 #include "controller/deadnode/marker.h"
 #include "controller/leader/elector.h"
-#include "controller/leader/lock.h"
 #include "controller/manager.h"
 #include "controller/options.h"
 #include "controller/tasks/bgp_unsupported.h"
@@ -135,10 +134,6 @@ static int confstate_begin(struct controller *c)
 
         if (r == 0 && c->pod_uid[0] != '\0')
                 confstate_set_owner(c->confstate, c->opt.pod_name, c->pod_uid);
-        /* Record in the ConfigurationState that the Lease decides leadership, for replicas that lack the
-         * permission to use Leases. */
-        if (r == 0 && c->elector && elector_has_lease(c->elector))
-                confstate_annotate(c->confstate, LEADER_LOCK_ANNOTATION, LEADER_LOCK_LEASE_MARKER);
         return r;
 }
 
