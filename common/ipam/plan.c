@@ -451,39 +451,52 @@ static void keep_condition(struct plan_builder *b)
         b->p->pending_reason = ipam_rejection_label(&b->rejections);
 }
 
-/* Returns the ingress entry for @ip. An existing entry is reused as it is, because another controller may own
- * its other fields. */
-static struct service_ingress entry_for(struct plan_builder *b, const struct ip *ip)
+/* True unless the entry tells kube-proxy that a proxy outside the cluster receives the traffic for its IP. */
+static bool has_vip_mode(const struct service_ingress *in)
 {
-        const struct service_ingress *existing = service_find_ingress(b->s->ingress, b->s->n_ingress, ip);
-        char out[IP_TEXT_MAX];
-
-        if (existing)
-                return *existing;
-        return (struct service_ingress){
-                .ip = arena_dup(b->a, ip_format(ip, out)), .hostname = "", .ip_mode = ""
-        };
+        return in->ip_mode[0] == '\0' || strcmp(in->ip_mode, "VIP") == 0;
 }
 
-/* When the addresses change, hostname entries that other controllers added are removed, too. Hostnames that
- * are added later are left alone, so that the two controllers do not keep reverting each other's writes. */
+static bool has_only_ip(const struct service_ingress *in, const char *ip)
+{
+        return strcmp(in->ip, ip) == 0 && in->hostname[0] == '\0' && !in->ports;
+}
+
+/* True if the ingress list of the Service can stay, although the plan would write @v.
+ *
+ * Like MetalLB, the controller writes only IPs, which removes whatever a former load balancer left. Host names
+ * and ports that appear after that stay, because the client that added them would add them again. Another
+ * ipMode never stays, because the nodes would not accept the traffic. */
+static bool is_ingress_acceptable(const struct plan_builder *b, const struct service_ingress *v, size_t n)
+{
+        const struct service *s = b->s;
+        bool is_plain = s->n_ingress == n;
+
+        if (!same_ips(&b->q, &b->assigned))
+                return false;
+        for (size_t i = 0; i < s->n_ingress; i++) {
+                if (!has_vip_mode(&s->ingress[i]))
+                        return false;
+                is_plain = is_plain && has_only_ip(&s->ingress[i], v[i].ip);
+        }
+        return is_plain || !b->conf->is_takeover;
+}
+
 static void plan_ingress(struct plan_builder *b)
 {
+        struct service_ingress *v = arena_calloc(b->a, b->assigned.n + 1, sizeof(*v));
         struct plan *p = b->p;
-        struct service_ingress *v;
-        size_t n = 0;
+        char text[IP_TEXT_MAX];
 
-        if (same_ips(&b->q, &b->assigned)) {
-                p->ingress = b->s->ingress;
-                p->n_ingress = b->s->n_ingress;
-                return;
-        }
-        v = arena_calloc(b->a, b->assigned.n, sizeof(*v));
         for (size_t i = 0; v && i < b->assigned.n; i++)
-                v[n++] = entry_for(b, &b->assigned.ips[i]);
-        p->ingress = v;
-        p->n_ingress = n;
-        p->ingress_differs = true;
+                v[i] = (struct service_ingress){ .ip = arena_dup(b->a, ip_format(&b->assigned.ips[i], text)),
+                        .hostname = "",
+                        .ip_mode = "" };
+        if (!arena_ok(b->a))
+                return;
+        p->ingress_differs = !is_ingress_acceptable(b, v, b->assigned.n);
+        p->ingress = p->ingress_differs ? v : b->s->ingress;
+        p->n_ingress = p->ingress_differs ? b->assigned.n : b->s->n_ingress;
 }
 
 static void compare_pool(struct plan_builder *b)

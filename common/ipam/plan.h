@@ -34,6 +34,9 @@ struct plan_conf {
         int64_t wall_s; /* The current Unix time. */
         /* For plan_service(): what the speakers say about the Service; NULL if unknown. */
         const struct conflict_evidence *evidence;
+        /* For plan_service(): this process has not yet written or accepted the IPs in the status, so the other
+         * fields of the ingress list may come from a former load balancer. */
+        bool is_takeover;
 };
 
 struct plan_input {

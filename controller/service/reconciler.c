@@ -150,6 +150,8 @@ static int apply_plan(struct reconciler_item *item, const struct service *servic
                 ? drift_hash_ingress(service->ingress, service->n_ingress)
                 : 0;
         item->planned_ingress_hash = ingress_hash;
+        item->is_assigned = p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED;
+        item->owns_ingress = item->is_assigned && !p->ingress_differs;
         if (p->n_events > 0) {
                 code = pending_events_new(&events, item->pending_events, item->ns, item->name,
                         service ? service->meta.uid : "", p);
@@ -220,6 +222,7 @@ static void plan_one(struct reconciler_item *item)
         if (service && s->conf.conflict_evidence &&
                 s->conf.conflict_evidence(s->conf.ctx, service, &evidence))
                 conf.evidence = &evidence;
+        conf.is_takeover = !item->owns_ingress;
         if (a && service)
                 code = plan_service(&p, a, s->conf.ipam, &conf, &in, reconciler_now(s));
         else if (a)

@@ -89,6 +89,7 @@ static void on_accepted(struct reconciler_item *item, const struct writer_respon
                 return;
         }
         item->replaced_ingress_hash = 0;
+        item->owns_ingress = item->is_assigned;
         drift_record_write(&item->drift, item->content_hash, reconciler_now(item->reconciler));
         reconciler_release_on_written(item, response);
         reconciler_item_finish(item);

@@ -381,8 +381,8 @@ static const struct script scripts[] = {
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": the request is for an IPv4 address, but the Service is dual-stack.\n"
           "x pending(invalid) quiet\n" },
         /* Statuses that other clients have modified. */
-        { "the API server's default ipMode causes no write; other ingress fields stay as long as the IP does",
-          "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'10.0.0.3','ipMode':'Proxy','hostname':'h.example','ports':[{'port':80,'protocol':'TCP'}]},{'hostname':'only.example'}]\n"
+        { "the API server's default ipMode causes no write; host names and ports stay as long as the IP does",
+          "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'10.0.0.3','ipMode':'VIP','hostname':'h.example','ports':[{'port':80,'protocol':'TCP'}]},{'hostname':'only.example'}]\n"
           "plan x x\nsvc x ip=10.0.0.4\nplan x x",
           "x assigned pool=a " ASSIGNED("10.0.0.3") "\nx assigned quiet\n"
           "x assigned [10.0.0.4] " ASSIGNED("10.0.0.4") EVENT("10.0.0.4") "\nx assigned quiet\n" },
@@ -392,10 +392,10 @@ static const struct script scripts[] = {
           "restart\nx assigned [10.0.0.0] pool=a " ASSIGNED("10.0.0.0")
           TAKEOVER_EVENT("d/x", "192.0.2.1, old.example") EVENT("10.0.0.0") "\nx assigned quiet\nrestart quiet\n"
           "y assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") TAKEOVER_EVENT("d/y", "old.example") EVENT("10.0.0.1") "\n" },
-        { "when one IP of a pair is released, the other entry keeps its fields",
-          "pool a 10.0.0.0/29 fd00::/125\nsvc x 46 require\nstatus x [{'ip':'10.0.0.3','ipMode':'Proxy'},{'ip':'fd00::3'}]\nplan x\nsvc x 4\nplan x",
+        { "when one IP of a pair is released, the other entry loses its fields",
+          "pool a 10.0.0.0/29 fd00::/125\nsvc x 46 require\nstatus x [{'ip':'10.0.0.3','hostname':'h.example'},{'ip':'fd00::3'}]\nplan x\nsvc x 4\nplan x",
           "x assigned pool=a True IPAllocated: Assigned IP [\"10.0.0.3\" \"fd00::3\"] from pool \"a\".\n"
-          "x assigned [10.0.0.3/Proxy] " ASSIGNED("10.0.0.3") "\n" },
+          "x assigned [10.0.0.3] " ASSIGNED("10.0.0.3") "\n" },
         { "a cleared status is restored with the same IP and without a second event",
           "pool a 10.0.0.0/29\nsvc x\nsvc y\nplan x y\nnosvc x\nplan x\nwipe y\nplan y y",
           NEW("x", "10.0.0.0") NEW("y", "10.0.0.1") "x other quiet\ny assigned [10.0.0.1] pool=a " ASSIGNED("10.0.0.1") "\ny assigned quiet\n" },
