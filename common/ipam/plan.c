@@ -407,6 +407,7 @@ static void report_swap(struct plan_builder *b)
         detail = format_message(b->a, "Swapping IPs with other Services: releasing %s before assigning %s",
                 format_ip_list(&old, &was), format_ip_list(&b->assigned, &next));
         b->assigned.n = 0;
+        b->p->is_clearing = true;
         b->p->state = PLAN_PENDING;
         b->p->pending_reason = "conflict"; /* Keep the metric label that the Service had before the swap. */
         set_condition(b, false, REASON_SWAP, detail);

@@ -104,6 +104,8 @@ struct plan {
          * request may succeed after that update, so the plan reports no failure yet. If the update takes too
          * long, call ipam_set_release_stuck() and plan again. */
         const char *blocked_by;
+        /* The plan clears the status for a swap. ipam_next_runnable() returns the Service after each such plan. */
+        bool is_clearing;
 
         /* Record the events after the status update, if any, has been sent. */
         struct plan_event events[PLAN_EVENTS_MAX];

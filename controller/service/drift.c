@@ -7,32 +7,99 @@
 #include "common/base/fnv.h"
 
 #define REVERTS_ALLOWED 3 /* Number of times that the same content is rewritten without delay. */
+#define BACKOFF_MIN_MS  1000
+#define BACKOFF_MAX_MS  60000
 #define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
-/* Number of edits in WINDOW_MS from which drift_is_edited_often() is true. One edit causes up to about five
- * writes, so fewer edits do not explain CHANGES_ALLOWED writes. */
+#define THROTTLE_MS     2000 /* Interval between such writes after that. */
+/* From this number of edits in WINDOW_MS, the edits are blamed for exceeding CHANGES_ALLOWED. One edit changes
+ * each part once or twice, so fewer edits hardly explain that many writes. */
 #define FREQUENT_EDITS 6
-/* Period in which CHANGES_ALLOWED applies. The count of reverts also restarts after this long without a
- * write. */
+/* Period in which CHANGES_ALLOWED applies. The count of reverts also restarts if a write has lasted this
+ * long. */
 #define WINDOW_MS 60000
+
+/* ---- hashes ---- */
 
 static uint64_t hash_text(uint64_t h, const char *text)
 {
         return fnv_text(h, text ? text : "\1"); /* NULL must hash differently from "". */
 }
 
-uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *announced)
+/* Shortens @h to the hash of a part, which is never 0. */
+static uint32_t part_hash(uint64_t h)
 {
-        uint64_t h = hash_text(FNV_BASIS, p->pool);
+        return (uint32_t)(h >> 32) | 1;
+}
 
-        for (size_t i = 0; i < p->n_ingress; i++) {
-                h = hash_text(h, p->ingress[i].ip);
-                h = hash_text(h, strcmp(p->ingress[i].ip_mode, "VIP") == 0 ? "" : p->ingress[i].ip_mode);
+static uint32_t hash_entries(const struct service_ingress *v, size_t n)
+{
+        uint64_t h = FNV_BASIS;
+
+        for (size_t i = 0; i < n; i++) {
+                h = hash_text(hash_text(hash_text(h, v[i].ip), v[i].hostname), v[i].ports);
+                h = hash_text(h, strcmp(v[i].ip_mode, "VIP") == 0 ? "" : v[i].ip_mode);
         }
-        if (p->condition) {
-                h = hash_text(h, p->condition->status);
-                h = hash_text(h, p->condition->message);
-        }
-        return announced->action == PATCH_SET ? hash_text(h, announced->message) : h;
+        return part_hash(h);
+}
+
+static uint32_t hash_annotations(const char *pool, const char *old_pool)
+{
+        return part_hash(hash_text(hash_text(FNV_BASIS, pool), old_pool));
+}
+
+/* @reason is NULL for an absent condition. The history of conflict.h, which follows a semicolon, is left out,
+ * because its times differ when a removed condition is written again. */
+static uint32_t hash_condition(const char *reason, const char *message)
+{
+        return part_hash(fnv_bytes(hash_text(FNV_BASIS, reason), message, strcspn(message, ";")));
+}
+
+static uint32_t hash_stored_condition(const struct service *service, const char *type)
+{
+        const struct condition *c = condition_get(&service->conditions, type);
+
+        return c ? hash_condition(c->reason, c->message) : hash_condition(NULL, "");
+}
+
+static uint32_t hash_stored_part(const struct service *service, enum drift_part part)
+{
+        const struct kv_list *annotations = &service->meta.annotations;
+
+        if (part == DRIFT_INGRESS)
+                return hash_entries(service->ingress, service->n_ingress);
+        if (part == DRIFT_POOL)
+                return hash_annotations(kv_get(annotations, PLAN_POOL_ANNOTATION),
+                        kv_get(annotations, PLAN_OLD_POOL_ANNOTATION));
+        return hash_stored_condition(service, part == DRIFT_ALLOCATED ? PLAN_CONDITION : ANNOUNCED_CONDITION);
+}
+
+struct drift_write drift_describe_write(
+        const struct service *service, const struct plan *p, const struct patch_announced *announced)
+{
+        const struct plan_condition *c = p->condition;
+        const uint32_t absent = hash_condition(NULL, "");
+        struct drift_write w = { .reverted = 0 };
+
+        if (p->ingress_differs)
+                w.content[DRIFT_INGRESS] = hash_entries(p->ingress, p->n_ingress);
+        if (p->pool_differs)
+                w.content[DRIFT_POOL] = hash_annotations(p->pool, NULL);
+        if (p->condition_differs)
+                w.content[DRIFT_ALLOCATED] = c ? hash_condition(c->reason, c->message) : absent;
+        if (patch_announced_differs(service, announced))
+                w.content[DRIFT_ANNOUNCED] = announced->action == PATCH_SET
+                        ? hash_condition(announced->reason, announced->message)
+                        : absent;
+        return w;
+}
+
+unsigned drift_changed_parts(const struct drift_write *w)
+{
+        unsigned parts = 0;
+
+        for (unsigned i = 0; i < DRIFT_N_PARTS; i++)
+                parts |= (unsigned)(w->content[i] != 0) << i;
+        return parts;
 }
 
 static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
@@ -44,7 +111,7 @@ static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
         return h;
 }
 
-uint64_t drift_hash_inputs(const struct service *service, const struct patch_announced *announced)
+uint64_t drift_hash_inputs(const struct service *service)
 {
         uint64_t h = hash_kv(hash_kv(FNV_BASIS, &service->meta.annotations), &service->meta.labels);
 
@@ -55,7 +122,7 @@ uint64_t drift_hash_inputs(const struct service *service, const struct patch_ann
                 h = hash_text(h, service->ports[i].protocol) + service->ports[i].port;
         for (size_t i = 0; i < service->cluster_ips.n; i++)
                 h = hash_text(h, service->cluster_ips.v[i]);
-        return hash_text(h, announced->action == PATCH_SET ? announced->message : NULL);
+        return h;
 }
 
 uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n)
@@ -81,67 +148,146 @@ bool drift_is_late_write(
         return false;
 }
 
-/* True if @service still has the content whose drift_hash_plan() is @written, with or without
- * ANNOUNCED_CONDITION. */
-static bool still_matches(const struct service *service, uint64_t written)
-{
-        const struct condition *c = condition_get(&service->conditions, PLAN_CONDITION),
-                               *announced = condition_get(&service->conditions, ANNOUNCED_CONDITION);
-        const struct plan_condition existing = { c ? c->status : "", "", c ? c->message : "" };
-        const struct plan p = { .ingress = service->ingress,
-                .n_ingress = service->n_ingress,
-                .pool = kv_get(&service->meta.annotations, PLAN_POOL_ANNOTATION),
-                .condition = c ? &existing : NULL };
-        struct patch_announced w = { .action = PATCH_KEEP, .message = announced ? announced->message : "" };
-        bool has = drift_hash_plan(&p, &w) == written;
+/* ---- backoff ---- */
 
-        w.action = PATCH_SET;
-        return has || drift_hash_plan(&p, &w) == written;
+static uint32_t age_ms(const struct drift_part_history *h, uint64_t now_ms)
+{
+        return (uint32_t)now_ms - h->written_ms;
 }
 
-unsigned drift_check_write(struct drift_tracker *tracker, const struct service *service,
-        const struct patch_announced *announced, uint64_t hash, uint64_t now_ms)
+/* True if writing @content restores what another client has reverted. While the last write is intact, other
+ * content is the controller's own change. */
+static bool is_revert(const struct drift_part_history *h, uint32_t stored, uint32_t content)
 {
-        uint64_t inputs_hash = drift_hash_inputs(service, announced);
-        bool is_revert = inputs_hash == tracker->inputs_hash &&
-                (hash == tracker->written[0] ||
-                        (hash == tracker->written[1] && !still_matches(service, tracker->written[0])));
+        return stored != h->written[0] && (content == h->written[0] || content == h->written[1]);
+}
 
-        if (now_ms - tracker->last_write_ms > WINDOW_MS || inputs_hash != tracker->inputs_hash)
-                tracker->n_reverts = 0;
+static void forget_old_reverts(struct drift_part_history *h, uint64_t now_ms)
+{
+        if (age_ms(h, now_ms) > WINDOW_MS)
+                h->n_reverts = 0;
+}
+
+static void count_revert(struct drift_part_history *h, uint64_t now_ms)
+{
+        if (h->is_reverted)
+                return;
+        h->is_reverted = true;
+        forget_old_reverts(h, now_ms);
+        h->n_reverts += h->n_reverts < UINT8_MAX;
+}
+
+/* Returns the time until the reverted part may be written again. @seed takes up to a fifth off the delay, so
+ * that the writes to many Services do not coincide. */
+static uint64_t revert_wait_ms(const struct drift_part_history *h, uint64_t seed, uint64_t now_ms)
+{
+        uint64_t delay_ms;
+
+        if (h->n_reverts <= REVERTS_ALLOWED)
+                return 0;
+        delay_ms = (uint64_t)BACKOFF_MIN_MS << MIN(h->n_reverts - REVERTS_ALLOWED - 1, 16);
+        delay_ms = MIN(delay_ms, (uint64_t)BACKOFF_MAX_MS);
+        delay_ms -= seed % (delay_ms / 5);
+        return delay_ms - MIN(delay_ms, (uint64_t)age_ms(h, now_ms));
+}
+
+static uint64_t change_wait_ms(const struct drift_tracker *tracker, uint64_t now_ms)
+{
+        if (tracker->n_changes < CHANGES_ALLOWED)
+                return 0;
+        return THROTTLE_MS - MIN((uint64_t)THROTTLE_MS, now_ms - tracker->last_write_ms);
+}
+
+/* Returns the conflict about the most important part that another client keeps reverting. */
+static enum drift_conflict revert_conflict(const struct drift_tracker *tracker, uint64_t now_ms)
+{
+        static const enum drift_conflict conflicts[DRIFT_N_PARTS] = { DRIFT_CONFLICT_INGRESS,
+                DRIFT_CONFLICT_ANNOTATION, DRIFT_CONFLICT_CONDITIONS, DRIFT_CONFLICT_CONDITIONS };
+
+        for (size_t i = 0; i < DRIFT_N_PARTS; i++) {
+                const struct drift_part_history *h = &tracker->parts[i];
+                bool is_current = h->is_reverted || age_ms(h, now_ms) <= WINDOW_MS;
+                bool is_conflict = is_current && h->n_reverts > REVERTS_ALLOWED;
+
+                if (is_conflict)
+                        return conflicts[i];
+        }
+        return DRIFT_CONFLICT_NONE;
+}
+
+/* Starts a new window if the last one has ended, and notes an edit by the Service's owner. */
+static void update_window(struct drift_tracker *tracker, uint64_t inputs_hash, uint64_t now_ms)
+{
         if (now_ms - tracker->window_start_ms > WINDOW_MS) {
                 tracker->n_changes = tracker->n_edits = 0;
+                tracker->are_edits_reported = false;
                 tracker->window_start_ms = now_ms;
         }
+        if (inputs_hash == tracker->inputs_hash)
+                return;
         tracker->inputs_hash = inputs_hash;
-        if (is_revert) {
-                tracker->n_reverts += tracker->n_reverts < UINT8_MAX;
-                return tracker->n_reverts > REVERTS_ALLOWED ? tracker->n_reverts - REVERTS_ALLOWED : 0;
-        }
-        tracker->n_changes += tracker->n_changes < UINT8_MAX;
-        return tracker->n_changes > CHANGES_ALLOWED ? tracker->n_changes - CHANGES_ALLOWED : 0;
+        tracker->n_edits += tracker->n_edits < UINT8_MAX;
+        memset(tracker->parts, 0, sizeof(tracker->parts));
 }
 
-void drift_record_write(struct drift_tracker *tracker, uint64_t hash, uint64_t now_ms)
+/* True once per window, if clients edit the Service so often that they, and not changes of the pools or nodes,
+ * are the likely reason for its many writes. */
+static bool take_edit_conflict(struct drift_tracker *tracker)
+{
+        bool is_new = tracker->n_changes >= CHANGES_ALLOWED && tracker->n_edits >= FREQUENT_EDITS &&
+                !tracker->are_edits_reported;
+
+        tracker->are_edits_reported |= is_new;
+        return is_new;
+}
+
+struct drift_verdict drift_check_write(
+        struct drift_tracker *tracker, const struct service *service, struct drift_write *w, uint64_t now_ms)
+{
+        struct drift_verdict verdict = { .wait_ms = UINT64_MAX };
+        enum drift_conflict before, after;
+
+        assert(drift_changed_parts(w) != 0);
+        update_window(tracker, drift_hash_inputs(service), now_ms);
+        before = revert_conflict(tracker, now_ms);
+        w->reverted = 0;
+        for (enum drift_part i = 0; i < DRIFT_N_PARTS; i++) {
+                struct drift_part_history *h = &tracker->parts[i];
+                uint64_t wait_ms = change_wait_ms(tracker, now_ms);
+
+                if (w->content[i] == 0)
+                        continue;
+                if (is_revert(h, hash_stored_part(service, i), w->content[i])) {
+                        count_revert(h, now_ms);
+                        w->reverted |= 1U << i;
+                        wait_ms = revert_wait_ms(h, tracker->inputs_hash, now_ms);
+                }
+                verdict.wait_ms = MIN(verdict.wait_ms, wait_ms);
+        }
+        after = revert_conflict(tracker, now_ms);
+        if (after != before)
+                verdict.new_conflict = after;
+        else if (take_edit_conflict(tracker))
+                verdict.new_conflict = DRIFT_CONFLICT_REQUEST;
+        return verdict;
+}
+
+void drift_record_write(struct drift_tracker *tracker, const struct drift_write *w, uint64_t now_ms)
 {
         tracker->last_write_ms = now_ms;
-        if (hash == tracker->written[0])
-                return;
-        tracker->written[1] = tracker->written[0];
-        tracker->written[0] = hash;
-}
+        if (drift_changed_parts(w) != w->reverted)
+                tracker->n_changes += tracker->n_changes < UINT8_MAX;
+        for (size_t i = 0; i < DRIFT_N_PARTS; i++) {
+                struct drift_part_history *h = &tracker->parts[i];
 
-void drift_record_edit(struct drift_tracker *tracker)
-{
-        tracker->n_edits += tracker->n_edits < UINT8_MAX;
-}
-
-bool drift_is_edited_often(const struct drift_tracker *tracker)
-{
-        return tracker->n_edits >= FREQUENT_EDITS;
-}
-
-bool drift_is_conflict(const struct drift_tracker *tracker)
-{
-        return tracker->n_reverts > REVERTS_ALLOWED;
+                if (w->content[i] == 0)
+                        continue;
+                if (!(w->reverted & 1U << i))
+                        forget_old_reverts(h, now_ms);
+                if (w->content[i] != h->written[0])
+                        h->written[1] = h->written[0];
+                h->written[0] = w->content[i];
+                h->written_ms = (uint32_t)now_ms;
+                h->is_reverted = false;
+        }
 }

@@ -30,10 +30,10 @@ enum reconciler_wait_reason {
         RECONCILER_WAIT_NAMESPACE, /* The Service's namespace, which was missing, appears in the cache. */
         /* An address is removed from another Service's status, or this Service changes. */
         RECONCILER_WAIT_RELEASE,
-        /* The user edits the Service. Changes by the client that reverts the status do not count. */
-        RECONCILER_WAIT_USER_EDIT,
-        /* The Service changes, after which the API server may accept the update that it rejected. The wait
- * does not end at once, but is shortened to CHANGED_RETRY_MS. */
+        /* Anything that can change the plan. The new plan waits again if it needs only the postponed write. */
+        RECONCILER_WAIT_THROTTLE,
+        /* The API server has rejected the write. A change in the allocator acts as above. After a change of
+         * the Service, the API server may accept the write, so the wait is shortened to CHANGED_RETRY_MS. */
         RECONCILER_WAIT_CHANGE,
 };
 
@@ -46,7 +46,6 @@ struct reconciler_item { /* The work item for one Service that the controller ma
                 };
                 struct { /* In state RECONCILER_WRITING. */
                         struct writer_job *job;
-                        uint64_t content_hash; /* drift_hash_plan() of the write in flight. */
                         bool may_remove_ip; /* The write may remove an address from the status. */
                 };
                 struct { /* In state RECONCILER_WAITING. */
@@ -64,8 +63,9 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         uint64_t since_ms; /* When the item last left the idle state; the start of the reconcile duration. */
         /* If n_rejections > 0: when to record an event about the rejected writes. */
         uint64_t rejection_event_ms;
+        uint64_t retry_ms; /* If n_rejections > 0: when the rejected write may be repeated. */
         struct drift_tracker drift;
-        uint64_t inputs_hash; /* reconciler_hash_user_inputs() at the last attempt to write. */
+        struct drift_write write; /* The last write that was sent. */
         uint64_t base_rv_hash; /* Hash of the resourceVersion that the last write was based on. */
         struct pending_events *pending_events; /* Events to record once the write has succeeded. */
         uint64_t planned_ingress_hash; /* drift_hash_ingress() of the last plan. */
@@ -75,9 +75,8 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         uint64_t replaced_ingress_hash;
         uint16_t n_rejections; /* Consecutive writes that the API server rejected. */
         uint8_t n_conflicts; /* Consecutive resourceVersion conflicts. */
-        /* The last write was postponed because of too many writes, so it may proceed when its wait has
-         * expired. */
-        bool was_throttled;
+        bool was_throttled; /* The last write was postponed by drift_check_write(). */
+        bool is_clearing; /* plan.is_clearing of the last plan. */
         int8_t pending_label; /* State for reconciler_metrics_set_pending(). */
         bool is_assigned; /* The last plan has IPs that this controller assigned. */
         bool owns_ingress; /* The opposite of plan_conf.is_takeover. */
@@ -148,10 +147,9 @@ bool reconciler_release_blocks_write(
         struct reconciler_item *item, const struct service *service, const struct plan *p);
 
 /* ---- throttle.c ---- */
-/* Hashes the fields that the Service's owner controls. */
-uint64_t reconciler_hash_user_inputs(const struct service *service);
-bool reconciler_throttle_write(struct reconciler_item *item, const struct service *service,
-        const struct patch_announced *announced, uint64_t hash);
+/* Postpones the write @w and returns true if it must wait. */
+bool reconciler_throttle_write(
+        struct reconciler_item *item, const struct service *service, struct drift_write *w);
 
 /* ---- response.c ---- */
 /* True if the cached Service is deleted or newer than the version that the last write was based on. */

@@ -134,7 +134,8 @@ static int apply_plan(struct reconciler_item *item, const struct service *servic
         struct patch_announced announced = desired_announced_condition(item, service, p);
         struct reconciler *s = item->reconciler;
         struct pending_events *events = NULL;
-        uint64_t hash, ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
+        struct drift_write write;
+        uint64_t ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
         int code = reconciler_release_track(item, service, p);
 
         if (code < 0)
@@ -150,6 +151,7 @@ static int apply_plan(struct reconciler_item *item, const struct service *servic
                 ? drift_hash_ingress(service->ingress, service->n_ingress)
                 : 0;
         item->planned_ingress_hash = ingress_hash;
+        item->is_clearing = p->is_clearing;
         item->is_assigned = p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED;
         item->owns_ingress = item->is_assigned && !p->ingress_differs;
         if (p->n_events > 0) {
@@ -167,13 +169,13 @@ static int apply_plan(struct reconciler_item *item, const struct service *servic
                 reconciler_item_set_state(item, RECONCILER_IDLE);
                 return 0;
         }
-        hash = drift_hash_plan(p, &announced);
-        if (reconciler_throttle_write(item, service, &announced, hash))
+        write = drift_describe_write(service, p, &announced);
+        if (reconciler_throttle_write(item, service, &write))
                 return 0;
         code = write_plan(item, service, p, &announced);
         if (code < 0)
                 return code;
-        item->content_hash = hash;
+        item->write = write;
         return 0;
 }
 
@@ -263,6 +265,18 @@ static void allocate_only(struct reconciler_item *item)
                 series_add(s->metrics.plan_errors, 1);
 }
 
+/* True if the item may be planned now that the allocator has returned it. */
+static bool may_plan_runnable(const struct reconciler_item *item)
+{
+        bool is_backing_off = reconciler_item_waits_for(item, RECONCILER_WAIT_THROTTLE) ||
+                reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE);
+
+        if (is_backing_off)
+                return !item->is_clearing; /* Such a plan would make the item runnable again, without end. */
+        return item->state == RECONCILER_IDLE || item->state == RECONCILER_QUEUED ||
+                reconciler_item_waits_for(item, RECONCILER_WAIT_RELEASE);
+}
+
 /* Returns the next item to plan. Services that wait for an address which is now free come before the
  * queue. */
 static struct reconciler_item *next_item(struct reconciler *s)
@@ -273,9 +287,7 @@ static struct reconciler_item *next_item(struct reconciler *s)
 
                 if (!key)
                         s->check_runnable = false;
-                else if (item &&
-                        (item->state == RECONCILER_IDLE || item->state == RECONCILER_QUEUED ||
-                                reconciler_item_waits_for(item, RECONCILER_WAIT_RELEASE)))
+                else if (item && may_plan_runnable(item))
                         return item;
                 else if (item)
                         allocate_only(item);
@@ -344,8 +356,8 @@ static bool is_wait_over(const struct reconciler_item *item)
         case RECONCILER_WAIT_OBSERVED: return reconciler_cache_is_newer(item);
         case RECONCILER_WAIT_NAMESPACE:
                 return informer_get(item->reconciler->conf.namespaces, "", item->ns) != NULL;
-        case RECONCILER_WAIT_RELEASE: return true;
-        case RECONCILER_WAIT_USER_EDIT: return item->inputs_hash != reconciler_hash_user_inputs(service);
+        case RECONCILER_WAIT_RELEASE:
+        case RECONCILER_WAIT_THROTTLE: return true;
         case RECONCILER_WAIT_CHANGE:
         case RECONCILER_WAIT_TIMEOUT: break;
         }
@@ -365,13 +377,14 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
                 return;
         }
         ipam_invalidate_request(s->conf.ipam, item->key);
+        item->retry_ms = MIN(item->retry_ms, reconciler_now(s) + CHANGED_RETRY_MS);
         if (item->state == RECONCILER_IDLE || (item->state == RECONCILER_WAITING && is_wait_over(item)) ||
                 (item->state == RECONCILER_WRITING && reconciler_cache_is_newer(item) &&
                         writer_drop(s->conf.writer, item->job)))
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
-        else if (reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE) &&
-                item->due_ms > reconciler_now(s) + CHANGED_RETRY_MS)
-                reconciler_item_wait(item, RECONCILER_WAIT_CHANGE, CHANGED_RETRY_MS);
+        else if (reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE))
+                reconciler_item_wait(item, RECONCILER_WAIT_CHANGE,
+                        item->retry_ms - MIN(item->retry_ms, reconciler_now(s)));
         arm_timer(s);
 }
 

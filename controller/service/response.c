@@ -70,6 +70,7 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
                 F_STR("service", item->key), F_INT("code", status), F_STR("error", message));
         reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_ERROR, 0);
         reconciler_item_back_off(item, RECONCILER_WAIT_CHANGE, 1000, item->n_rejections, 300000);
+        item->retry_ms = item->due_ms;
         if (item->n_rejections < UINT16_MAX)
                 item->n_rejections++;
         ipam_set_release_stuck(item->reconciler->conf.ipam, item->key);
@@ -77,23 +78,27 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
 }
 
 /* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
- * sends no watch event, so that case is treated as a rejection. */
+ * sends no watch event. That counts as a revert for the annotation, and as a rejection for the status. */
 static void on_accepted(struct reconciler_item *item, const struct writer_response *response)
 {
+        bool changes_status = drift_changed_parts(&item->write) != 1U << DRIFT_POOL;
         struct peek stored;
+        bool is_stored, is_rejected;
 
         peek_names(&stored, response->text, response->len);
-        if (is_base_version(item, stored.rv)) {
+        is_stored = !is_base_version(item, stored.rv);
+        is_rejected = !is_stored && changes_status;
+        if (is_rejected) {
                 on_rejected(item, response->status,
                         "the update is accepted but not stored: a mutating webhook or policy reverts it");
                 return;
         }
         item->replaced_ingress_hash = 0;
         item->owns_ingress = item->is_assigned;
-        drift_record_write(&item->drift, item->content_hash, reconciler_now(item->reconciler));
+        drift_record_write(&item->drift, &item->write, reconciler_now(item->reconciler));
         reconciler_release_on_written(item, response);
         reconciler_item_finish(item);
-        wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
+        wait_for_newer_version(item, is_stored ? OBSERVE_TIMEOUT_MS : 0);
 }
 
 void reconciler_handle_response(struct reconciler_item *item, const struct writer_response *response)

@@ -1,62 +1,84 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Slows down the writes to a Service whose status or request another client keeps changing. drift.c detects
- * this. */
+/* Postpones a write that another client keeps reverting, or that the API server has just rejected, and reports
+ * the other client. drift.c detects the reverts. */
+#include <string.h>
+
 #include "common/runtime/log.h"
 #include "controller/service/internal.h"
 
-#define REVERT_BACKOFF_MAX_MS 60000 /* Maximum interval between writes that another client keeps reverting. */
-/* Interval between writes that are not reverted, after they have exceeded CHANGES_ALLOWED in drift.c. */
-#define THROTTLE_MS 2000
+#define FIND_CLIENT "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
 
-uint64_t reconciler_hash_user_inputs(const struct service *service)
+/* Returns the message about @conflict, allocated in @a. */
+static const char *describe_conflict(struct arena *a, const struct reconciler_item *item,
+        const struct service *service, enum drift_conflict conflict)
 {
-        return drift_hash_inputs(service, &(struct patch_announced){ .action = PATCH_KEEP });
+        bool has_old_annotation = kv_get(&service->meta.annotations, PLAN_OLD_POOL_ANNOTATION) != NULL;
+        const char *foreign;
+
+        if (conflict == DRIFT_CONFLICT_ANNOTATION)
+                return arena_printf(a,
+                        "another client keeps reverting the annotation %s, so the controller corrects it less "
+                        "often. The Service's IPs are not affected. Make that client, such as an operator or a "
+                        "GitOps tool, ignore the annotation",
+                        has_old_annotation ? PLAN_OLD_POOL_ANNOTATION : PLAN_POOL_ANNOTATION);
+        if (conflict == DRIFT_CONFLICT_CONDITIONS)
+                return "another client keeps reverting this Service's status conditions, so the controller "
+                       "restores them less often. The Service's IPs are not affected. " FIND_CLIENT;
+        if (conflict == DRIFT_CONFLICT_REQUEST)
+                return "another client keeps reverting or changing this Service's request, such as its IP or "
+                       "pool, so updates are delayed. " FIND_CLIENT;
+        foreign = plan_describe_foreign_ips(a, item->reconciler->conf.ipam, item->key, service);
+        return arena_printf(a,
+                "another client keeps reverting this Service's load balancer status, so updates are delayed. " FIND_CLIENT
+                "%s%s",
+                *foreign ? ". " : "", foreign);
 }
 
-/* Postpones the write and returns true if another client keeps reverting the controller's writes, or if the
- * desired content changes too often, as when two clients keep changing the request. */
-bool reconciler_throttle_write(struct reconciler_item *item, const struct service *service,
-        const struct patch_announced *announced, uint64_t hash)
+static void report_conflict(
+        struct reconciler_item *item, const struct service *service, enum drift_conflict conflict)
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        const char *message = a ? describe_conflict(a, item, service, conflict) : "";
+
+        log_warn("another client keeps reverting a Service; backing off", F_STR("service", item->key),
+                F_STR("error", message));
+        if (*message)
+                events_record(item->reconciler->conf.events, &object, EVENT_WARNING, "StatusConflict", "%s",
+                        message);
+}
+
+/* Returns the rest of the backoff if @w repeats the write that the API server has rejected, and otherwise 0. */
+static uint64_t rejection_wait_ms(const struct reconciler_item *item, const struct drift_write *w)
+{
+        uint64_t now_ms = reconciler_now(item->reconciler);
+        bool is_repeated =
+                item->n_rejections > 0 && memcmp(w->content, item->write.content, sizeof(w->content)) == 0;
+
+        return is_repeated ? item->retry_ms - MIN(item->retry_ms, now_ms) : 0;
+}
+
+bool reconciler_throttle_write(
+        struct reconciler_item *item, const struct service *service, struct drift_write *w)
+{
         struct reconciler *s = item->reconciler;
-        /* If the wait ended early, the user has edited the Service. */
-        bool is_due = item->was_throttled && reconciler_now(s) >= item->due_ms;
-        uint64_t inputs_hash = reconciler_hash_user_inputs(service);
-        unsigned n;
+        struct drift_verdict verdict = drift_check_write(&item->drift, service, w, reconciler_now(s));
+        uint64_t rejection_ms = rejection_wait_ms(item, w);
+        bool was_throttled = item->was_throttled;
 
-        if (inputs_hash != item->inputs_hash)
-                drift_record_edit(&item->drift);
-        item->inputs_hash = inputs_hash;
-        item->was_throttled = false;
-        if (is_due || item->n_rejections > 0) /* Retrying a rejected write does not count as a revert. */
-                return false;
-        n = drift_check_write(&item->drift, service, announced, hash, reconciler_now(s));
-        if (n == 0)
-                return false;
-        series_add(s->metrics.writes_throttled, 1);
-        reconciler_metrics_count_result(&s->metrics, RECONCILER_REQUEUE_AFTER, 0);
-        if (n == 1 && (drift_is_conflict(&item->drift) || drift_is_edited_often(&item->drift))) {
-                CLEANUP(arena_freep) struct arena *a = arena_new(256);
-                /* Unless another client reverts the writes, the status may be the controller's own earlier
-                 * write, so do not attribute it to another load balancer. */
-                bool is_foreign = a && drift_is_conflict(&item->drift);
-                const char *description =
-                        is_foreign ? plan_describe_foreign_ips(a, s->conf.ipam, item->key, service) : "";
-
-                log_warn(
-                        "another client keeps reverting a Service's status or changing its request; backing off",
-                        F_STR("service", item->key));
-                events_record(s->conf.events, &object, EVENT_WARNING, "StatusConflict",
-                        "another client keeps reverting this Service's load balancer status or changing its request, "
-                        "so updates are delayed. Find the client with kubectl get service --show-managed-fields -o "
-                        "yaml, and stop it%s%s",
-                        *description ? ". " : "", description);
+        if (verdict.new_conflict != DRIFT_CONFLICT_NONE)
+                report_conflict(item, service, verdict.new_conflict);
+        if (rejection_ms > 0) {
+                reconciler_item_wait(item, RECONCILER_WAIT_CHANGE, rejection_ms);
+                return true;
         }
-        if (drift_is_conflict(&item->drift))
-                reconciler_item_back_off(item, RECONCILER_WAIT_USER_EDIT, 500, n, REVERT_BACKOFF_MAX_MS);
-        else
-                reconciler_item_wait(item, RECONCILER_WAIT_TIMEOUT, THROTTLE_MS);
-        item->was_throttled = true;
+        item->was_throttled = verdict.wait_ms > 0;
+        if (!item->was_throttled)
+                return false;
+        if (!was_throttled) {
+                series_add(s->metrics.writes_throttled, 1);
+                reconciler_metrics_count_result(&s->metrics, RECONCILER_REQUEUE_AFTER, 0);
+        }
+        reconciler_item_wait(item, RECONCILER_WAIT_THROTTLE, verdict.wait_ms);
         return true;
 }

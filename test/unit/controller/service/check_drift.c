@@ -5,12 +5,11 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-static uint64_t inputs_hash(const char *meta, const char *spec, const char *status, const char *announced)
+static uint64_t inputs_hash(const char *meta, const char *spec, const char *status)
 {
-        const struct patch_announced w = { announced ? PATCH_SET : PATCH_KEEP, true, "", announced };
         struct object *o =
                 object_make(service_decode, &(struct object_text){ "d", "x", 1, meta, spec, status });
-        uint64_t h = drift_hash_inputs(service_of(o), &w);
+        uint64_t h = drift_hash_inputs(service_of(o));
 
         object_free(o);
         return h;
@@ -20,99 +19,150 @@ static uint64_t inputs_hash(const char *meta, const char *spec, const char *stat
 START_TEST(inputs_hash_ignores_controller_writes)
 {
         const char *lb = "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]";
-        uint64_t h = inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL, NULL);
+        uint64_t h = inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL);
 
         ck_assert(h ==
                 inputs_hash("'annotations':{'metallb.io/x':'b','metallb.io/ip-allocated-from-pool':'p'}", lb,
-                        "'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}", NULL));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'c'}", lb, NULL, NULL));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, NULL, NULL));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", NULL, NULL));
-        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL, "announced by n1"));
+                        "'loadBalancer':{'ingress':[{'ip':'10.0.0.1'}]}"));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'c'}", lb, NULL));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, NULL));
+        ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", NULL));
 }
 END_TEST
-
-START_TEST(plan_hash_covers_only_resulting_content)
-{
-        const struct patch_announced keep = { .action = PATCH_KEEP },
-                                     set = { PATCH_SET, true, "", "announced by n1" };
-        const struct plan_condition yes = { "True", "IPAllocated", "" }, no = { "False", "IPAllocated", "" };
-        const struct service_ingress in[] = { { .ip = "10.0.0.1", .ip_mode = "" },
-                { .ip = "10.0.0.2", .ip_mode = "" } };
-        const struct plan a = { .ingress = in, .n_ingress = 1, .pool = "p", .condition = &yes };
-        struct plan b = a;
-
-        b.needs_write = b.ingress_differs =
-                true; /* The previous state of the object must not affect the hash. */
-        ck_assert(drift_hash_plan(&a, &keep) == drift_hash_plan(&b, &keep));
-        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&a, &set));
-        b.ingress = &in[1];
-        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&b, &keep));
-        b = a;
-        b.pool = NULL;
-        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&b, &keep));
-        b = a;
-        b.condition = &no;
-        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&b, &keep));
-}
-END_TEST
-
-static unsigned check_and_record_write(struct drift_tracker *f, const char *ip, const char *status)
-{
-        const struct patch_announced keep = { .action = PATCH_KEEP };
-        const struct service_ingress in = { .ip = ip, .ip_mode = "" };
-        const struct plan p = { .ingress = &in, .n_ingress = 1 };
-        struct object *o =
-                object_make(service_decode, &(struct object_text){ "d", "x", 1, NULL, NULL, status });
-        uint64_t hash = drift_hash_plan(&p, &keep);
-        unsigned n = drift_check_write(f, service_of(o), &keep, hash, 1000);
-
-        drift_record_write(f, hash, 1000);
-        object_free(o);
-        return n;
-}
 
 #define HAS(ip) "'loadBalancer':{'ingress':[{'ip':'" ip "','ipMode':'VIP'}]}"
+#define POOL    "'annotations':{'" PLAN_POOL_ANNOTATION "':'p'}"
 
-START_TEST(only_reverts_count_as_conflict)
+struct attempt {
+        const char *meta, *status; /* The stored Service. */
+        const char *ip; /* The IP to write, or NULL. */
+        bool writes_pool;
+};
+
+/* Checks the write at *@now_ms, advances the time by its delay, and records it. */
+static struct drift_verdict attempt_write(struct drift_tracker *f, struct attempt at, uint64_t *now_ms)
 {
-        struct drift_tracker f = { 0 };
+        const struct patch_announced keep = { .action = PATCH_KEEP };
+        const struct service_ingress in = { .ip = at.ip, .hostname = "", .ip_mode = "" };
+        const struct plan p = { .ingress = &in,
+                .n_ingress = 1,
+                .ingress_differs = at.ip != NULL,
+                .pool = "p",
+                .pool_differs = at.writes_pool };
+        struct object *o =
+                object_make(service_decode, &(struct object_text){ "d", "x", 1, at.meta, NULL, at.status });
+        struct drift_write w = drift_describe_write(service_of(o), &p, &keep);
+        struct drift_verdict verdict = drift_check_write(f, service_of(o), &w, *now_ms), again;
 
-        for (int i = 0; i < 10; i++)
-                ck_assert_uint_eq(check_and_record_write(&f, i % 2 ? "10.0.0.1" : "10.0.0.2",
-                                          i % 2 ? HAS("10.0.0.2") : HAS("10.0.0.1")),
-                        0);
-        ck_assert(!drift_is_conflict(&f));
-        for (unsigned i = 0; i < 10; i++)
-                ck_assert_uint_eq(check_and_record_write(&f, "10.0.0.1", HAS("10.0.0.9")), i < 3 ? 0 : i - 2);
-        ck_assert(drift_is_conflict(&f));
-        /* Another part of the Service is reverted, such as a deprecated annotation. */
-        f = (struct drift_tracker){ 0 };
-        for (unsigned i = 0; i < 10; i++)
-                ck_assert_uint_eq(check_and_record_write(&f, "10.0.0.1", HAS("10.0.0.1")), i < 4 ? 0 : i - 3);
+        again = drift_check_write(f, service_of(o), &w, *now_ms);
+        ck_assert_uint_eq(again.wait_ms, verdict.wait_ms);
+        ck_assert_int_eq(again.new_conflict, DRIFT_CONFLICT_NONE);
+        *now_ms += verdict.wait_ms;
+        ck_assert_uint_eq(drift_check_write(f, service_of(o), &w, *now_ms).wait_ms, 0);
+        drift_record_write(f, &w, *now_ms);
+        object_free(o);
+        return verdict;
+}
+
+static const struct attempt restore_ip = { POOL, HAS("10.0.0.9"), "10.0.0.1", false },
+                            restore_pool = { NULL, HAS("10.0.0.1"), NULL, true };
+
+/* Repeats a write that is always reverted, and checks its backoff from the start. */
+static void assert_backs_off(
+        struct drift_tracker *f, struct attempt at, enum drift_conflict conflict, uint64_t *now_ms)
+{
+        static const uint64_t delays_s[] = { 0, 0, 0, 0, 1, 2, 4, 8, 16, 32, 60, 60 };
+
+        for (size_t i = 0; i < ARRAY_LEN(delays_s); i++) {
+                struct drift_verdict verdict = attempt_write(f, at, now_ms);
+
+                ck_assert_uint_le(verdict.wait_ms, delays_s[i] * 1000);
+                ck_assert_uint_ge(verdict.wait_ms, delays_s[i] * 800);
+                ck_assert_int_eq(verdict.new_conflict, i == 4 ? conflict : DRIFT_CONFLICT_NONE);
+        }
+}
+
+START_TEST(own_changes_are_not_reverts)
+{
+        const struct attempt there = { NULL, HAS("10.0.0.1"), "10.0.0.2", false },
+                             back = { NULL, HAS("10.0.0.2"), "10.0.0.1", false };
+        struct drift_tracker f = { 0 };
+        uint64_t now_ms = 1000;
+
+        for (int i = 0; i < 40; i++) {
+                struct drift_verdict verdict = attempt_write(&f, i % 2 ? back : there, &now_ms);
+
+                ck_assert_uint_eq(verdict.wait_ms, i < 30 ? 0 : 2000);
+                ck_assert_int_eq(verdict.new_conflict, DRIFT_CONFLICT_NONE);
+        }
 }
 END_TEST
 
+START_TEST(each_part_has_its_own_backoff)
+{
+        struct drift_tracker f = { 0 };
+        uint64_t now_ms = UINT32_MAX - 5000; /* The stored times wrap around. */
+
+        assert_backs_off(&f, restore_pool, DRIFT_CONFLICT_ANNOTATION, &now_ms);
+        ck_assert_uint_eq(
+                attempt_write(&f, (struct attempt){ NULL, NULL, "10.0.0.2", true }, &now_ms).wait_ms, 0);
+        ck_assert_uint_gt(attempt_write(&f, restore_pool, &now_ms).wait_ms, 40000);
+        assert_backs_off(&f, restore_ip, DRIFT_CONFLICT_INGRESS, &now_ms);
+}
+END_TEST
+
+/* The controller alternates between two contents, and both are reverted. */
+START_TEST(alternating_content_backs_off)
+{
+        struct drift_tracker f = { 0 };
+        uint64_t now_ms = 1000;
+
+        for (int i = 0; i < 10; i++) {
+                const struct attempt at = { NULL, NULL, i % 2 ? "10.0.0.1" : "10.0.0.2", false };
+
+                ck_assert_int_eq(attempt_write(&f, at, &now_ms).wait_ms > 0, i >= 5);
+        }
+}
+END_TEST
+
+/* The backoff ends if a write lasts for a minute, whatever is written next, or if the owner edits the Service. */
+START_TEST(backoff_ends)
+{
+        struct attempt at = restore_ip;
+        struct drift_tracker f = { 0 };
+        uint64_t now_ms = 1000;
+
+        assert_backs_off(&f, at, DRIFT_CONFLICT_INGRESS, &now_ms);
+        if (_i == 0)
+                at.meta = "'labels':{'a':'b'}";
+        else
+                now_ms += 60001;
+        if (_i == 2)
+                at.ip = "10.0.0.2";
+        for (int i = 0; i < 3; i++)
+                ck_assert_uint_eq(attempt_write(&f, at, &now_ms).wait_ms, 0);
+}
+END_TEST
+
+/* Of 40 writes in each of two minutes, the first five or six follow an edit. */
 START_TEST(six_edits_in_one_minute_are_frequent)
 {
-        const struct patch_announced keep = { .action = PATCH_KEEP };
-        struct object *o =
-                object_make(service_decode, &(struct object_text){ "d", "x", 1, NULL, NULL, NULL });
+        static const char *const labels[] = { "'labels':{'a':'0'}", "'labels':{'a':'1'}" };
         struct drift_tracker f = { 0 };
+        uint64_t now_ms = 100000;
+        unsigned n_reports = 0, n_edits = 0;
 
-        for (int i = 0; i < 5; i++)
-                drift_record_edit(&f);
-        ck_assert(!drift_is_edited_often(&f));
-        /* The count must not wrap around. */
-        for (int i = 0; i < 300; i++) {
-                drift_record_edit(&f);
-                ck_assert(drift_is_edited_often(&f));
+        for (int i = 0; i < 80; i++) {
+                char ip[IP_TEXT_MAX];
+
+                now_ms += i == 40 ? 60000 : 0;
+                n_edits += i % 40 < _i;
+                (void)snprintf(ip, sizeof(ip), "10.0.0.%d", i);
+                n_reports +=
+                        attempt_write(&f, (struct attempt){ labels[n_edits % 2], NULL, ip, false }, &now_ms)
+                                .new_conflict == DRIFT_CONFLICT_REQUEST;
         }
-        drift_check_write(&f, service_of(o), &keep, 1, 60000);
-        ck_assert(drift_is_edited_often(&f));
-        drift_check_write(&f, service_of(o), &keep, 2, 60001);
-        ck_assert(!drift_is_edited_often(&f));
-        object_free(o);
+        ck_assert_uint_eq(n_reports, _i == 6 ? 2 : 0);
 }
 END_TEST
 
@@ -123,8 +173,10 @@ int main(void)
 
         suite_add_tcase(s, tc);
         tcase_add_test(tc, inputs_hash_ignores_controller_writes);
-        tcase_add_test(tc, plan_hash_covers_only_resulting_content);
-        tcase_add_test(tc, only_reverts_count_as_conflict);
-        tcase_add_test(tc, six_edits_in_one_minute_are_frequent);
+        tcase_add_test(tc, own_changes_are_not_reverts);
+        tcase_add_test(tc, each_part_has_its_own_backoff);
+        tcase_add_test(tc, alternating_content_backs_off);
+        tcase_add_loop_test(tc, backoff_ends, 0, 3);
+        tcase_add_loop_test(tc, six_edits_in_one_minute_are_frequent, 5, 7);
         return unit_main(s);
 }
