@@ -6,7 +6,15 @@
  * The history of a Service is appended to the message of its metallb.io/IPAllocated condition, so it is
  * written together with the IPs and survives a restart of the controller. This is a stored format:
  *
- *   ; 192.0.2.1 skipped at 2026-01-02T03:04:05Z (MAC 02:00:00:00:00:01); 192.0.2.2 assigned at 2026-01-02T03:04:05Z
+ *   ; 192.0.2.1 skipped at 2026-01-02T03:04:05Z (MAC 02:00:00:00:00:01)
+ *   ; 192.0.2.2 assigned at 2026-01-02T03:04:05Z (boot 5d41402b, 86400123 ms)
+ *   ; 192.0.2.3 kept at 2026-01-02T03:04:05Z (MAC 02:00:00:00:00:01, too late)
+ *
+ * Version 2 of the format added "(boot ...)" and ", too late". A reader of version 1 ignores both.
+ *
+ * An IP that has been in the status for 5 s is never replaced, because scripts and DNS have read it. The wall
+ * clocks of two nodes cannot prove an age that short, so the entry records the monotonic time and the boot that
+ * it belongs to. A controller on another node, or after a reboot, has no proof and replaces nothing.
  *
  * Only an IP with an "assigned" entry is ever replaced. An IP gets this entry when the allocator chooses it,
  * so an IP that was requested or found in the status has none. The entry is removed by the write that reports
@@ -15,7 +23,8 @@
 #include "common/base/mac.h"
 #include "common/ipam/ipam.h"
 
-#define CONFLICT_NEW_S       60 /* An IP can be replaced for this long after its assignment. */
+/* A replacement is sent at most this long after the assignment, which leaves half a second for the write. */
+#define CONFLICT_NEW_MS      4500
 #define CONFLICT_SET_ASIDE_S 3600 /* A skipped address is not assigned automatically for this long. */
 #define CONFLICT_SKEW_S      10 /* Tolerated difference between the clocks of two nodes. */
 #define CONFLICT_TRIES       8 /* Maximum number of addresses of one family that a Service tries. */
@@ -34,6 +43,12 @@ struct conflict_evidence { /* What the speakers say about one Service. */
         bool was_announced; /* The Service's stored Announced condition says so. */
 };
 
+struct conflict_time { /* A point in time, by both clocks. */
+        int64_t wall_s; /* Unix time. */
+        uint64_t monotonic_ms;
+        uint32_t boot_id; /* Identifies the monotonic clock; 0 if unknown. */
+};
+
 enum conflict_step {
         CONFLICT_ASSIGNED, /* The allocator chose the IP. */
         CONFLICT_SKIPPED, /* Another host uses the IP, so it was replaced. */
@@ -43,14 +58,18 @@ enum conflict_step {
 struct conflict_entry {
         struct ip ip;
         enum conflict_step step;
-        int64_t at_s;
+        struct conflict_time at; /* Only wall_s is stored, except for CONFLICT_ASSIGNED. */
         char mac[MAC_TEXT_MAX]; /* The other host; "" for CONFLICT_ASSIGNED. */
+        bool is_too_late; /* CONFLICT_KEPT: the IP was not known to be new any more. */
         bool is_unreported; /* conflict_resolve() has just skipped or kept the IP. Not stored. */
 };
 
 struct conflict_history {
         struct conflict_entry v[2 * CONFLICT_TRIES]; /* In the order of assignment. */
         size_t n;
+        /* If conflict_resolve() has replaced an IP: the monotonic time until which that may be written.
+         * Otherwise 0. Not stored. */
+        uint64_t write_by_ms;
 };
 
 /* Reads the entries in @message. Other text, and entries that do not fit, are ignored. */
@@ -66,8 +85,13 @@ const char *conflict_describe(
 int conflict_restore(
         struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s) MUST_CHECK;
 
+/* True if the allocator must give up its IPs for the Service @q and claim those in the status, because it is
+ * too late to write a replacement, or because such a write was stored after it had been given up. */
+bool conflict_must_follow_status(const struct conflict_history *h, const struct ipam *m,
+        const struct request *q, const struct conflict_time *now);
+
 /* Replaces the IPs of the Service @q that qualify, and brings its history @h up to date. Call it after
  * ipam_allocate() has succeeded. @evidence is NULL while the speakers' reports are unknown. Returns 0, or
  * -ENOMEM, after which the call can be repeated with the stored history. */
 int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
-        const struct conflict_evidence *evidence, uint64_t now_ms, int64_t wall_s) MUST_CHECK;
+        const struct conflict_evidence *evidence, const struct conflict_time *now) MUST_CHECK;

@@ -360,17 +360,35 @@ void plan_conflict_history(struct conflict_history *ret, const struct service *s
         conflict_history_parse(ret, c && strcmp(c->status, "True") == 0 ? c->message : "");
 }
 
+static struct conflict_time time_of(const struct plan_conf *conf, uint64_t now_ms)
+{
+        return (struct conflict_time){ conf->wall_s, now_ms, conf->boot_id };
+}
+
+/* Gives up a replacement that was not written in time. The claim then takes the IPs from the status. */
+static void drop_late_replacement(struct plan_builder *b, uint64_t now_ms)
+{
+        const struct conflict_time now = time_of(b->conf, now_ms);
+        struct conflict_history h;
+
+        plan_conflict_history(&h, b->s);
+        if (conflict_must_follow_status(&h, b->m, &b->q, &now))
+                (void)ipam_release(b->m, b->q.key, now_ms);
+}
+
 /* Replaces the new IPs that another host uses, and reports the resulting assignment. Returns 0 or -ENOMEM. */
 static int resolve_conflicts_and_report(struct plan_builder *b, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        const struct conflict_time now = time_of(b->conf, now_ms);
         struct conflict_history h;
 
         plan_conflict_history(&h, b->s);
         if (!b->conf->skip_conflicts)
                 h.n = 0;
-        else if (conflict_resolve(&h, b->m, &b->q, b->conf->evidence, now_ms, b->conf->wall_s) < 0)
+        else if (conflict_resolve(&h, b->m, &b->q, b->conf->evidence, &now) < 0)
                 return -ENOMEM;
+        b->p->write_by_ms = h.write_by_ms;
         ipam_get_assignment(b->m, b->q.key, &b->assigned);
         for (const struct conflict_entry *e = h.v; e < h.v + h.n; e++) {
                 if (!e->is_unreported)
@@ -689,9 +707,12 @@ static int plan_invalid_request(struct plan_builder *b)
 static int plan_managed(struct plan_builder *b, uint64_t now_ms)
 {
         struct ip before[2];
-        size_t n = keeps_nothing(&b->q) ? 0 : ips_to_claim(b->m, b->s, &b->q, before);
-        int r = ipam_claim(b->m, &b->q, before, n, now_ms, &b->lost);
+        size_t n;
+        int r;
 
+        drop_late_replacement(b, now_ms);
+        n = keeps_nothing(&b->q) ? 0 : ips_to_claim(b->m, b->s, &b->q, before);
+        r = ipam_claim(b->m, &b->q, before, n, now_ms, &b->lost);
         if (r < 0)
                 return r;
         if (b->lost.n > 0 || b->q.current_is_malformed)

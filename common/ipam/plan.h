@@ -32,6 +32,7 @@ struct plan_conf {
         const char *lb_class; /* Value of --lb-class, or "". */
         bool skip_conflicts; /* --on-conflict is "next". */
         int64_t wall_s; /* The current Unix time. */
+        uint32_t boot_id; /* Identifies the clock of the now_ms arguments; see conflict_time. */
         /* For plan_service(): what the speakers say about the Service; NULL if unknown. */
         const struct conflict_evidence *evidence;
         /* For plan_service(): this process has not yet written or accepted the IPs in the status, so the other
@@ -106,6 +107,7 @@ struct plan {
         const char *blocked_by;
         /* The plan clears the status for a swap. ipam_next_runnable() returns the Service after each such plan. */
         bool is_clearing;
+        uint64_t write_by_ms; /* Do not send the write from this time on, but plan again. 0: no limit. */
 
         /* Record the events after the status update, if any, has been sent. */
         struct plan_event events[PLAN_EVENTS_MAX];

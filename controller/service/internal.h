@@ -101,6 +101,7 @@ struct reconciler {
         bool started;
         bool check_runnable; /* ipam_next_runnable() may have Services to return. */
         bool in_batch;
+        uint32_t boot_id;
         struct rng rng;
         struct reconciler_metrics metrics;
         struct closer closer;

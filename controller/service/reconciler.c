@@ -11,6 +11,7 @@
 #include "common/base/fnv.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
+#include "controller/service/boot_id.h"
 
 #define BATCH_PLANS 64 /* Maximum number of plans per event loop iteration. */
 /* Plans per second from which watch events are read in batches; see kube_set_read_batching(). */
@@ -76,6 +77,7 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
                 .name = item->name,
                 .rv = service->meta.resource_version,
                 .strategic = true,
+                .send_by_ms = p->write_by_ms,
                 .on_done = on_written,
                 .ctx = item };
         uv_timeval64_t wall = { 0 };
@@ -185,7 +187,8 @@ static struct plan_conf plan_conf_of(const struct reconciler *s)
 {
         return (struct plan_conf){ .lb_class = s->conf.lb_class,
                 .skip_conflicts = s->conf.skip_conflicts,
-                .wall_s = (int64_t)time(NULL) };
+                .wall_s = (int64_t)time(NULL),
+                .boot_id = s->boot_id };
 }
 
 /* Postpones the Service and returns true if its namespace is not cached yet and some pool selects namespaces
@@ -490,6 +493,7 @@ int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
         (void)uv_timer_init(kube_loop(conf->kube), &s->timer); /* Cannot fail. */
         closer_init(&s->closer, destroy, s);
         s->conf = *conf;
+        s->boot_id = boot_id_get(conf->seed);
         s->rng.state = conf->seed;
         TAILQ_INIT(&s->queue);
         reconciler_metrics_init(&s->metrics, kube_metrics(conf->kube), WRITER_IN_FLIGHT);

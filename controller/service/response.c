@@ -108,6 +108,7 @@ void reconciler_handle_response(struct reconciler_item *item, const struct write
                 item->n_conflicts = 0;
         switch (response->result) {
         case WRITER_DONE: on_accepted(item, response); break;
+        case WRITER_EXPIRED: /* The newer version, if any, shows whether an attempt was applied. */
         case WRITER_CONFLICT: on_conflict(item); break;
         /* Wait until the cache shows the deletion or a recreated Service. */
         case WRITER_NOT_FOUND: wait_for_newer_version(item, OBSERVE_TIMEOUT_MS); break;

@@ -40,6 +40,7 @@ struct writer_job {
         bool strategic, use_put;
         bool patch_denied; /* RBAC denied this job's PATCH, so the job uses PUT. */
         uint64_t due_ms; /* When a delayed job is retried. */
+        uint64_t send_by_ms;
         struct backoff backoff;
         void (*on_done)(void *ctx, const struct writer_response *response);
         void *ctx;
@@ -74,7 +75,7 @@ struct writer {
         struct closer closer;
 };
 
-static const char *const result_names[] = { "done", "conflict", "gone", "refused", "canceled" };
+static const char *const result_names[] = { "done", "conflict", "gone", "refused", "canceled", "canceled" };
 
 static void process_queue(struct writer *w);
 static int job_send(struct writer_job *j);
@@ -130,6 +131,11 @@ static void job_finish(struct writer_job *j, enum writer_result result, int stat
 static bool may_send(const struct writer *w)
 {
         return !w->may_send || w->may_send(w->conf_ctx, w->timeout_ms);
+}
+
+static bool is_expired(const struct writer_job *j)
+{
+        return j->send_by_ms != 0 && now(j->w) >= j->send_by_ms;
 }
 
 /* ---- sending one job ---- */
@@ -302,6 +308,8 @@ static void on_read(void *ctx, const struct kube_response *res)
                 handle_response(j, res);
         } else if (w->stopped) {
                 job_finish(j, WRITER_CANCELED, 0, "");
+        } else if (is_expired(j)) {
+                job_finish(j, WRITER_EXPIRED, 0, "");
         } else if (!may_send(w)) {
                 job_move(j, &w->ready);
         } else {
@@ -382,6 +390,10 @@ static void process_queue(struct writer *w)
                 if (!may_send(w)) {
                         due_ms = MIN(due_ms, now(w) + SEND_POLL_MS);
                         break;
+                }
+                if (is_expired(j)) {
+                        job_finish(j, WRITER_EXPIRED, 0, "");
+                        continue;
                 }
                 if (job_send(j) < 0) { /* Out of memory, or the client's queue is full. Retry shortly. */
                         due_ms = MIN(due_ms, now(w) + SEND_POLL_MS);
@@ -466,6 +478,7 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
         *j = (struct writer_job){ .w = w,
                 .resource = call->resource,
                 .strategic = call->strategic,
+                .send_by_ms = call->send_by_ms,
                 .backoff = { .base_ms = 500, .cap_ms = 60000 },
                 .on_done = call->on_done,
                 .ctx = call->ctx,

@@ -28,6 +28,7 @@ enum writer_result {
         WRITER_CONFLICT, /* The object now has a different resourceVersion. */
         WRITER_NOT_FOUND, /* The object does not exist. */
         WRITER_REJECTED, /* The API server denied or rejected the write. */
+        WRITER_EXPIRED, /* writer_call.send_by_ms has passed. An earlier attempt may have been applied. */
         WRITER_CANCELED, /* Canceled by writer_stop() or writer_close(). */
 };
 
@@ -48,6 +49,7 @@ struct writer_call { /* One status write. writer_send() copies the contents. */
         const char *body;
         size_t body_len;
         bool strategic; /* True for a strategic merge patch, false for a JSON merge patch. */
+        uint64_t send_by_ms; /* From this time of the event loop on, no request is sent. 0: no limit. */
         /* Called exactly once, from the event loop. */
         void (*on_done)(void *ctx, const struct writer_response *response);
         void *ctx;

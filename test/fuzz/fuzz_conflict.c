@@ -20,6 +20,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(again.n == parsed.n);
         for (size_t i = 0; i < parsed.n; i++)
                 assert(ip_equal(&again.v[i].ip, &parsed.v[i].ip) && again.v[i].step == parsed.v[i].step &&
-                        again.v[i].at_s == parsed.v[i].at_s && strcmp(again.v[i].mac, parsed.v[i].mac) == 0);
+                        again.v[i].at.wall_s == parsed.v[i].at.wall_s &&
+                        again.v[i].at.boot_id == parsed.v[i].at.boot_id &&
+                        strcmp(again.v[i].mac, parsed.v[i].mac) == 0);
         return 0;
 }

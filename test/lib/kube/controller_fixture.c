@@ -30,6 +30,7 @@ void controller_fixture_start(struct controller_fixture *s)
                 .ns = "lb",
                 .lb_class = "",
                 .reuse_delay_ms = s->reuse_delay_ms,
+                .skip_conflicts = s->skip_conflicts,
                 .seed = 7 };
 
         ck_assert_int_eq(manager_new(&s->r, &conf), 0);

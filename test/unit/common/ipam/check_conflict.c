@@ -7,6 +7,9 @@
  *   unknown, known    whether the speakers' reports are available
  *   keep              set --on-conflict=keep
  *   wait S            advance both clocks by S seconds
+ *   tick MS           advance only the monotonic clock
+ *   step S            move only the wall clock
+ *   boot N            the controller runs on the node with this boot ID, or 0 for an unknown one
  *   once KEY          plan a Service
  *   lost KEY          plan a Service, but the write fails
  *   plan KEY          plan a Service until it needs no write
@@ -68,6 +71,10 @@ static void run_command(char *args)
                 w.now_ms += 1000 * (uint64_t)MAX(strtol(args, NULL, 10), 0L);
                 if (ipam_deadline(w.m) <= w.now_ms)
                         ipam_tick(w.m, w.now_ms);
+        } else if (strcmp(word, "step") == 0) {
+                w.conf.wall_s += strtol(args, NULL, 10);
+        } else if (strcmp(word, "boot") == 0) {
+                w.conf.boot_id = (uint32_t)strtol(args, NULL, 10);
         } else if (strcmp(word, "once") == 0 || strcmp(word, "lost") == 0) {
                 w.stale = word[0] == 'l';
                 ipam_fixture_plan(&w, args);
@@ -96,6 +103,8 @@ static void run_script(const char *script)
         evidence = (struct conflict_evidence){ .reports = reports };
         w.conf.skip_conflicts = true;
         w.conf.wall_s = START_S;
+        w.conf.boot_id = 1;
+        w.now_ms = 1000;
         w.conf.evidence = &evidence;
         ck_assert(ipam_fixture_exec(&w, "pool p 10.0.0.1-10.0.0.10 fd00::1-fd00::9"));
         ck_assert(ipam_fixture_exec(&w, "svc a"));
@@ -133,14 +142,15 @@ static const struct {
         const char *says; /* Text that the events or conditions must contain, or NULL. */
 } rows[] = {
         /* An ordinary Service. */
-        { PLAN, "10.0.0.1 | +.1 | 0", "from pool \"p\"; 10.0.0.1 assigned at 2026-01-02T03:04:05Z." },
+        { PLAN, "10.0.0.1 | +.1 | 0",
+                "from pool \"p\"; 10.0.0.1 assigned at 2026-01-02T03:04:05Z (boot 00000001, 1000 ms)." },
         { PLAN "; announced; " PLAN, "10.0.0.1 | | 0", NULL },
         { "host 10.0.0.2 1; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
         /* Skipping. */
         { HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
                 "W:AddressInUse: 10.0.0.1 was skipped and set aside for an hour, because another host (MAC 02:00:00:00:00:01)" },
         { HOSTS3 PLAN "; announced; " PLAN, "10.0.0.4 | -.1 -.2 -.3 | 3", NULL },
-        { PLAN "; wait 59; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
+        { PLAN "; wait 4; tick 499; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
         { "svc a pool=q; pool q 10.0.1.1-10.0.1.2 noauto; host 10.0.1.1 1; " PLAN, "10.0.1.2 | -.1 +.2 | 0",
                 NULL },
         { "pool p 10.0.0.1/32; pool q 10.0.1.5/32; " HOST1 PLAN, "10.0.1.5 | -.1 +.5 | 1", "pool=q" },
@@ -184,20 +194,36 @@ static const struct {
         { "svc a key=k; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
         { PLAN "; svc a key=k; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
         { "status d/a [{'ip':'10.0.0.1'}]; restart; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
-        { PLAN "; wait 60; " HOST1 PLAN, "10.0.0.1 | +.1 | 0", NULL },
-        { PLAN "; wait -11; host 10.0.0.1 1 -11; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
         { "host 10.0.0.1 1 11; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
         { PLAN "; announced; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
         { PLAN "; withdrawn; restart; " HOST1 PLAN, "10.0.0.1 | | 0", NULL },
         { PLAN "; announced; " PLAN "; unknown; status d/a []; " PLAN, "10.0.0.1 | | 0", NULL },
+        /* Without proof that the IP is new, a conflict is only reported. */
+        { PLAN "; wait 4; tick 500; " HOST1 PLAN, "10.0.0.1 | =.1 | 0",
+                "W:AddressInUse: 10.0.0.1 was not replaced, although another host (MAC 02:00:00:00:00:01) uses it: it may have been in the status for 5 s" },
+        { PLAN "; wait 20; " HOST1 PLAN "; restart; " PLAN, "10.0.0.1 | =.1 | 0", ":01, too late)" },
+        { PLAN "; wait 5; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; wait 20; step -20; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; step 6; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; wait -11; host 10.0.0.1 1 -11; " PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; boot 2; restart; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { "boot 0; " PLAN "; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { "once d/a; wait 20; status d/a []; " HOST1 PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; wait 4; " HOST1 PLAN "; wait 4; host 10.0.0.2 2; " PLAN, "10.0.0.3 | -.1 -.2 +.3 | 2",
+                NULL },
+        /* A replacement that is not written in time is given up. */
+        { PLAN "; " HOST1 "lost d/a; wait 5; " PLAN, "10.0.0.1 | =.1 | 0", NULL },
+        { PLAN "; " HOST1 "lost d/a; wait 5; unknown; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
+        { PLAN "; " HOST1 "lost d/a; wait 5; svc a ip=10.0.0.5; " PLAN, "10.0.0.5 | | 1", NULL },
+        { DUAL PLAN "; " HOST1 "lost d/a; wait 5; " PLAN, "10.0.0.1 fd00::1 | =.1 +:1 | 0", NULL },
         /* Dual stack: the other IP may already be announced, and stays. */
         { DUAL PLAN "; announced; " PLAN "; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
         { DUAL "host fd00::1 1; " PLAN, "10.0.0.1 fd00::2 | +.1 -:1 +:2 | 1", NULL },
         { DUAL HOST1 "host fd00::1 1; host 10.0.0.2 1; " PLAN, "10.0.0.3 fd00::2 | -.1 -:1 -.2 +:2 +.3 | 3",
                 NULL },
-        { DUAL PLAN "; wait 30; announced; wait 3; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
+        { DUAL PLAN "; wait 1; announced; wait 3; " HOST1 PLAN, "10.0.0.2 fd00::1 | -.1 +:1 +.2 | 1", NULL },
         { DUAL PLAN "; announced; wait 4; " HOST1 PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
-        { DUAL PLAN "; announced; " HOST1 "wait 9; " PLAN "; host 10.0.0.2 2; " PLAN,
+        { DUAL PLAN "; announced; " HOST1 "wait 4; " PLAN "; host 10.0.0.2 2; " PLAN,
                 "10.0.0.3 fd00::1 | -.1 +:1 -.2 +.3 | 2", NULL },
         { DUAL PLAN "; withdrawn; " HOST1 PLAN, "10.0.0.1 fd00::1 | | 0", NULL },
         { DUAL PLAN "; wait 60; withdrawn; " PLAN, "10.0.0.1 fd00::1 | +.1 +:1 | 0", NULL },
@@ -245,6 +271,37 @@ START_TEST(skip_survives_a_failed_allocation)
 }
 END_TEST
 
+/* The controller gives up a replacement whose write has timed out, but the API server stores it afterwards. */
+START_TEST(late_write_of_a_replacement_stays)
+{
+        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        struct ipam_fixture_svc *s, before;
+
+        run_script(PLAN "; host 10.0.0.1 1");
+        s = ipam_fixture_find_svc(&w, "d/a");
+        before =
+                (struct ipam_fixture_svc){ .ingress = strdup(s->ingress), .condition = strdup(s->condition) };
+        ipam_fixture_plan(&w, "d/a");
+        w.now_ms += 5000;
+        for (int i = 0; i < 2; i++) { /* Plan from the old status, and then from the new one. */
+                char *ingress = s->ingress, *condition = s->condition;
+
+                s->ingress = before.ingress;
+                s->condition = before.condition;
+                before = (struct ipam_fixture_svc){ .ingress = ingress, .condition = condition };
+                s->o = object_free(s->o);
+                w.stale = i == 0;
+                ipam_fixture_plan(&w, "d/a");
+                ipam_audit(w.m);
+        }
+        describe(&got);
+        ck_assert_str_eq(buf_str(&got), "10.0.0.2 | -.1 +.2 | 1");
+        free(before.ingress);
+        free(before.condition);
+        ipam_fixture_fini(&w);
+}
+END_TEST
+
 #define AT " at 2026-01-02T03:04:05Z"
 
 static const struct {
@@ -256,6 +313,11 @@ static const struct {
                 "; 10.0.0.1 skipped" AT " (MAC 02:00:00:00:00:0a); 10.0.0.2 assigned" AT },
         { "x; y; fd00::1 kept" AT " (MAC 02:00:00:00:00:0a)",
                 "; fd00::1 kept" AT " (MAC 02:00:00:00:00:0a)" },
+        { "; 10.0.0.1 kept" AT " (MAC 02:00:00:00:00:0a, too late); fd00::1 assigned" AT
+          " (boot 5d41402b, 86400123 ms)",
+                "; 10.0.0.1 kept" AT " (MAC 02:00:00:00:00:0a, too late); fd00::1 assigned" AT
+                " (boot 5d41402b, 86400123 ms)" },
+        { "; 10.0.0.1 assigned" AT " (boot 5d41402b)", "; 10.0.0.1 assigned" AT },
         /* Text that only resembles an entry. */
         { "Assigned IP [\"10.0.0.2\"] from pool \"a\"", "" },
         { "; 10.0.0.1 skipped" AT "; 10.0.0.1 assigned" AT " (MAC 02:00:00:00:00:0a)", "" },
@@ -280,6 +342,7 @@ int main(void)
         TCase *tc = tcase_create("conflict");
 
         tcase_add_loop_test(tc, script_gives_the_expected_ips, 0, (int)ARRAY_LEN(rows));
+        tcase_add_test(tc, late_write_of_a_replacement_stays);
         tcase_add_test(tc, skip_survives_a_failed_allocation);
         tcase_add_loop_test(tc, parses_stored_messages, 0, (int)ARRAY_LEN(messages));
         suite_add_tcase(s, tc);

@@ -23,7 +23,7 @@ struct fixture {
         struct writer *w;
         struct metrics *m;
         bool closed;
-        unsigned n_responses, n[5]; /* n counts the responses by enum writer_result. */
+        unsigned n_responses, n[WRITER_CANCELED + 1]; /* n counts the responses by enum writer_result. */
         unsigned n_capacity_calls;
         bool may_send;
         int fault, faults_left;
