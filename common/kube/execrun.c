@@ -17,8 +17,9 @@
 #include "common/kube/execcred.h"
 #include "common/kube/file.h"
 
-#define INFO_ENV   "KUBERNETES_EXEC_INFO"
-#define OUTPUT_MAX (1u << 20)
+#define INFO_ENV     "KUBERNETES_EXEC_INFO"
+#define OUTPUT_MAX   (1u << 20)
+#define EXIT_POLL_MS 5
 
 static void wipe(struct buf *b)
 {
@@ -124,9 +125,26 @@ static int read_output(struct buf *ret, int in, int64_t deadline_ms)
         }
 }
 
+/* Waits until the plugin has exited, without reaping it. A plugin can close its stdout and keep running. */
+static int wait_for_exit(pid_t pid, int64_t deadline_ms)
+{
+        for (;;) {
+                siginfo_t info = { .si_pid = 0 };
+
+                if (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) < 0)
+                        return 0; /* SIGCHLD is ignored, so the kernel has reaped the plugin. */
+                if (info.si_pid != 0)
+                        return 0;
+                if (clock_ms() >= deadline_ms)
+                        return -ETIMEDOUT;
+                (void)poll(NULL, 0, EXIT_POLL_MS);
+        }
+}
+
 static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const struct execcred *x,
         char **env, bool is_interactive, unsigned timeout_s, struct err *e)
 {
+        int64_t deadline_ms = is_interactive ? INT64_MAX : clock_ms() + (int64_t)timeout_s * 1000;
         int pipes[2], status = 0, r;
         pid_t pid = 0;
 
@@ -139,8 +157,10 @@ static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const 
                 return err_set(e, r, "%s: exec: %s cannot be run: %s%s%s", conf->exec_kubeconfig, x->command,
                         err_name(r), x->install_hint[0] ? "; " : "", x->install_hint);
         }
-        r = read_output(ret, pipes[0], is_interactive ? INT64_MAX : clock_ms() + (int64_t)timeout_s * 1000);
+        r = read_output(ret, pipes[0], deadline_ms);
         (void)close(pipes[0]);
+        if (r == 0)
+                r = wait_for_exit(pid, deadline_ms);
         if (r < 0)
                 /* The plugin may have exited already, but it has not been reaped, so the pid cannot belong to
                  * another process. */

@@ -217,6 +217,7 @@ static const struct {
         { "kill -9 $$", -EINVAL, "failed (signal 9)" },
         { "echo hello", -EINVAL, "invalid JSON in the output of" },
         { "exec sleep 60", -ETIMEDOUT, "did not exit within 1 s" },
+        { "exec sleep 20 >&-", -ETIMEDOUT, "did not exit within 1 s" },
         { "exec yes", ERR_TOO_BIG, "login: " },
 };
 
