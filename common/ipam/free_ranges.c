@@ -302,7 +302,7 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
                 free(cell);
                 return;
         }
-        p->n_free[f] = ipam_u128_add(p->n_free[f], ipam_u128_of(1));
+        p->n_free[f] = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(1)); /* ::/0 has 2^128 addresses. */
         *range = (struct ipam_free_range){ .first = at, .last = at, .order = r->order };
         /* Cannot collide, because the address was not free before. */
         ipam_tree_add(&p->free[f], &range->node, free_range_cmp);

@@ -72,6 +72,8 @@ static const struct script choosing[] = {
           "svc z ip=255.255.255.255\nsvc u 6 ip=ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff\nalloc z\nalloc u\nfree z\nfree u\nfree x\npools",
           "x 0.0.0.0@a,::@a\ny ::1@a\na 1/4294967295 2/9007199254740991\nz 255.255.255.255@a\n"
           "u ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff@a\na 0/4294967296 1/9007199254740991\n" },
+        { "the free count of ::/0 does not wrap when its only IP is released",
+          "pool a ::/1\nsvc x 6\nalloc x\npool a ::/0\nfree x\npools", "x ::@a\na 0/9007199254740991\n" },
         { "counters stop at 2^53 - 1 and come back exactly",
           "pool a fd00::/75 fd01::/64 10.0.0.0/31\nsvc x 6\nhold x\npools\npool a fd00::/76 10.0.0.0/31\npools",
           "a 0/2 1/9007199254740991\na 0/2 1/4503599627370495\n" },
