@@ -40,10 +40,14 @@ void swim_self_changed(struct swim *s)
 
 static void refute(struct swim *s, uint32_t accused_incarnation)
 {
+        /* Nothing is newer than UINT32_MAX. Wrapping around to 0 would also make the members that have not heard
+         * the accusation ignore this one. */
+        bool can_overtake = accused_incarnation < UINT32_MAX;
+
         assert(!s->leaving); /* A refutation would replace the queued leave message. */
         s->incarnation++;
-        if (accused_incarnation >= s->incarnation)
-                s->incarnation = accused_incarnation + 1;
+        if (can_overtake)
+                s->incarnation = MAX(s->incarnation, accused_incarnation + 1);
         s->stats.refutations++;
         swim_adjust_health(s, 1);
         swim_self_changed(s);

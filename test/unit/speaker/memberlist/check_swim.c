@@ -124,6 +124,7 @@ static const struct self_rule {
         { "suspect, older", MEMBERLIST_MSG_SUSPECT, 0, false, 1 },
         { "dead", MEMBERLIST_MSG_DEAD, 1, false, 2 },
         { "dead, far ahead", MEMBERLIST_MSG_DEAD, 7, false, 8 },
+        { "dead, so far ahead that nothing is newer", MEMBERLIST_MSG_DEAD, UINT32_MAX, false, 2 },
         { "the echo of our own", MEMBERLIST_MSG_ALIVE, 1, false, 1 },
         { "alive of a life before", MEMBERLIST_MSG_ALIVE, 9, false, 10 },
         { "alive, same incarnation, other meta", MEMBERLIST_MSG_ALIVE, 1, true, 2 },
