@@ -145,7 +145,9 @@ static void validate_ca(
                 require_renewal(result, CERT_RENEW_ALL, "the CA has no matching key");
         else if (X509_check_ca(ca) != 1)
                 require_renewal(result, CERT_RENEW_ALL, "the CA certificate is not marked as a CA");
-        else if (not_after_s(ca) <= now_s + renew_before_s || not_before_s(ca) > now_s)
+        else if (not_before_s(ca) > now_s)
+                require_renewal(result, CERT_RENEW_ALL, "the CA is not valid yet");
+        else if (not_after_s(ca) <= now_s + renew_before_s)
                 require_renewal(result, CERT_RENEW_ALL,
                         not_after_s(ca) <= now_s ? "the CA has expired" : "the CA expires soon");
 }
@@ -207,7 +209,9 @@ static void validate_leaf(struct cert_result *result, const struct cert_set *s, 
         result->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, params->now_s);
         if (ca && !is_signed_by(leaf, ca))
                 require_renewal(result, CERT_RENEW_LEAF, "the certificate was issued by another CA");
-        else if (not_after_s(leaf) <= params->now_s + renew_before_s || not_before_s(leaf) > params->now_s)
+        else if (not_before_s(leaf) > params->now_s)
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate is not valid yet");
+        else if (not_after_s(leaf) <= params->now_s + renew_before_s)
                 require_renewal(result, CERT_RENEW_LEAF,
                         is_current ? "the certificate expires soon" : "the certificate has expired");
 }

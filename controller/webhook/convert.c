@@ -133,6 +133,22 @@ static bool is_supported_version(const char *version)
         return strcmp(version, GROUP "v1beta1") == 0 || strcmp(version, GROUP "v1beta2") == 0;
 }
 
+/* Explains why editing @object has failed: a member has the wrong type, or else memory has run out. */
+static int edit_error(const cJSON *object, struct err *e)
+{
+        static const char *const paths[] = { "spec", "metadata", "metadata.annotations" };
+
+        for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+                const cJSON *m = json_at(object, paths[i]);
+                bool has_wrong_type = m && !cJSON_IsNull(m) && !cJSON_IsObject(m);
+
+                if (has_wrong_type)
+                        return err_set(e, ERR_REJECTED, "cannot convert a BGPPeer whose %s is not an object",
+                                paths[i]);
+        }
+        return -ENOMEM;
+}
+
 static int convert_one(cJSON *object, const char *to, struct err *e)
 {
         const char *from = json_str_at(object, "apiVersion", "");
@@ -145,7 +161,7 @@ static int convert_one(cJSON *object, const char *to, struct err *e)
                 return 0;
         r = strcmp(to, GROUP "v1beta1") == 0 ? to_v1beta1(object) : to_v1beta2(object);
         if (r < 0)
-                return r;
+                return edit_error(object, e);
         return cJSON_SetValuestring(member(object, "apiVersion"), to) ? 0 : -ENOMEM;
 }
 

@@ -126,6 +126,23 @@ START_TEST(renewal_follows_validity_period)
 }
 END_TEST
 
+START_TEST(reason_names_the_end_of_the_validity_period)
+{
+        struct cert_set renewed = CERT_SET_INIT;
+        struct cert_params later = params;
+
+        ck_assert_str_eq(validate_at(&initial, NOW - DAY).reason, "the CA is not valid yet");
+        ck_assert_str_eq(validate_at(&initial, NOW + 10 * YEAR - DAY).reason, "the CA expires soon");
+        ck_assert_str_eq(validate_at(&initial, NOW + 10 * YEAR).reason, "the CA has expired");
+        ck_assert_str_eq(validate_at(&initial, NOW + YEAR - DAY).reason, "the certificate expires soon");
+        ck_assert_str_eq(validate_at(&initial, NOW + YEAR).reason, "the certificate has expired");
+        later.now_s += DAY;
+        ck_assert_int_eq(cert_generate(&renewed, &initial, CERT_RENEW_LEAF, &later, 2), 0);
+        ck_assert_str_eq(validate_at(&renewed, NOW).reason, "the certificate is not valid yet");
+        cert_set_fini(&renewed);
+}
+END_TEST
+
 START_TEST(invalid_sets_require_renewal)
 {
         char empty[] = "", garbage[] = "x", truncated[] = "-----BEGIN CERTIFICATE-----\nMIIC";
@@ -410,6 +427,7 @@ int main(void)
         tcase_add_test(tc, openssl_verifies_generated_certs);
         tcase_add_test(tc, generates_pkcs1_keys_and_one_ca);
         tcase_add_loop_test(tc, renewal_follows_validity_period, 0, (int)ARRAY_LEN(time_cases));
+        tcase_add_test(tc, reason_names_the_end_of_the_validity_period);
         tcase_add_test(tc, invalid_sets_require_renewal);
         tcase_add_test(tc, renews_leaf);
         tcase_add_test(tc, supports_second_dns_name);

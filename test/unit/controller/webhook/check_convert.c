@@ -166,6 +166,12 @@ static const struct {
         { "[{'apiVersion':'metallb.io/v1beta1','kind':'IPAddressPool'}]", "v1beta2" },
         { "[{'apiVersion':'metallb.io/v1','kind':'BGPPeer'}]", "v1beta2" },
         { "[5]", "v1beta2" },
+        { "[{'apiVersion':'metallb.io/v1beta1','kind':'BGPPeer','metadata':{'annotations':{'" CONVERT_ANNOTATION
+          "':'{}'}},'spec':5}]",
+                "v1beta2" },
+        { "[{'apiVersion':'metallb.io/v1beta2','kind':'BGPPeer','metadata':[],'spec':{'vrf':'red'}}]",
+                "v1beta1" },
+        { "[" V2("'annotations':'x'", "'vrf':'red'") "]", "v1beta1" },
         { "[null]", "v1beta2" },
         { "[]", "v1" },
         { "[" V1("", "") ",{'kind':'BGPPeer'}]", "v1beta2" },
