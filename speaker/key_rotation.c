@@ -31,6 +31,25 @@ static void on_rekey(uv_timer_t *t)
         publish_keys(kr, "sending with the new key; the previous key is still accepted");
 }
 
+static void on_abandon(uv_timer_t *t)
+{
+        struct key_rotation *kr = container_of(t, struct key_rotation, rekey_timer);
+
+        assert(kr->conf.keys->has_next);
+        keyring_remove(kr->conf.keys, &kr->conf.keys->keys[1]);
+        publish_keys(kr, "the key of the canceled rotation is no longer accepted");
+}
+
+/* Handles a secret that holds the primary key. If that cancels a rotation, other speakers may already send with
+ * the new key. They get the reverted secret within one delay, and return to the old key after a second one. */
+static void cancel_rotation(struct key_rotation *kr)
+{
+        if (!kr->conf.keys->has_next)
+                return;
+        OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));
+        (void)uv_timer_start(&kr->rekey_timer, on_abandon, 2 * kr->conf.delay_ms, 0);
+}
+
 static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
 {
         struct key_rotation *kr = container_of(h, struct key_rotation, secret_poll);
@@ -50,8 +69,7 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
-                /* The secret was reverted to the current primary key. */
-                (void)uv_timer_stop(&kr->rekey_timer);
+                cancel_rotation(kr);
         } else {
                 kr->pending_key = fresh.keys[0];
                 publish_keys(kr, "the new key is accepted");

@@ -4,7 +4,8 @@
  *
  * The kubelets of different nodes deliver a new secret up to a minute or two apart, and a node that lacks the
  * new key drops messages encrypted with that key. The new key is therefore accepted for decryption at once,
- * but used for encryption only after a delay (--ml-key-delay). */
+ * but used for encryption only after a delay (--ml-key-delay). If the secret is reverted before that, the
+ * new key is dropped after twice the delay. */
 #include <uv.h>
 
 #include "speaker/dataplane/thread.h"

@@ -39,7 +39,7 @@ static bool has_key(const struct fixture *f, size_t at, const char *secret)
 /* Writes the secret until the rotation reacts, because the first poll only records the state of the file. */
 static void change_secret(struct fixture *f, const char *secret, bool starts_rotation)
 {
-        while ((bool)uv_is_active((uv_handle_t *)&f->rotation.rekey_timer) != starts_rotation) {
+        while ((f->rotation.pending_key.n > 0) != starts_rotation) {
                 write_secret(f, secret);
                 (void)uv_run(&f->loop, UV_RUN_ONCE);
         }
@@ -96,6 +96,11 @@ START_TEST(new_key_is_accepted_first_and_encrypts_later)
         while (!has_key(&f, 0, "second"))
                 (void)uv_run(&f.loop, UV_RUN_ONCE);
         ck_assert(has_key(&f, 1, "first"));
+        for (int i = 0; i < 10; i++) { /* A file that is rewritten with the same secret changes nothing. */
+                write_secret(&f, "second");
+                (void)uv_run(&f.loop, UV_RUN_ONCE);
+        }
+        ck_assert(!uv_is_active((uv_handle_t *)&f.rotation.rekey_timer));
         fixture_fini(&f);
 }
 END_TEST
@@ -106,8 +111,14 @@ START_TEST(reverted_secret_cancels_the_rotation)
 
         fixture_init(&f, 3600000);
         change_secret(&f, "second", true);
+        f.rotation.conf.delay_ms = 100;
         change_secret(&f, "first", false);
+        /* Other speakers may already send with the abandoned key. */
+        ck_assert(has_key(&f, 0, "first") && has_key(&f, 1, "second"));
+        while (uv_is_active((uv_handle_t *)&f.rotation.rekey_timer))
+                (void)uv_run(&f.loop, UV_RUN_ONCE);
         ck_assert(has_key(&f, 0, "first"));
+        ck_assert_uint_eq(f.keys.n, 1);
         fixture_fini(&f);
 }
 END_TEST
