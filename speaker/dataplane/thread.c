@@ -169,6 +169,16 @@ bool dataplane_is_alive(const struct dataplane *dp)
         return dp->missed < MISSED_HEARTBEATS_MAX;
 }
 
+/* Tells the thread to stop. A thread that is awake can see `stop` at once, so the lock keeps it from closing
+ * the wake handle before uv_async_send() has returned. */
+static void request_stop(struct dataplane *dp)
+{
+        uv_mutex_lock(&dp->lock);
+        atomic_store(&dp->stop, true);
+        (void)uv_async_send(&dp->wake);
+        uv_mutex_unlock(&dp->lock);
+}
+
 /* Creates the thread and the control loop's async handle. The thread waits for the lock until the handle has
  * been set up. If that setup fails, the thread is stopped again. */
 static int start(struct dataplane *dp, uv_loop_t *control, struct err *e)
@@ -189,8 +199,7 @@ static int start(struct dataplane *dp, uv_loop_t *control, struct err *e)
         uv_mutex_unlock(&dp->lock);
         if (r >= 0)
                 return 0;
-        atomic_store(&dp->stop, true);
-        (void)uv_async_send(&dp->wake);
+        request_stop(dp);
         (void)uv_thread_join(&dp->thread);
         return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
 }
@@ -351,6 +360,5 @@ void dataplane_close(struct dataplane *dp, void (*closed)(void *ctx), void *ctx)
                 return;
         /* The heartbeat uses the thread's wake handle, which is about to be closed. */
         (void)uv_timer_stop(&dp->heartbeat);
-        atomic_store(&dp->stop, true);
-        (void)uv_async_send(&dp->wake);
+        request_stop(dp);
 }

@@ -116,7 +116,9 @@ void dataplane_on_engine_closed(void *ctx)
         struct dataplane *dp = ctx;
 
         dp->engine = NULL;
+        uv_mutex_lock(&dp->lock); /* Wait until request_stop() in thread.c has finished with the handle. */
         uv_close((uv_handle_t *)&dp->wake, NULL);
+        uv_mutex_unlock(&dp->lock);
 }
 
 static void take_pods(struct dataplane *dp)
