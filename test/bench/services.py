@@ -43,8 +43,8 @@ def bare_patches(lab: Lab, names: list[str], directory: Path) -> float:
 
 
 def timestamps(line: dict) -> tuple[float, float]:
-    return (datetime.fromisoformat(line["requestReceivedTimestamp"]).timestamp(),
-            datetime.fromisoformat(line["stageTimestamp"]).timestamp())
+    return (datetime.fromisoformat(line["requestReceivedTimestamp"].replace("Z", "+00:00")).timestamp(),
+            datetime.fromisoformat(line["stageTimestamp"].replace("Z", "+00:00")).timestamp())
 
 
 def raw_entries(lab: Lab, since: int) -> list[dict]:

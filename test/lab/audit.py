@@ -46,7 +46,7 @@ def _entry(line: dict[str, Any]) -> Entry:
         resource += "/" + ref["subresource"]
     return Entry(line["user"]["username"].rsplit(":", 1)[-1], line["verb"], resource, ref.get("namespace", ""),
                  ref.get("name", ""), line.get("responseStatus", {}).get("code", 0), line.get("sourceIPs", [""])[0],
-                 datetime.fromisoformat(line["stageTimestamp"]).timestamp(), ref.get("apiGroup", ""))
+                 datetime.fromisoformat(line["stageTimestamp"].replace("Z", "+00:00")).timestamp(), ref.get("apiGroup", ""))
 
 
 class Audit:
