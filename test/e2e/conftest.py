@@ -8,13 +8,17 @@ A test file configures its lab with module variables:
     REVIVE        False: a program that a test stopped is not restarted
     VARIANT       asan or tsan: the build to run, unless LAB_BUILD names a build directory
 
+A build in this checkout that is older than its sources is rebuilt first.
 Each test gets its own addresses (`block`), and its objects are deleted afterwards.
 With LAB_KEEP=1 in the environment, the run stops at the first failure and leaves the lab up for inspection."""
 from __future__ import annotations
 
+import fcntl
+import functools
 import os
 import re
 import shutil
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -59,12 +63,34 @@ def clean_up(lab: Lab, revive: bool) -> None:
         lab.wait_for(f"{p.name} is ready again", lambda p=p: lab.program_ready(p), 60)
 
 
+@functools.cache
+def rebuild_if_stale(build: Path) -> None:
+    """Brings the programs in `build` up to date, unless that directory is not one of this checkout's."""
+    variant = {ROOT / "build": "release", ROOT / "build/asan": "asan", ROOT / "build/tsan": "tsan"}.get(build.resolve())
+    if not variant:
+        return
+    make = ["make", "-s", f"VARIANT={variant}", "all", "labtools"]
+    # make checks these two files on every run, so --question would always find work.
+    always_checked = [f"--assume-old=build/obj/{variant}/{name}" for name in ("flags", "lean")]
+    env = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MFLAGS")}
+    (ROOT / "build").mkdir(exist_ok=True)
+    with (ROOT / "build/e2e.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # test files run in parallel
+        if subprocess.run([*make, "--question", *always_checked], cwd=ROOT, env=env, capture_output=True).returncode != 0:
+            subprocess.run(make, cwd=ROOT, env=env, check=True)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def build_dir(request: pytest.FixtureRequest) -> Path:
+    """The directory of the programs that this test file runs."""
+    build = Path(os.environ.get("LAB_BUILD") or ROOT / "build" / getattr(request.module, "VARIANT", ""))
+    rebuild_if_stale(build)
+    return build
+
+
 @pytest.fixture(scope="module")
-def shared_lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    variant = None if "LAB_BUILD" in os.environ else getattr(request.module, "VARIANT", None)
-    build = ROOT / "build" / variant if variant else None
-    assert not build or (build / "lab/probe").exists(), f"first: make VARIANT={variant} all labtools"
-    with Lab(build=build, **getattr(request.module, "LAB", {})) as lab:
+def shared_lab(request: pytest.FixtureRequest, build_dir: Path) -> Iterator[Lab]:
+    with Lab(build=build_dir, **getattr(request.module, "LAB", {})) as lab:
         if getattr(request.module, "PROGRAMS", True):
             lab.start_programs(speaker_args=getattr(request.module, "SPEAKER_ARGS", None))
         lab.web = [lab.pod(f"web{n}", n) for n in range(1, len(lab.nodes) + 1)]
