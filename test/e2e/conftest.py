@@ -70,8 +70,8 @@ def rebuild_if_stale(build: Path) -> None:
     if not variant:
         return
     make = ["make", "-s", f"VARIANT={variant}", "all", "labtools"]
-    # make checks these two files on every run, so --question would always find work.
-    always_checked = [f"--assume-old=build/obj/{variant}/{name}" for name in ("flags", "lean")]
+    # make remakes these targets on every run, so --question would always find work.
+    always_checked = ["--assume-old=check-deps", "--assume-old=FORCE"]
     env = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MFLAGS")}
     (ROOT / "build").mkdir(exist_ok=True)
     with (ROOT / "build/e2e.lock").open("w") as lock:
