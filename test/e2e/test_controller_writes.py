@@ -173,6 +173,7 @@ def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
         lab.wait_for(f"{name} is reconciled", lambda name=name: is_reconciled(lab, name), 60, pause=0.5)
         events = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
         assert len(events) == 1, "expected exactly one StatusConflict event"
+        assert (POOL_ANNOTATION in events[0]["message"]) == (name == "stripped"), events[0]["message"]
     since = lab.audit.mark()
     time.sleep(2)
     assert not writes(lab, since), "quiet afterwards"

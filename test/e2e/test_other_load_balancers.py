@@ -187,3 +187,14 @@ def test_kube_vip_adding_ports_causes_no_write(lab: Lab, pool: str, start_other_
                  lambda: "ports" in lab.api.get(f"{SERVICES_PATH}/web")["status"]["loadBalancer"]["ingress"][0])
     time.sleep(3)
     assert not writes(lab, since) and other.writes == 2 and lab.addresses("web") == [ip]
+
+
+def test_takeover_removes_what_a_former_lb_left(lab: Lab, block: str, start_other_lb: Callable[..., OtherLoadBalancer]) -> None:
+    """The IP stays, because the new pool contains it. With ipMode Proxy, kube-proxy would ignore that IP."""
+    ip, path = block.split("-")[1], f"{SERVICES_PATH}/web"
+    create_service(lab, "web")
+    lab.api.patch(f"{path}/status?fieldManager=former", {"status": {"loadBalancer": {"ingress": [
+        {"ip": ip, "ipMode": "Proxy", "ports": [{"port": 80, "protocol": "TCP"}]}, {"hostname": "lb.example"}]}}})
+    lab.pool("pool", block)
+    lab.wait_for("only the IP is left", lambda: (found := lab.api.get(path)["status"]["loadBalancer"]["ingress"]) == [
+        {"ip": ip, "ipMode": "VIP"}] or NotYet(found))
