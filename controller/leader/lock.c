@@ -279,6 +279,19 @@ static void fall_back(struct leader_lock *l, bool is_served, uint64_t now_ms)
                 use_annotation(l, now_ms);
 }
 
+static void observe_confstate(
+        struct leader_lock *l, bool is_served, bool has_marker, const cJSON *record, uint64_t now_ms)
+{
+        if (has_marker && !l->has_lease_marker)
+                reset_lease_denials(l);
+        l->has_lease_marker = has_marker;
+        if (has_marker || !is_served)
+                reset_annotation_lock(l, now_ms);
+        observe_annotation(l, record, now_ms);
+        if (is_served)
+                note_lock_readable(l, &l->annotation, now_ms);
+}
+
 /* Handles the result of reading the ConfigurationState. @lease_was_denied is true if this read follows a
  * denied request for the Lease. */
 static void on_confstate_read(struct leader_lock *l, bool lease_was_denied, enum lease_result result,
@@ -301,15 +314,8 @@ static void on_confstate_read(struct leader_lock *l, bool lease_was_denied, enum
                 lease_read_failed(&l->annotation, now_ms);
                 return;
         }
-        if (has_marker && !l->has_lease_marker)
-                reset_lease_denials(l);
-        l->has_lease_marker = has_marker;
-        if (has_marker || !is_served)
-                reset_annotation_lock(l, now_ms);
         save_rv(l, confstate);
-        observe_annotation(l, record, now_ms);
-        if (is_served)
-                note_lock_readable(l, &l->annotation, now_ms);
+        observe_confstate(l, is_served, has_marker, record, now_ms);
         if (lease_is_held(&l->lease, now_ms)) {
                 if (!l->annotation.exists)
                         lead_by_lease(l, now_ms);

@@ -130,40 +130,61 @@ static struct patch_announced desired_announced_condition(
         return announced;
 }
 
+/* Stores the events of @p until its write has succeeded. Call it before remember_plan(). */
+static int update_pending_events(
+        struct reconciler_item *item, const struct service *service, const struct plan *p)
+{
+        bool has_other_ips = item->planned_ingress_hash != drift_hash_ingress(p->ingress, p->n_ingress);
+        /* The pending events describe a write which will never happen. */
+        bool are_obsolete =
+                p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || (p->n_events == 0 && has_other_ips);
+        struct pending_events *events = NULL;
+        int code;
+
+        if (are_obsolete)
+                item->pending_events = pending_events_free(item->pending_events);
+        if (p->n_events == 0)
+                return 0;
+        code = pending_events_new(
+                &events, item->pending_events, item->ns, item->name, service ? service->meta.uid : "", p);
+        if (code < 0)
+                return code;
+        pending_events_free(item->pending_events);
+        item->pending_events = events;
+        return 0;
+}
+
+/* Stores what later plans and the response need to know about @p. */
+static void remember_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
+{
+        uint64_t ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
+        bool is_unwritten = item->replaced_ingress_hash != 0 || item->planned_ingress_hash != ingress_hash;
+        bool replaces_ips = service && p->ingress_differs && is_unwritten;
+
+        item->replaced_ingress_hash =
+                replaces_ips ? drift_hash_ingress(service->ingress, service->n_ingress) : 0;
+        item->planned_ingress_hash = ingress_hash;
+        item->is_clearing = p->is_clearing;
+        item->is_assigned = p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED;
+        item->owns_ingress = item->is_assigned && !p->ingress_differs;
+}
+
 /* Sends the status update that @p needs, or postpones it, or finishes the item if none is needed. */
 static int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         struct patch_announced announced = desired_announced_condition(item, service, p);
         struct reconciler *s = item->reconciler;
-        struct pending_events *events = NULL;
         struct drift_write write;
-        uint64_t ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
         int code = reconciler_release_track(item, service, p);
 
         if (code < 0)
                 return code;
         reconciler_metrics_set_pending(&s->metrics, &item->pending_label, p->pending_reason);
         pending_events_log_plan(item->key, p);
-        /* Drop pending events that describe a write which will never happen. */
-        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN ||
-                (p->n_events == 0 && item->planned_ingress_hash != ingress_hash))
-                item->pending_events = pending_events_free(item->pending_events);
-        item->replaced_ingress_hash = service && p->ingress_differs &&
-                        (item->replaced_ingress_hash != 0 || item->planned_ingress_hash != ingress_hash)
-                ? drift_hash_ingress(service->ingress, service->n_ingress)
-                : 0;
-        item->planned_ingress_hash = ingress_hash;
-        item->is_clearing = p->is_clearing;
-        item->is_assigned = p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED;
-        item->owns_ingress = item->is_assigned && !p->ingress_differs;
-        if (p->n_events > 0) {
-                code = pending_events_new(&events, item->pending_events, item->ns, item->name,
-                        service ? service->meta.uid : "", p);
-                if (code < 0)
-                        return code;
-                item->pending_events = pending_events_free(item->pending_events);
-                item->pending_events = events;
-        }
+        code = update_pending_events(item, service, p);
+        remember_plan(item, service, p);
+        if (code < 0)
+                return code;
         if (service && reconciler_release_blocks_write(item, service, p))
                 return 0;
         if (!service || (!p->needs_write && !patch_announced_differs(service, &announced))) {
@@ -205,15 +226,31 @@ static bool wait_for_namespace(struct reconciler_item *item, const struct servic
         return true;
 }
 
+/* Plans the Service of @item, which exists. */
+static int plan_existing(
+        struct plan *ret, struct arena *a, struct reconciler_item *item, const struct service *service)
+{
+        struct reconciler *s = item->reconciler;
+        struct plan_conf conf = plan_conf_of(s);
+        const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
+        const struct plan_input in = { .service = service, .ns_labels = ns ? &ns->labels : NULL };
+        struct conflict_evidence evidence;
+        bool has_evidence =
+                s->conf.conflict_evidence && s->conf.conflict_evidence(s->conf.ctx, service, &evidence);
+
+        if (drift_is_late_write(service, item->replaced_ingress_hash, s->conf.ipam, item->key))
+                /* Forget the planned address, so that the status takes precedence, as it does at startup. */
+                (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
+        conf.evidence = has_evidence ? &evidence : NULL;
+        conf.is_takeover = !item->owns_ingress;
+        return plan_service(ret, a, s->conf.ipam, &conf, &in, reconciler_now(s));
+}
+
 static void plan_one(struct reconciler_item *item)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         struct reconciler *s = item->reconciler;
-        struct plan_conf conf = plan_conf_of(s);
         const struct service *service = reconciler_item_service(item);
-        const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
-        const struct plan_input in = { .service = service, .ns_labels = ns ? &ns->labels : NULL };
-        struct conflict_evidence evidence;
         struct plan p;
         int code = -ENOMEM;
 
@@ -221,15 +258,8 @@ static void plan_one(struct reconciler_item *item)
         if (wait_for_namespace(item, service))
                 return;
         reconciler_metrics_count_plan(&s->metrics, reconciler_now(s) - item->queued_ms);
-        if (service && drift_is_late_write(service, item->replaced_ingress_hash, s->conf.ipam, item->key))
-                /* Forget the planned address, so that the status takes precedence, as it does at startup. */
-                (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
-        if (service && s->conf.conflict_evidence &&
-                s->conf.conflict_evidence(s->conf.ctx, service, &evidence))
-                conf.evidence = &evidence;
-        conf.is_takeover = !item->owns_ingress;
         if (a && service)
-                code = plan_service(&p, a, s->conf.ipam, &conf, &in, reconciler_now(s));
+                code = plan_existing(&p, a, item, service);
         else if (a)
                 code = plan_deleted(&p, a, s->conf.ipam, item->key, reconciler_now(s));
         s->check_runnable = true;

@@ -188,11 +188,25 @@ static bool is_valid_for_all_hosts(X509 *leaf, const struct cert_params *params)
                 (!is_dns_name(params->alt_dns) || is_valid_for_host(leaf, params->alt_dns));
 }
 
+static void validate_issuer_and_period(struct cert_result *result, const struct cert_set *s, X509 *ca,
+        X509 *leaf, const struct cert_params *params, int64_t renew_before_s)
+{
+        bool is_current = not_after_s(leaf) > params->now_s && not_before_s(leaf) <= params->now_s;
+
+        result->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, params->now_s);
+        if (ca && !is_signed_by(leaf, ca))
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate was issued by another CA");
+        else if (not_before_s(leaf) > params->now_s)
+                require_renewal(result, CERT_RENEW_LEAF, "the certificate is not valid yet");
+        else if (not_after_s(leaf) <= params->now_s + renew_before_s)
+                require_renewal(result, CERT_RENEW_LEAF,
+                        is_current ? "the certificate expires soon" : "the certificate has expired");
+}
+
 static void validate_leaf(struct cert_result *result, const struct cert_set *s, X509 *ca, X509 *leaf,
         const struct cert_params *params, int64_t renew_before_s)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = read_key(s->tls_key);
-        bool is_current;
 
         if (!s->tls_crt || !*s->tls_crt)
                 require_renewal(result, CERT_RENEW_LEAF, "there is no certificate yet");
@@ -205,15 +219,7 @@ static void validate_leaf(struct cert_result *result, const struct cert_set *s, 
         if (result->renewal == CERT_RENEW_LEAF || !leaf || !key_matches(leaf, key) ||
                 !is_valid_for_all_hosts(leaf, params))
                 return;
-        is_current = not_after_s(leaf) > params->now_s && not_before_s(leaf) <= params->now_s;
-        result->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, params->now_s);
-        if (ca && !is_signed_by(leaf, ca))
-                require_renewal(result, CERT_RENEW_LEAF, "the certificate was issued by another CA");
-        else if (not_before_s(leaf) > params->now_s)
-                require_renewal(result, CERT_RENEW_LEAF, "the certificate is not valid yet");
-        else if (not_after_s(leaf) <= params->now_s + renew_before_s)
-                require_renewal(result, CERT_RENEW_LEAF,
-                        is_current ? "the certificate expires soon" : "the certificate has expired");
+        validate_issuer_and_period(result, s, ca, leaf, params, renew_before_s);
 }
 
 void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *params)

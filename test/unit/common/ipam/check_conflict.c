@@ -52,6 +52,22 @@ static void plan_until_quiet(const char *key)
         } while (w.n_writes > before);
 }
 
+static void run_clock_command(const char *word, const char *args)
+{
+        if (strcmp(word, "wait") == 0) {
+                w.conf.wall_s += strtol(args, NULL, 10);
+                w.now_ms += 1000 * (uint64_t)MAX(strtol(args, NULL, 10), 0L);
+                if (ipam_deadline(w.m) <= w.now_ms)
+                        ipam_tick(w.m, w.now_ms);
+        } else if (strcmp(word, "step") == 0) {
+                w.conf.wall_s += strtol(args, NULL, 10);
+        } else if (strcmp(word, "boot") == 0) {
+                w.conf.boot_id = (uint32_t)strtol(args, NULL, 10);
+        } else {
+                ck_assert_str_eq(word, "");
+        }
+}
+
 static void run_command(char *args)
 {
         const char *word = ipam_fixture_exec(&w, args) ? "" : strsep(&args, " ");
@@ -66,15 +82,6 @@ static void run_command(char *args)
                 w.conf.evidence = word[0] == 'k' ? &evidence : NULL;
         } else if (strcmp(word, "keep") == 0) {
                 w.conf.skip_conflicts = false;
-        } else if (strcmp(word, "wait") == 0) {
-                w.conf.wall_s += strtol(args, NULL, 10);
-                w.now_ms += 1000 * (uint64_t)MAX(strtol(args, NULL, 10), 0L);
-                if (ipam_deadline(w.m) <= w.now_ms)
-                        ipam_tick(w.m, w.now_ms);
-        } else if (strcmp(word, "step") == 0) {
-                w.conf.wall_s += strtol(args, NULL, 10);
-        } else if (strcmp(word, "boot") == 0) {
-                w.conf.boot_id = (uint32_t)strtol(args, NULL, 10);
         } else if (strcmp(word, "once") == 0 || strcmp(word, "lost") == 0) {
                 w.stale = word[0] == 'l';
                 ipam_fixture_plan(&w, args);
@@ -89,7 +96,7 @@ static void run_command(char *args)
                 ipam_fixture_restart(&w);
                 ipam_fixture_claim_all(&w, 0);
         } else {
-                ck_assert_str_eq(word, "");
+                run_clock_command(word, args);
         }
         ipam_audit(w.m);
 }
