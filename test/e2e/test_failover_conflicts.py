@@ -187,6 +187,21 @@ def test_service_answers_on_the_fourth_address(labs: Labs, kill: bool) -> None:
     assert not o.messages(o.second, "AddressInUse")
 
 
+def test_ip_is_settled_before_the_pods_are_ready(labs: Labs) -> None:
+    o = Overlap(labs)
+    o.host(o.v4[0])
+    o.lab.service(o.web, [], annotations={"metallb.io/address-pool": o.pool})
+    o.s.undo.callback(o.lab.delete_service, o.web)
+    o.wait_ips(o.web, o.v4[1])
+    time.sleep(5)
+    o.host(o.v4[1])
+    o.lab.delete_endpoint_slices(o.web)
+    o.lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", o.lab.endpoint_slice_object(o.web, o.lab.web))
+    o.lab.wait_for("a speaker finds the conflict", lambda: any(o.v4[1] in m for m in o.messages(o.web, "addressConflict")), 60)
+    time.sleep(REACTION_S)
+    assert o.lab.addresses(o.web) == [o.v4[1]]
+
+
 def test_same_mac_three_times_ends_the_search(labs: Labs) -> None:
     o = Overlap(labs)
     host = o.host(*o.v4[:4])
