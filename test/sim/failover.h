@@ -267,6 +267,7 @@ bool sim_lan_has_address(const struct sim_failover *d, unsigned k);
 /* Returns what engine_get_link() returns on node @k. */
 struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k);
 unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip); /* A sim_reply_fn. */
+void sim_lan_request(struct sim_failover *d, unsigned vip); /* The speakers get a request of the client. */
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip);
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n);
 /* The callbacks of struct failover_conf. */

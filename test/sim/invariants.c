@@ -181,7 +181,11 @@ void schedule_observe(struct schedule *r)
         judge_add_time(r);
         sim_metallb_update(&r->metallb);
         for (unsigned vip = 0; vip < d->n_vips; vip++) {
+                const unsigned was_at = d->clients[vip].at;
+
                 sim_client_update(&d->clients[vip], d, vip, sim_lan_reply, d);
+                if (d->clients[vip].at != was_at)
+                        sim_lan_request(d, vip);
                 check_bound(r, vip, SINGLE_OWNER, has_two_owners(d, vip));
                 check_bound(r, vip, ANSWERED, is_unanswered(r, vip));
                 check_bound(r, vip, NO_IDLE_WAIT, !has_owner(d, vip) && has_fit_node(r, vip));

@@ -195,6 +195,27 @@ unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip)
         return get_reply(d, SIM_LAN, k, vip, mac) ? MIN(host_of(SIM_LAN, mac), d->n) : SIM_NOBODY;
 }
 
+void sim_lan_request(struct sim_failover *d, unsigned vip)
+{
+        const struct ip own = { IP_V4, { 10, 255, 255, 1 } };
+        uint8_t client[6], mac[6];
+
+        sim_link_mac(client, SIM_LAN, d->n);
+        for (unsigned k = 0; k < d->n; k++) {
+                const int index = sim_link_reaches(d, SIM_LAN, d->n, k) ? sim_failover_index(d, k, vip) : -1;
+                const struct failover_request request = { .lan = SIM_LAN,
+                        .lan_mac = mac,
+                        .lan_address = sim_lan_has_address(d, k) ? &own : NULL,
+                        .sender = client };
+
+                if (index < 0)
+                        continue;
+                sim_link_mac(mac, SIM_LAN, k);
+                (void)failover_on_request(d->members[k]->failover, (size_t)index, &request, d->s->now_ms);
+                sim_wake(d->s, k);
+        }
+}
+
 static void probe_link(struct sim_failover_member *m, enum sim_link link, unsigned vip, const uint8_t *mac)
 {
         struct sim_failover *d = m->cluster;
