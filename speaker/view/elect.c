@@ -101,6 +101,19 @@ const struct cluster_pool *view_pool_of(const struct view *v, const struct view_
         return claim_find_pool(v->cluster, &vip->ip, next_service, &at);
 }
 
+/* Builds the VIP's candidate list. Without such lists, returns this node's interfaces in *ret if it is elected. */
+static int build_entry(struct view *v, struct view_vip *vip, const struct elect_input *in,
+        const struct elect_result *res, struct ifset **ret)
+{
+        if (res->chosen == SIZE_MAX)
+                return 0;
+        if (v->use_candidate_lists)
+                return view_build_candidates(v, vip, in, res->n_candidates);
+        if (res->chosen != cluster_tables(v->cluster)->self_index)
+                return 0;
+        return view_interfaces_of(v, in, res->chosen, ret);
+}
+
 int view_elect_vip(struct view *v, struct view_vip *vip)
 {
         const struct cluster_pool *pool = view_pool_of(v, vip);
@@ -128,15 +141,9 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
                 if (self != SIZE_MAX)
                         vip->local_reason = ((const struct elect_node_result *)v->ranks.p)[self].status;
         }
-        if (res.chosen != SIZE_MAX && v->use_candidate_lists) {
-                r = view_build_candidates(v, vip, &in, res.n_candidates);
-                if (r < 0)
-                        return r;
-        } else if (res.chosen != SIZE_MAX && res.chosen == self) {
-                r = view_interfaces_of(v, &in, res.chosen, &interfaces);
-                if (r < 0)
-                        return r;
-        }
+        r = build_entry(v, vip, &in, &res, &interfaces);
+        if (r < 0)
+                return r;
         for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, vip, &res, interfaces);
