@@ -200,8 +200,6 @@ static const char *skip_message(enum elect_reason reason)
         case ELECT_NO_ADVERTISEMENT:
         case ELECT_NOT_COVERED_HERE: return "no advertisement matching service on my node";
         case ELECT_NO_CANDIDATE: return "no available nodes";
-        case ELECT_SHARED_WITH_SELECTOR:
-                return "allow-shared-ip is incompatible with serviceSelectors on L2 advertisements";
         default: return elect_reason_message(reason);
         }
 }
@@ -216,9 +214,6 @@ static void log_not_announced(
                 log_error("IP allocated by controller not allowed by config", F_STR("service", service),
                         F_STR("ip", ip), F_STR("protocol", PROTOCOL),
                         F_STR("reason", skip_message(a->reason)));
-        else if (a->reason == ELECT_SHARED_WITH_SELECTOR)
-                log_warn("not announced", F_STR("event", "skipping should announce l2"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("reason", skip_message(a->reason)));
         else if (a->reason == ELECT_NOT_OWNER && !a->winner)
                 log_debug("this node is elected for the IP, but does not announce it yet",
                         F_STR("event", "shouldannounce"), F_STR("service", service), F_STR("ip", ip),
