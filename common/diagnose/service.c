@@ -450,23 +450,6 @@ static const char *describe_invalid_l2adv(struct model *m, const struct cluster_
         return "";
 }
 
-static const char *describe_sharing_conflict(struct diagnose_context *ctx, const struct cluster_pool *pool)
-{
-        struct diagnose_name_list l = { .model = ctx->model };
-
-        for (size_t i = 0; i < pool->n_l2advs; i++) {
-                const struct object *o = *pool->l2advs[i]->object;
-                const struct selector_list *selectors = &l2adv_of(o)->service_selectors;
-
-                if (selectors->n > 0 && selector_list_matches(selectors, &ctx->service->meta.labels))
-                        add_name(&l, o->name);
-        }
-        ctx->fix = "Remove the annotation or the serviceSelectors";
-        return arena_printf(ctx->model->arena,
-                "the annotation allow-shared-ip cannot be combined with the serviceSelectors of L2Advertisement %s",
-                names_text(&l));
-}
-
 static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
 {
         struct diagnose_name_list other = { .model = ctx->model };
@@ -509,7 +492,6 @@ static const char *describe_not_announced(
                 return arena_printf(ctx->model->arena, "%s%s",
                         describe_no_candidate(ctx, a->election.node_results),
                         describe_invalid_l2adv(ctx->model, a->election.pool));
-        case ELECT_SHARED_WITH_SELECTOR: return describe_sharing_conflict(ctx, a->election.pool);
         default: return elect_reason_message(a->reason);
         }
 }
@@ -718,11 +700,26 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
         add_finding(ctx, DIAGNOSE_NOTE, describe_blocked_port(m));
 }
 
+/* Adds a note if the elected node is not eligible for every Service on the IP. The IP has one owner, so that
+ * node also gets the traffic of the others. */
+static void note_unserved_sharers(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        const struct model_election *e = &a->election;
+        size_t n_served = e->node_results[e->result.chosen].n_served, n_active = 0;
+
+        for (size_t i = 0; i < e->n_claims; i++)
+                n_active += elect_claim_reason(&e->claims[i]) == ELECT_ANNOUNCED;
+        if (n_served < n_active)
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        arena_printf(ctx->model->arena,
+                                "no node is eligible for all Services that share %s, and %s is eligible for %zu of %zu",
+                                a->text, a->elected, n_served, n_active));
+}
+
 static const char *const condition_reasons[ELECT_N_REASONS] = {
         [ELECT_ANNOUNCED] = "NotTaken",
         [ELECT_IP_NOT_ALLOWED] = "NotInAnyPool",
         [ELECT_NO_ENDPOINTS] = "NoEndpoints",
-        [ELECT_SHARED_WITH_SELECTOR] = "SharedIPWithServiceSelector",
         [ELECT_NO_ADVERTISEMENT] = "NoAdvertisement",
         [ELECT_NO_CANDIDATE] = "NoNode",
 };
@@ -797,6 +794,7 @@ static int diagnose_address(
                 return 0;
         }
         diagnose_elected(ctx, a);
+        note_unserved_sharers(ctx, a);
         if (!pool_of(*a->election.pool->object)->is_routed && is_off_subnet(m, &c->ip))
                 add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(m->arena,

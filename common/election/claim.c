@@ -55,7 +55,6 @@ void claim_fill(struct elect_claim *ret, const struct service *s, bool any_endpo
         const struct cluster_pool *pool, const struct elect_l2adv **l2advs, const uint64_t *local)
 {
         *ret = (struct elect_claim){
-                .allows_sharing = service_annotation(&s->meta, "allow-shared-ip") != NULL,
                 .any_endpoint = any_endpoint,
                 .local_policy = s->local_policy,
                 .local_endpoints = local,

@@ -530,9 +530,7 @@ static int build_l2adv(struct cluster_l2adv *ret, struct cluster_tables *t,
                         scores[i] = score_of(l2adv, &nodes[i]->labels);
         }
         *ret = (struct cluster_l2adv){
-                .elect = { .selected_nodes = covers,
-                        .scores = scores,
-                        .selects_services = l2adv->service_selectors.n > 0 },
+                .elect = { .selected_nodes = covers, .scores = scores },
                 .object = &entry->effective,
         };
         return 0;

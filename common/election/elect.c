@@ -32,8 +32,6 @@ static const struct {
         [ELECT_INVALID_IP] = { "invalidIP", "invalidIP", "the Service's status contains an invalid IP" },
         [ELECT_IP_NOT_ALLOWED] = { "ipNotAllowed", "ipNotAllowed", "the IP is not in any pool" },
         [ELECT_NO_ENDPOINTS] = { "noEndpoints", "notOwner", "the Service has no ready endpoint" },
-        [ELECT_SHARED_WITH_SELECTOR] = { "sharedIPWithServiceSelector", "sharedIPWithServiceSelector",
-                "allow-shared-ip cannot be combined with an L2Advertisement that has serviceSelectors" },
         [ELECT_NO_ADVERTISEMENT] = { "noAdvertisement", "noMatchingAdvertisement",
                 "no L2Advertisement selects both the pool and the Service" },
         [ELECT_NO_CANDIDATE] = { "noCandidate", "notOwner", "no node is eligible to announce it" },
@@ -55,7 +53,7 @@ static const char *const node_status_messages[ELECT_N_NODE_STATUSES] = {
         [ELECT_EXCLUDED] = "it has the label node.kubernetes.io/exclude-from-external-load-balancers",
         [ELECT_NOT_COVERED] = "no matching L2Advertisement selects it",
         [ELECT_NO_LOCAL_ENDPOINT] = "externalTrafficPolicy is Local and it has no ready endpoint",
-        [ELECT_SERVES_FEWER] = "other nodes have endpoints for more of the Services that share the IP",
+        [ELECT_SERVES_FEWER] = "other nodes are eligible for more of the Services that share the IP",
         [ELECT_NOT_READY] = "it is not Ready, and memberlist is disabled",
         [ELECT_IP_NOT_ANNOUNCED] = "eligible, but the IP is not announced",
 };
@@ -113,9 +111,6 @@ enum elect_reason elect_claim_reason(const struct elect_claim *c)
 {
         if (!c->any_endpoint)
                 return ELECT_NO_ENDPOINTS;
-        for (size_t i = 0; c->allows_sharing && i < c->n_l2advs; i++)
-                if (c->l2advs[i]->selects_services)
-                        return ELECT_SHARED_WITH_SELECTOR;
         return c->n_l2advs > 0 ? ELECT_ANNOUNCED : ELECT_NO_ADVERTISEMENT;
 }
 

@@ -9,8 +9,9 @@
  * Candidates are ordered as in MetalLB: by score (from the L2Advertisements' preferredNodeSelectors)
  * descending, then by the SHA-256 of "<node>#<address>" ascending. With one claim, or with claims that allow
  * the same nodes and give them the same scores, the candidates and the winner are the same as in MetalLB. If
- * the claims differ (for example, Services in different namespaces with externalTrafficPolicy Local and
- * different endpoints), the candidates are the nodes that can serve the most claims.
+ * the claims differ (because different L2Advertisements select their Services, or because of their endpoints
+ * under externalTrafficPolicy Local), the candidates are the nodes that can serve the most claims. If no node
+ * can serve them all, the IP is still announced, as in MetalLB.
  * For a member of a spread group, elect_input.spread takes precedence over the hash.
  *
  * Events, status, metrics, logs and the CLI all use the same result. The result does not depend on the order
@@ -30,9 +31,6 @@ enum elect_reason {
         ELECT_INVALID_IP, /* An ingress entry is not a valid IP. */
         ELECT_IP_NOT_ALLOWED, /* No pool contains the IP, or it is a node's own IP. */
         ELECT_NO_ENDPOINTS, /* The Service has no usable (ready or serving) endpoint. */
-        /* The Service has the allow-shared-ip annotation, and one of its L2Advertisements has
-         * serviceSelectors. */
-        ELECT_SHARED_WITH_SELECTOR,
         ELECT_NO_ADVERTISEMENT, /* No L2Advertisement selects both this pool and this Service. */
         ELECT_NO_CANDIDATE, /* No node is eligible; each node has its own elect_node_status. */
         ELECT_NOT_COVERED_HERE, /* None of the applicable L2Advertisements selects the local node. */
@@ -99,11 +97,9 @@ struct elect_l2adv { /* An L2Advertisement that selects the pool of the IP. */
         /* Score of each node from preferredNodeSelectors, or NULL if there are no preferences. Scores of
          * nodes that are not in selected_nodes are ignored. */
         const int64_t *scores;
-        bool selects_services; /* The L2Advertisement has serviceSelectors. */
 };
 
 struct elect_claim { /* One Service that has the IP in its status. */
-        bool allows_sharing; /* The Service has an allow-shared-ip annotation, with any value. */
         bool any_endpoint; /* The Service has a usable endpoint on any node. */
         bool local_policy; /* externalTrafficPolicy is Local. */
         /* Bitmap of the nodes with a usable endpoint. Read only if local_policy is set. */

@@ -192,10 +192,29 @@ def test_service_selectors(lab: Lab, block: str) -> None:
     assert not lab.client.who_has(out)
     lab.api.patch("/api/v1/namespaces/default/services/out", {"metadata": {"labels": {"public": "yes"}}})
     wait_elected(lab, out, ALL)
-    # IP sharing and serviceSelectors are incompatible, because Services that share an IP could be elected on different nodes.
-    lab.api.patch("/api/v1/namespaces/default/services/in", {"metadata": {"annotations": {
-        "metallb.io/allow-shared-ip": "x"}}})
-    wait_sole_owner(lab, lab.wait_address("in"), None)
+
+
+def test_shared_ip_with_service_selectors(lab: Lab, block: str) -> None:
+    """One node announces the IP: a node that the L2Advertisements of all its Services allow, if there is one."""
+    ip = block.split("-")[1]
+    first = winner(ALL, ip)
+    second = winner(set(ALL) - {first}, ip)
+    third = next(n for n in ALL if n not in (first, second))
+
+    def allow(name: str, *nodes: str) -> None:
+        lab.advertisement(name, serviceSelectors=[{"matchLabels": {"app": name}}],
+                          nodeSelectors=[{"matchLabels": {"kubernetes.io/hostname": n}} for n in nodes])
+    lab.pool("pool", block)
+    for port, (name, node) in enumerate((("a", first), ("b", second)), 80):
+        allow(name, node, third)
+        lab.service(name, lab.web, port=port, labels={"app": name}, loadBalancerIP=ip, annotations={"metallb.io/allow-shared-ip": "x"})
+    wait_sole_owner(lab, ip, third)
+    for name in ("a", "b"):
+        wait_status(lab, name, third)
+        wait_why(lab, name, f"{ip} is announced by {third}\n")
+    allow("b", second)
+    wait_sole_owner(lab, ip, first)
+    wait_why(lab, "b", f"no node is eligible for all Services that share {ip}")
 
 
 def test_interfaces(lab: Lab, block: str) -> None:

@@ -102,10 +102,8 @@ END_TEST
 
 /* The test cases describe a claim as text, in which MASK is a list of node indexes:
  *   e            the Service has endpoints
- *   s            the Service allows a shared IP
  *   lMASK        externalTrafficPolicy Local, with endpoints on these nodes
  *   aMASK        an L2Advertisement that selects these nodes, optionally followed by:
- *   !            the L2Advertisement has serviceSelectors
  *   +NODE=SCORE  the L2Advertisement prefers this node */
 struct test_l2adv {
         uint64_t covers[1];
@@ -138,7 +136,6 @@ static void build_claim(struct test_claims *b, size_t c, const char *text)
         for (const char *p = text; *p;) {
                 switch (*p++) {
                 case 'e': claim->any_endpoint = true; break;
-                case 's': claim->allows_sharing = true; break;
                 case 'l':
                         claim->local_policy = true;
                         p = read_mask(p, b->local[c]);
@@ -149,7 +146,6 @@ static void build_claim(struct test_claims *b, size_t c, const char *text)
                         b->list[c][claim->n_l2advs++] = &l2adv->l2adv;
                         p = read_mask(p, l2adv->covers);
                         break;
-                case '!': l2adv->l2adv.selects_services = true; break;
                 case '+':
                         l2adv->l2adv.scores = l2adv->scores;
                         l2adv->scores[*p - '0'] = strtoll(p + 2, &end, 10);
@@ -188,9 +184,6 @@ static const struct {
         { "no advertisement", ".....", { "e" }, ELECT_NO_ADVERTISEMENT, "-----" },
         { "no endpoint", ".....", { "a01234" }, ELECT_NO_ENDPOINTS, "-----" },
         { "no endpoint comes before no advertisement", "s....", { "" }, ELECT_NO_ENDPOINTS, "s----" },
-        { "shared", ".....", { "es a01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "shared with a selector", ".....", { "es a01234 a0!" }, ELECT_SHARED_WITH_SELECTOR, "-----" },
-        { "selector without sharing", ".....", { "e a01234!" }, ELECT_ANNOUNCED, "Crrrr" },
         { "preferred", ".....", { "e a01234+2=10" }, ELECT_ANNOUNCED, "rrCrr" },
         { "equal scores go by hash", ".....", { "e a01234+2=10+3=10" }, ELECT_ANNOUNCED, "rrrCr" },
         { "scores add up over advertisements", ".....", { "e a01234+2=10 a01234+3=6 a3+3=5" },
@@ -203,15 +196,17 @@ static const struct {
         { "local outside the advertisement", ".....", { "el23 a014" }, ELECT_NO_CANDIDATE, "llccl" },
         { "local without a node name", ".....", { "el a01234" }, ELECT_NO_CANDIDATE, "lllll" },
         { "cluster ignores where endpoints are", ".....", { "e a01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "two alike", ".....", { "es a01234", "es a01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "one without endpoints takes no part", ".....", { "es a01234", "sl a1" }, ELECT_ANNOUNCED,
-                "Crrrr" },
-        { "different local sets meet", ".....", { "esl012 a01234", "esl123 a01234" }, ELECT_ANNOUNCED,
+        { "two alike", ".....", { "e a01234", "e a01234" }, ELECT_ANNOUNCED, "Crrrr" },
+        { "one without endpoints takes no part", ".....", { "e a01234", "l a1" }, ELECT_ANNOUNCED, "Crrrr" },
+        { "different local sets meet", ".....", { "el012 a01234", "el123 a01234" }, ELECT_ANNOUNCED,
                 "fCrfl" },
-        { "disjoint local sets: one is served", ".....", { "esl1 a01234", "esl2 a01234" }, ELECT_ANNOUNCED,
+        { "disjoint local sets: one is served", ".....", { "el1 a01234", "el2 a01234" }, ELECT_ANNOUNCED,
                 "lCrll" },
-        { "local beside cluster", ".....", { "esl12 a01234", "es a01234" }, ELECT_ANNOUNCED, "fCrff" },
-        { "who serves all but is unable", ".s...", { "esl12 a01234", "esl1 a01234" }, ELECT_ANNOUNCED,
+        { "different advertisements meet", ".....", { "e a012", "e a123" }, ELECT_ANNOUNCED, "fCrfc" },
+        { "disjoint advertisements: one node announces", ".....", { "e a1", "e a2" }, ELECT_ANNOUNCED,
+                "cCrcc" },
+        { "local beside cluster", ".....", { "el12 a01234", "e a01234" }, ELECT_ANNOUNCED, "fCrff" },
+        { "who serves all but is unable", ".s...", { "el12 a01234", "el1 a01234" }, ELECT_ANNOUNCED,
                 "lsCll" },
         { "both refused for different reasons", ".....", { "e", "" }, ELECT_NO_ADVERTISEMENT, "-----" },
 };
@@ -310,11 +305,9 @@ static void make_random_input(struct random_input *w, struct rng *rng)
                                 elect_set_bit(w->local[c], i);
         }
         for (size_t a = 0; a < 3; a++)
-                w->l2advs[a] = (struct elect_l2adv){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL,
-                        rng_below(rng, 6) == 0 };
+                w->l2advs[a] = (struct elect_l2adv){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL };
         for (size_t c = 0; c < 2; c++) {
-                w->claims[c] = (struct elect_claim){ .allows_sharing = rng_below(rng, 4) == 0,
-                        .any_endpoint = rng_below(rng, 8) > 0,
+                w->claims[c] = (struct elect_claim){ .any_endpoint = rng_below(rng, 8) > 0,
                         .local_policy = rng_below(rng, 2) > 0,
                         .local_endpoints = w->local[c],
                         .l2advs = w->lists[c] };
