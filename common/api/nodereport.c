@@ -35,6 +35,11 @@ const struct nodereport_watched *nodereport_find_watched(const struct nodereport
 
 /* ---- Encoding ---- */
 
+static int compare_names(const void *a, const void *b)
+{
+        return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
 static int compare_watched(const void *a, const void *b)
 {
         const struct nodereport_watched *x = a, *y = b;
@@ -196,6 +201,11 @@ static void put_watched(struct buf *b, const struct nodereport *r, size_t i)
         buf_adds(b, r->watched[i].is_silent ? ",\"silent\":true}" : "}");
 }
 
+static void put_absent(struct buf *b, const struct nodereport *r, size_t i)
+{
+        buf_add_json(b, r->absent[i]);
+}
+
 /* Appends the list @key with as many entries as keep the report within NODEREPORT_MAX - TAIL_RESERVE bytes.
  * Appends nothing for an empty list. */
 static void put_list(struct buf *b, const char *key, struct nodereport *r, size_t n,
@@ -260,6 +270,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         sort_array(r->unfit, r->n_unfit, sizeof(*r->unfit), compare_unfit);
         sort_array(r->unchecked, r->n_unchecked, sizeof(*r->unchecked), compare_ips);
         sort_array(r->watched, r->n_watched, sizeof(*r->watched), compare_watched);
+        sort_array(r->absent, r->n_absent, sizeof(*r->absent), compare_names);
         r->truncated = false;
         buf_addf(out, "{\"v\":%d", NODEREPORT_FORMAT);
         put_text(out, "ver", r->version);
@@ -269,6 +280,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
                 put_text(out, "fwdcheck", forwarding_names[r->forwarding]);
         if (r->spread != NODEREPORT_SPREAD_OFF)
                 put_text(out, "spread", r->spread == NODEREPORT_SPREAD_ON ? "on" : "waiting");
+        buf_adds(out, r->spreads_over_speakers ? ",\"speakernodes\":true" : "");
         put_memberlist(out, r);
         put_list(out, "watched", r, r->n_watched, put_watched);
         put_list(out, "held", r, r->n_blocked, put_blocked);
@@ -277,6 +289,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         put_list(out, "unfit", r, r->n_unfit, put_unfit);
         put_list(out, "unchecked", r, r->n_unchecked, put_unchecked);
         put_list(out, "moves", r, r->n_moves, put_move);
+        put_list(out, "absent", r, r->n_absent, put_absent);
         buf_adds(out, r->truncated ? ",\"cut\":true}" : "}");
 }
 
@@ -492,6 +505,20 @@ static void get_watched(struct nodereport *r, struct arena *a, const cJSON *tree
         }
 }
 
+static void get_speaker_nodes(struct nodereport *r, struct arena *a, const cJSON *tree)
+{
+        const cJSON *list, *item;
+
+        r->spreads_over_speakers = get_flag(tree, "speakernodes");
+        r->absent = alloc_for_list(a, tree, "absent", sizeof(*r->absent), &list);
+        if (!r->absent)
+                return;
+        cJSON_ArrayForEach (item, list) {
+                if (cJSON_IsString(item))
+                        r->absent[r->n_absent++] = arena_dup(a, item->valuestring);
+        }
+}
+
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -526,6 +553,7 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         get_forwarding(&r, a, tree);
         get_moves(&r, a, tree);
         get_watched(&r, a, tree);
+        get_speaker_nodes(&r, a, tree);
         if (!arena_ok(a))
                 return -ENOMEM;
         *ret = r;

@@ -4,7 +4,8 @@
  * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
  * logging.
  *
- *   {"v":2,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
+ *   {"v":3,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
+ *    "speakernodes":true,
  *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "watched":[{"n":NODE,"silent":B}],
@@ -12,7 +13,7 @@
  *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}],
  *    "unfit":[{"ip":IP,"s":FITNESS}],"unchecked":[IP],
- *    "moves":[{"ip":IP,"from":NODE,"cause":CAUSE,"at":TIME}]}
+ *    "moves":[{"ip":IP,"from":NODE,"cause":CAUSE,"at":TIME}],"absent":[NODE]}
  *
  * "ring" describes the memberlist cluster and is omitted without memberlist. "withhold" is the end of the
  * failback delay, "ours" marks a metallb-c speaker, "allnodes" means --ignore-exclude-lb, "held" lists
@@ -23,6 +24,7 @@
  *
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
  * "nofailback", "awaited", "first", "unfit", "unchecked", "moves" and "spread"; struct nodereport describes them.
+ * Version 3 adds "speakernodes" and "absent".
  * Every reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
@@ -31,12 +33,13 @@
 #include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
-#define NODEREPORT_FORMAT     2 /* The "v" that the encoder writes. */
+#define NODEREPORT_FORMAT     3 /* The "v" that the encoder writes. */
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
 #define NODEREPORT_MEMBERS_MAX 64
 #define NODEREPORT_LINKS_MAX   64 /* A speaker reports at most this many interfaces. */
 #define NODEREPORT_MOVES_MAX   32 /* A speaker reports at most this many moves. */
+#define NODEREPORT_ABSENT_MAX  32 /* A speaker reports at most this many absent speakers. */
 #define NODEREPORT_WATCHED_MAX 32 /* A speaker watches at most this many nodes. */
 
 struct nodereport_watched { /* Another node that this speaker probes, and that has answered before. */
@@ -153,6 +156,11 @@ struct nodereport {
         size_t n_moves;
         struct nodereport_watched *watched;
         size_t n_watched;
+        /* Spread groups are placed on the nodes that have a speaker. If false, they are placed on all Nodes. */
+        bool spreads_over_speakers;
+        /* Nodes that have just lost their speaker and its Pod, and still count as having one. */
+        const char **absent;
+        size_t n_absent;
 };
 
 static inline bool nodereport_in_failback_delay(const struct nodereport *r, int64_t now_s)

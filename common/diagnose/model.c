@@ -230,6 +230,7 @@ static int build(struct model *m)
                 return -ENOMEM;
         m->groups = &m->own_groups;
         m->spread_off = model_why_spread_is_off(m);
+        model_mark_spread_nodes(m);
         return add_services(m);
 }
 

@@ -54,6 +54,12 @@ static bool reports_peer_dead(const struct model_speaker *s, const char *node)
         return false;
 }
 
+/* A Node without a speaker Pod is missing from an abbreviated member list because it is no member. */
+static bool may_be_unlisted_member(const struct model *m, const struct model_speaker *s)
+{
+        return s->pod || m->n_speaker_pods == 0;
+}
+
 /* Counts each entry in the member list of @from as a vote on whether that speaker is alive. The entry for
  * @from is skipped, because a speaker always sees itself as alive. If the cluster is too large to list in a
  * report, only the members that are not alive are listed. */
@@ -65,7 +71,8 @@ static void count_votes(struct model *m, const struct model_speaker *from)
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 total += r->state_counts[i];
         for (size_t i = 0; i < m->tables->n_nodes && total > r->n_members; i++)
-                m->speakers[i].alive_votes += &m->speakers[i] != from;
+                if (may_be_unlisted_member(m, &m->speakers[i]))
+                        m->speakers[i].alive_votes += &m->speakers[i] != from;
         for (size_t k = 0; k < r->n_members; k++) {
                 struct model_speaker *s = speaker_at(m, r->members[k].name);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The part of model.h that finds out whether the speakers use spread groups. Pure: no I/O, clock or logging. */
+/* The part of model.h that finds out whether the speakers use spread groups, and on which nodes. Pure: no I/O,
+ * clock or logging. */
 #include "common/diagnose/internal.h"
 
 /* Returns why @s keeps spread groups off, or NULL. */
@@ -38,4 +39,54 @@ const char *model_why_spread_is_off(struct model *m)
                 return NULL;
         return cause ? cause
                      : "a speaker that does not use them ran within the last hour. Upgrade it, or wait";
+}
+
+/* Returns the report of @s if that speaker is alive and uses spread groups, otherwise NULL. */
+static const struct nodereport *spread_report(const struct model_speaker *s)
+{
+        bool uses_groups = s->alive && s->report && s->report->spread == NODEREPORT_SPREAD_ON;
+
+        return uses_groups ? s->report : NULL;
+}
+
+static bool groups_use_all_nodes(const struct model *m)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = spread_report(&m->speakers[i]);
+                bool uses_all = r && !r->spreads_over_speakers;
+
+                if (uses_all)
+                        return true;
+        }
+        return !m->speakers_known;
+}
+
+/* A ConfigurationState can outlive its Pod, so it counts only if the Pods are unknown. */
+static bool has_speaker(const struct model *m, const struct model_speaker *s)
+{
+        if (s->alive)
+                return true;
+        if (s->is_restarting)
+                return true;
+        return m->n_speaker_pods > 0 ? s->pod != NULL : s->state != NULL;
+}
+
+static void count_absent_speakers(struct model *m, const struct nodereport *r)
+{
+        for (size_t i = 0; r && i < r->n_absent; i++) {
+                const struct model_speaker *s = model_find_speaker(m, r->absent[i]);
+
+                if (s)
+                        m->tables->nodes[s - m->speakers].outside_spread = false;
+        }
+}
+
+void model_mark_spread_nodes(struct model *m)
+{
+        if (groups_use_all_nodes(m))
+                return;
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                m->tables->nodes[i].outside_spread = !has_speaker(m, &m->speakers[i]);
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                count_absent_speakers(m, spread_report(&m->speakers[i]));
 }

@@ -472,6 +472,7 @@ static int build_nodes(struct cluster *c, struct cluster_tables *t, struct clust
                         .last_resort = !c->members->is_alive && list[i]->unready,
                         .control_plane =
                                 kv_get(&list[i]->labels, "node-role.kubernetes.io/control-plane") != NULL,
+                        .outside_spread = !members_has_speaker(c->members, list[i]->name),
                 };
                 if (strcmp(list[i]->name, c->self) == 0)
                         t->self_index = i;

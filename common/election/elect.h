@@ -75,6 +75,8 @@ struct elect_node { /* Node properties that are the same for every IP. Node name
         bool excluded;
         bool last_resort; /* The node is a candidate only if no other node is eligible. */
         bool control_plane; /* The node has the label node-role.kubernetes.io/control-plane; see spread.c. */
+        /* The node has no speaker at all, rather than one that is down, so spread groups leave it out. */
+        bool outside_spread;
 };
 
 /* Checks the Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the

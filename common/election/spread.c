@@ -80,17 +80,18 @@ static size_t choose(const struct elect_order *orders, size_t k, const struct el
         return best;
 }
 
-/* Makes every node eligible, except for a control plane that is excluded as a whole. That is how kubeadm and
- * Talos set a cluster up, whereas the label on other nodes comes and goes with maintenance. */
+/* Makes every node that has a speaker eligible, except for a control plane that is excluded as a whole. That is
+ * how kubeadm and Talos set a cluster up, whereas the label on other nodes comes and goes with maintenance. */
 static void assume_healthy(struct elect_node *ret, const struct cluster_tables *t)
 {
         bool all_excluded = true;
 
         for (size_t i = 0; i < t->n_nodes; i++)
-                all_excluded &= !t->nodes[i].control_plane || t->nodes[i].excluded;
+                if (!t->nodes[i].outside_spread)
+                        all_excluded &= !t->nodes[i].control_plane || t->nodes[i].excluded;
         for (size_t i = 0; i < t->n_nodes; i++)
                 ret[i] = (struct elect_node){ .name = t->nodes[i].name,
-                        .has_speaker = true,
+                        .has_speaker = !t->nodes[i].outside_spread,
                         .excluded = all_excluded && t->nodes[i].control_plane };
 }
 

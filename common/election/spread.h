@@ -3,9 +3,10 @@
 /* spread - orders the nodes for the members of a spread group (spread_group.h), so that their IPs are on
  * different nodes. Pure: no I/O, clock or logging.
  *
- * The order of a member depends only on the configuration and on the older members. It does not depend on which
- * nodes are alive, are excluded or have an endpoint; the election skips such nodes afterwards. So a lost node
- * moves only its own IPs, and a new member moves none.
+ * The order of a member depends only on the configuration, on which nodes have a speaker, and on the older
+ * members. It does not depend on which nodes are alive, are excluded or have an endpoint; the election skips such
+ * nodes afterwards. So a lost node moves only its own IPs, and a new member moves none. Neither does a Node
+ * without a speaker (elect_node.outside_spread).
  *
  * If N members have the same n best-preferred nodes, no node gets more than ceil(N / n) of them, and no more
  * than ceil(N / (n - 1)) after the loss of any one node. */

@@ -212,6 +212,7 @@ def test_shared_ip_with_service_selectors(lab: Lab, block: str) -> None:
     for name in ("a", "b"):
         wait_status(lab, name, third)
         wait_why(lab, name, f"{ip} is announced by {third}\n")
+    lab.remove("l2advertisements", "b")
     allow("b", second)
     wait_sole_owner(lab, ip, first)
     wait_why(lab, "b", f"no node is eligible for all Services that share {ip}")
@@ -437,6 +438,37 @@ def test_spread_group_survives_a_power_loss(lab: Lab, pool: str, block: str) -> 
         lost.power_on()
     wait_owners(lab, ips, lambda nodes: nodes == placed)
     lab.wait_for("only the lost node's IP was withdrawn", lambda: withdrawals(lab, placed[1:]) == before + 1)
+
+
+def test_spread_group_uses_only_nodes_with_a_speaker(lab: Lab, pool: str, block: str) -> None:
+    """Neither new Nodes without a speaker nor a rolling update with a gap between two Pods moves an IP."""
+    ips = create_group(lab, block)
+    placed = wait_owners(lab, ips, lambda nodes: sorted(nodes) == ALL)
+    places = "group dns places " + ", ".join(f"dns{i} on {node}" for i, node in enumerate(placed))
+    before = withdrawals(lab, ALL)
+    bare = [f"bare{n}" for n in range(6)]
+    try:
+        for name in bare:
+            lab.api.create("/api/v1/nodes", {"metadata": {"name": name}})
+        wait_why(lab, "dns0", "bare5")
+        wait_why(lab, "dns0", places)
+        time.sleep(2)  # A handover would take less than a second.
+        assert wait_owners(lab, ips, bool) == placed and withdrawals(lab, ALL) == before
+        for name, speaker in lab.speakers.items():
+            others = [n for n in ALL if n != name]
+            kept = {n: len(lab.speakers[n].lines(event="serviceWithdrawn", ip=[ips[placed.index(n)]])) for n in others}
+            speaker.delete_pod()
+            speaker.stop()
+            time.sleep(2)
+            wait_why(lab, "dns0", places)
+            speaker.create_pod()
+            speaker.start()
+            lab.wait_for("the speaker is ready", lambda speaker=speaker: lab.program_ready(speaker), 30)
+            wait_owners(lab, ips, lambda nodes: nodes == placed)
+            assert kept == {n: len(lab.speakers[n].lines(event="serviceWithdrawn", ip=[ips[placed.index(n)]])) for n in others}
+    finally:
+        for name in bare:
+            lab.api.delete(f"/api/v1/nodes/{name}")
 
 
 def test_spread_groups_wait_for_every_speaker(lab: Lab, pool: str, block: str) -> None:

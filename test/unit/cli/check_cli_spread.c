@@ -15,11 +15,22 @@
 #define ON(n)             STATES(n, "\"spread\":\"on\",")
 #define WAITING(n)        STATES(n, "\"spread\":\"waiting\",")
 #define ALL_ON            ON("1") ON("2")
-#define BOTH              DB("g") WEB("g")
-#define OFF               "spread groups are off: "
-#define N2_IS_OLD         OFF "the speaker on n2 does not use them. Upgrade it, and do not set --spread-groups=false"
-#define INVALID           "the annotation metallb.io/spread-group is ignored, because its value is not a valid name"
-#define COMPARED          "of the Services in the files, only the spread group is compared\n"
+#define NEW(n, keys)      STATES(n, "\"spread\":\"on\",\"speakernodes\":true," keys)
+#define ALONE(n)          REPORT_WITH(n, "\"spread\":\"on\",\"speakernodes\":true,\"ring\":{\"joined\":true},")
+#define ALL_NEW           NEW("1", "") NEW("2", "")
+/* A third Node, which the hash prefers for the IP of db. */
+#define THIRD NODE(META("n3"))
+#define SEES_N3(state) \
+        REPORT_WITH("2", \
+                "\"spread\":\"on\",\"speakernodes\":true,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n3\",\"ours\":true,\"s\":" state \
+                "}]},")
+#define WITHOUT_N3 "places db on n1, web on n2\n"
+#define WITH_N3    "places db on n3, web on n2\n"
+#define BOTH       DB("g") WEB("g")
+#define OFF        "spread groups are off: "
+#define N2_IS_OLD  OFF "the speaker on n2 does not use them. Upgrade it, and do not set --spread-groups=false"
+#define INVALID    "the annotation metallb.io/spread-group is ignored, because its value is not a valid name"
+#define COMPARED   "of the Services in the files, only the spread group is compared\n"
 
 static const struct {
         const char *objects, *text;
@@ -28,6 +39,23 @@ static const struct {
         { .objects = BOTH ALL_ON, "\nspread      group g places db on n1, web on n2\n" },
         { .objects = BOTH ALL_ON, "is announced by n1, although n2 ranks first" },
         { .objects = BOTH ALL_ON, "\"spreadGroup\"", CLI_FORMAT_JSON },
+        { .objects = BOTH THIRD ALL_NEW ALL_PODS("True", ""), WITHOUT_N3 },
+        /* Version 1.0.0 places groups on all Nodes. */
+        { .objects = BOTH THIRD ALL_PODS("True", "") NEW("1", "") ON("2"), WITH_N3 },
+        { .objects = BOTH THIRD ALL_NEW ALL_PODS("True", "")
+                        COMPONENT_POD("s3", "speaker", "n3", "False", ""),
+                WITH_N3 },
+        { .objects = BOTH THIRD ALL_PODS("True", "") NEW("1", "") NEW("2", "\"absent\":[\"n3\",\"n9\"],"),
+                WITH_N3 },
+        /* A ConfigurationState that has outlived its Pod. */
+        { .objects = BOTH THIRD ALL_NEW ALL_PODS("True", "") ON("3"), WITHOUT_N3 },
+        { .objects = BOTH THIRD ALONE("1") ALONE("2"), WITHOUT_N3 },
+        /* Without the Pods, it is the only sign of a speaker that is down. */
+        { .objects = BOTH ALONE("1") ALONE("2") ON("3")
+                        NODE(META("n3") "status: {conditions: [{type: Ready, status: Unknown}]}\n"),
+                WITH_N3 },
+        { .objects = BOTH THIRD ALL_NEW ALL_PODS("True", "") SEES_N3("\"alive\""), WITH_N3 },
+        { .objects = BOTH THIRD ALL_NEW ALL_PODS("True", "") SEES_N3("\"left\",\"awaited\":true"), WITH_N3 },
         { .objects = DB("g") WEB("G") ALL_ON, "shop/web: " INVALID },
         { .objects = BOTH WAITING("1") STATES("2", ""), "is announced by n1; " N2_IS_OLD "\n" },
         { .objects = BOTH WAITING("1") WAITING("2"),

@@ -85,7 +85,7 @@ START_TEST(encodes_all_fields)
                 .n_links = 2 };
 
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 2));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 3));
 }
 END_TEST
 
@@ -112,7 +112,7 @@ START_TEST(decode_and_encode_round_trip)
         ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 2));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 3));
 }
 END_TEST
 
@@ -137,7 +137,20 @@ START_TEST(format2_keys_round_trip)
         r.unfit = unfit; /* The same entries in another order must give the same text. */
         r.unchecked = unchecked;
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), format2_report);
+        ck_assert_str_eq(strchr(buf_str(&b), ','), strchr(format2_report, ',')); /* All but the version. */
+}
+END_TEST
+
+START_TEST(format3_keys_round_trip)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(16);
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct nodereport r;
+
+        ck_assert_int_eq(
+                nodereport_decode(&r, a, "{\"v\":3,\"speakernodes\":true,\"absent\":[\"n2\",7,\"n1\"]}"), 0);
+        nodereport_encode(&b, &r);
+        ck_assert_str_eq(buf_str(&b), "{\"v\":3,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
 }
 END_TEST
 
@@ -290,6 +303,7 @@ static Suite *suite(void)
         tcase_add_test(tc, oversized_report_is_rejected);
         tcase_add_loop_test(tc, decode_survives_failing_allocations, 0, 2);
         tcase_add_test(tc, format2_keys_round_trip);
+        tcase_add_test(tc, format3_keys_round_trip);
         suite_add_tcase(s, tc);
         return s;
 }

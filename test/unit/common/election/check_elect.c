@@ -221,7 +221,7 @@ static void build_case(size_t row, struct test_claims *b, struct elect_node *nod
                 char c = cases[row].nodes[i];
 
                 nodes[i] = (struct elect_node){ five_nodes[i], c != 's' && c != 'S', c == 'u',
-                        c == 'x' || c == 'S', c == 'n', false };
+                        c == 'x' || c == 'S', c == 'n', false, false };
         }
         for (; in->n_claims < 4 && cases[row].claims[in->n_claims]; in->n_claims++)
                 build_claim(b, in->n_claims, cases[row].claims[in->n_claims]);
@@ -294,7 +294,7 @@ static void make_random_input(struct random_input *w, struct rng *rng)
         for (size_t i = 0; i < w->in.n_nodes; i++) {
                 (void)snprintf(w->names[i], sizeof(w->names[i]), "node-%zu", i);
                 w->nodes[i] = (struct elect_node){ w->names[i], rng_below(rng, 5) > 0, rng_below(rng, 9) == 0,
-                        rng_below(rng, 9) == 0, rng_below(rng, 9) == 0, false };
+                        rng_below(rng, 9) == 0, rng_below(rng, 9) == 0, false, false };
                 for (size_t a = 0; a < 3; a++) {
                         if (rng_below(rng, 3) > 0)
                                 elect_set_bit(w->covers[a], i);

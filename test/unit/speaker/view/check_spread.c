@@ -27,10 +27,17 @@ static bool is_alive(void *ctx, const char *node)
         unsigned long i = strtoul(node + 1, NULL, 10);
 
         (void)ctx;
-        return i >= 32 || !(down >> i & 1);
+        return i < 32 ? !(down >> i & 1) : i < 100;
 }
 
-static const struct members members = { .is_alive = is_alive };
+/* The nodes from n100 on have no speaker. */
+static bool has_speaker(void *ctx, const char *node)
+{
+        (void)ctx;
+        return strtoul(node + 1, NULL, 10) < 100;
+}
+
+static const struct members members = { .is_alive = is_alive, .has_speaker = has_speaker };
 static const struct view_conf conf = {
         .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true
 };
@@ -171,6 +178,8 @@ static const struct {
                 .owners = "131" },
         { "one excluded control plane node keeps its place", THREE,
                 { "node n3" EXCLUDED CONTROL_PLANE, "node n2" CONTROL_PLANE }, .owners = "122" },
+        { "a control plane node without a speaker does not count", THREE,
+                { "node n2" EXCLUDED CONTROL_PLANE, "node n100" CONTROL_PLANE }, .owners = "131" },
         { "a preference comes first", THREE, { "node n3 l:a=1", "ad a " PREFER_A }, .owners = "333" },
         { "two preferred nodes", THREE, { "node n3 l:a=1", "node n2 l:a=1", "ad a " PREFER_A },
                 .owners = "232" },
@@ -331,6 +340,27 @@ START_TEST(no_bystander_moves)
 }
 END_TEST
 
+START_TEST(nodes_without_a_speaker_change_nothing)
+{
+        struct test_owners before;
+
+        start(3);
+        for (unsigned id = 1; id <= N_IPS; id++) {
+                const char group[] = { (char)('a' + (id - 1) / 2), '\0' };
+
+                put_service((struct test_service){ id, id, group, .ip4 = id });
+                put_endpoints(id, ~0u);
+        }
+        before = owners();
+        for (unsigned node = 100; node < 106; node++) {
+                exec("node n%u", node);
+                assert_no_bystander(&before, 0, "a new Node without a speaker");
+        }
+        for (unsigned id = 1; id <= N_IPS; id += 2)
+                ck_assert_uint_ne(owner(id, false), owner(id + 1, false));
+}
+END_TEST
+
 /* The plugin and the controller build a model from scratch, so this also shows that the view's result does not
  * depend on the order of its updates. */
 static void assert_model_agrees(void)
@@ -439,6 +469,7 @@ int main(void)
         tcase_add_test(tc, switch_applies_at_once_to_both_families);
         tcase_add_loop_test(tc, no_node_has_more_than_its_share, 0, ARRAY_LEN(cluster_sizes));
         tcase_add_loop_test(tc, no_bystander_moves, 0, 4);
+        tcase_add_test(tc, nodes_without_a_speaker_change_nothing);
         tcase_add_loop_test(tc, view_and_model_agree, 0, 2);
         tcase_add_test(tc, change_reelects_a_bounded_number_of_ips);
         tcase_add_test(tc, survives_allocation_failures);
