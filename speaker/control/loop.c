@@ -31,6 +31,7 @@
 #include "speaker/control/node_watch.h"
 #include "speaker/control/peers.h"
 #include "speaker/control/pod_reader.h"
+#include "speaker/control/speaker_nodes.h"
 #include "speaker/control/warm_start.h"
 #include "speaker/status/failover_events.h"
 #include "speaker/status/l2status.h"
@@ -73,6 +74,7 @@ struct control {
         struct failover_events failover_events;
         bool use_memberlist;
         struct control_members alive; /* The alive and the awaited members, if memberlist is enabled. */
+        struct speaker_nodes speaker_nodes;
         struct members members;
         struct peers *peers; /* NULL if memberlist is disabled. */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
@@ -150,7 +152,7 @@ static void arm_timer(struct control *c)
         else if (view_is_dirty(c->view) || c->config_dirty || c->node_addresses_dirty)
                 due = now;
         else
-                due = view_deadline(c->view);
+                due = MIN(view_deadline(c->view), speaker_nodes_deadline(&c->speaker_nodes));
         if (c->publish_needed && !warm_start_is_active(c->warm_start))
                 due = MIN(due, c->next_publish_ms);
         if (due == UINT64_MAX)
@@ -388,6 +390,19 @@ static void on_converged(struct control *c)
         start_status_writer_if_ready(c);
 }
 
+static void apply_speaker_nodes(struct control *c)
+{
+        const char *absent[NODEREPORT_ABSENT_MAX];
+        size_t n;
+
+        if (!speaker_nodes_run(&c->speaker_nodes, uv_now(c->loop)))
+                return;
+        view_members_changed(c->view);
+        n = speaker_nodes_absent(&c->speaker_nodes, absent, ARRAY_LEN(absent));
+        node_reporter_set_speaker_nodes(
+                c->node_report, !speaker_nodes_counts_all(&c->speaker_nodes), absent, n);
+}
+
 static void run_batch(struct control *c)
 {
         int r;
@@ -404,6 +419,7 @@ static void run_batch(struct control *c)
                 if (c->needs_status_replay)
                         retry_after_oom(c);
         }
+        apply_speaker_nodes(c);
         r = view_run(c->view, uv_now(c->loop), BATCH_BUDGET, on_view_change, c);
         if (view_desired_changed(c->view))
                 c->publish_needed = true;
@@ -610,6 +626,8 @@ static void on_members(struct control *c, const struct dataplane_member *members
         /* In a small cluster every eligible node fits in the candidate list, so a change in the links that a
          * member advertises concerns only the dataplane thread and needs no new election. */
         changed |= c->alive.links_hash != links && c->alive.n > CANDIDATE_LIST_MAX;
+        if (speaker_nodes_set_members(&c->speaker_nodes, members, n, uv_now(c->loop)) < 0)
+                retry_after_oom(c);
         view_use_spread_groups(c->view, dataplane_members_spread(members, n) == NODE_META_SPREAD_ON);
         if (!changed) {
                 arm_timer(c);
@@ -659,6 +677,7 @@ static void control_free(struct control *c)
         config_errors_logged_free(&c->logged_config_errors);
         view_free(c->view);
         control_members_fini(&c->alive);
+        speaker_nodes_fini(&c->speaker_nodes);
         failover_events_fini(&c->failover_events);
         free(c->ns);
         free(c->node);
@@ -848,6 +867,15 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_startin
         arm_timer(c);
 }
 
+static void on_pod_node(void *ctx, const char *old, const char *now)
+{
+        struct control *c = ctx;
+
+        if (speaker_nodes_update_pod(&c->speaker_nodes, old, now, uv_now(c->loop)) < 0)
+                retry_after_oom(c);
+        arm_timer(c);
+}
+
 static int open_peers(struct control *c, const struct control_conf *conf)
 {
         if (!c->use_memberlist)
@@ -859,6 +887,7 @@ static int open_peers(struct control *c, const struct control_conf *conf)
                         .labels = conf->ml_labels,
                         .family = conf->memberlist_family,
                         .on_peers = on_peers,
+                        .on_pod_node = on_pod_node,
                         .ctx = c });
 }
 
@@ -965,7 +994,7 @@ int control_new(struct control **ret, const struct control_conf *conf)
         c->ctx = conf->ctx;
         c->use_memberlist = conf->use_memberlist;
         c->alive.known = !conf->use_memberlist;
-        c->members = (struct members){ control_members_has, &c->alive };
+        c->members = (struct members){ control_members_has, &c->alive, speaker_nodes_has, &c->speaker_nodes };
         c->ns = strdup(conf->ns);
         c->node = strdup(conf->node);
         c->pod = strdup(conf->pod);

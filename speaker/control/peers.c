@@ -88,9 +88,13 @@ static void schedule_notify(struct peers *p, uint64_t ms)
 
 static void on_change(void *ctx, const struct object *old, const struct object *now)
 {
-        (void)old;
-        (void)now;
-        schedule_notify(ctx, DEBOUNCE_MS);
+        struct peers *p = ctx;
+
+        if (p->closer.closing)
+                return;
+        if (p->conf.on_pod_node)
+                p->conf.on_pod_node(p->conf.ctx, old ? pod_of(old)->node : "", now ? pod_of(now)->node : "");
+        schedule_notify(p, DEBOUNCE_MS);
 }
 
 static void on_synced(void *ctx)

@@ -15,7 +15,8 @@ enum {
         FLAG_INELIGIBLE = 8,
         FLAG_OWNERSHIP = 16,
         FLAG_SPREAD = 32,
-        FLAG_SPREAD_WAITING = 64
+        FLAG_SPREAD_WAITING = 64,
+        FLAG_SPREAD_OVER_SPEAKERS = 128
 };
 enum { LINK_UP = 1, LINK_DAMPENED = 2 };
 
@@ -81,6 +82,8 @@ size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_met
                 (m->ineligible ? FLAG_INELIGIBLE : 0) | (m->ownership ? FLAG_OWNERSHIP : 0) |
                 (m->spread != NODE_META_SPREAD_OFF ? FLAG_SPREAD : 0) |
                 (m->spread == NODE_META_SPREAD_WAITING ? FLAG_SPREAD_WAITING : 0));
+        if (m->spreads_over_speakers)
+                out[FLAGS_AT] |= FLAG_SPREAD_OVER_SPEAKERS;
         out[COUNT_AT] = (uint8_t)count;
         return n;
 }
@@ -197,6 +200,7 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
         m->ownership = bytes[FLAGS_AT] & FLAG_OWNERSHIP;
         m->truncated = bytes[FLAGS_AT] & FLAG_TRUNCATED;
         m->spread = node_meta_get_spread(bytes, n);
+        m->spreads_over_speakers = node_meta_spreads_over_speakers(bytes, n);
         m->links = links;
         m->n_links = n_links;
         return m;
@@ -212,6 +216,11 @@ enum node_meta_spread node_meta_get_spread(const uint8_t *bytes, size_t n)
         if (!node_meta_is_native(bytes, n) || !(bytes[FLAGS_AT] & FLAG_SPREAD))
                 return NODE_META_SPREAD_OFF;
         return bytes[FLAGS_AT] & FLAG_SPREAD_WAITING ? NODE_META_SPREAD_WAITING : NODE_META_SPREAD_ON;
+}
+
+bool node_meta_spreads_over_speakers(const uint8_t *bytes, size_t n)
+{
+        return node_meta_is_native(bytes, n) && (bytes[FLAGS_AT] & FLAG_SPREAD_OVER_SPEAKERS);
 }
 
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n)

@@ -43,6 +43,8 @@ struct node_meta {
          * listed. */
         bool truncated;
         enum node_meta_spread spread;
+        /* The speaker can place spread groups on the nodes that have a speaker. Version 1.0.0 uses all Nodes. */
+        bool spreads_over_speakers;
         const struct node_meta_link *links;
         size_t n_links;
 };
@@ -58,6 +60,8 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n) MUST_CHECK;
 bool node_meta_is_native(const uint8_t *bytes, size_t n);
 /* Returns node_meta.spread without decoding the links. */
 enum node_meta_spread node_meta_get_spread(const uint8_t *bytes, size_t n);
+/* Returns node_meta.spreads_over_speakers without decoding the links. */
+bool node_meta_spreads_over_speakers(const uint8_t *bytes, size_t n);
 /* Returns a hash that changes when the encoded links change. */
 uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n);
 

@@ -29,6 +29,7 @@ enum node_reporter_section {
         SECTION_KERNEL,
         SECTION_MOVES,
         SECTION_WATCHED,
+        SECTION_SPEAKER_NODES,
         N_SECTIONS
 };
 
@@ -101,7 +102,8 @@ static void on_timer(uv_timer_t *t)
 static void section_changed(struct node_reporter *nr, enum node_reporter_section section, struct arena *a)
 {
         /* All nodes see a change of the members or of the kernel's ARP replies at the same time. */
-        bool is_cluster_wide = section == SECTION_MEMBERS || section == SECTION_KERNEL;
+        bool is_cluster_wide =
+                section == SECTION_MEMBERS || section == SECTION_KERNEL || section == SECTION_SPEAKER_NODES;
         uint64_t jitter_ms =
                 is_cluster_wide ? rng_below(&nr->rng, nr->report.n_members * JITTER_PER_MEMBER_MS) : 0;
 
@@ -325,6 +327,25 @@ int node_reporter_set_watched(struct node_reporter *nr, const struct nodereport_
         if (is_urgent)
                 timer_soon(&nr->timer, on_timer);
         return 0;
+}
+
+void node_reporter_set_speaker_nodes(
+        struct node_reporter *nr, bool spreads_over_speakers, const char *const *absent, size_t n)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        const char **v;
+
+        if (!a)
+                return;
+        v = arena_calloc(a, n + 1, sizeof(*v));
+        for (size_t i = 0; v && i < n; i++)
+                v[i] = arena_dup(a, absent[i]);
+        if (!arena_ok(a))
+                return;
+        nr->report.spreads_over_speakers = spreads_over_speakers;
+        nr->report.absent = v;
+        nr->report.n_absent = n;
+        section_changed(nr, SECTION_SPEAKER_NODES, TAKE(a));
 }
 
 /* ---- ARP replies from the kernel ---- */

@@ -44,3 +44,6 @@ void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dat
  * delay. Returns 0 or -ENOMEM. */
 int node_reporter_set_watched(
         struct node_reporter *nr, const struct nodereport_watched *watched, size_t n) MUST_CHECK;
+/* Sets nodereport.spreads_over_speakers and nodereport.absent. If out of memory, the previous data is kept. */
+void node_reporter_set_speaker_nodes(
+        struct node_reporter *nr, bool spreads_over_speakers, const char *const *absent, size_t n);

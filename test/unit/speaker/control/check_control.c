@@ -14,6 +14,7 @@
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
 #include "speaker/control/node_addresses.h"
+#include "speaker/control/speaker_nodes.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
@@ -1021,6 +1022,47 @@ START_TEST(awaited_member_stays_a_candidate)
 }
 END_TEST
 
+static bool report_matches(void *ctx)
+{
+        struct fixture *r = ctx;
+        const cJSON *state = fake_kube_get(r->api, CR "configurationstates", "speaker-n1");
+        const char *text = "";
+
+        (void)json_str(json_at(state, "metadata.annotations"), "metallb.io/node-report", &text);
+        return strstr(text, "\"speakernodes\":true") &&
+                (strstr(text, "\"absent\":[\"n2\"]") != NULL) == (r->want != NULL);
+}
+
+START_TEST(deleted_speaker_pod_counts_until_the_delay_ends)
+{
+        uint8_t meta[NODE_META_MAX];
+        const struct dataplane_member self = { .name = "n1",
+                .alive = true,
+                .self = true,
+                .meta = meta,
+                .n_meta = node_meta_encode(meta, &(struct node_meta){ .spreads_over_speakers = true }) };
+        struct fixture r;
+
+        fixture_init(&r);
+        r.use_memberlist = true;
+        put_basics(&r);
+        fake_kube_put(r.api, "/api/v1/namespaces/lb/pods",
+                "{\"metadata\":{\"name\":\"s2\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"}},\"spec\":{\"nodeName\":\"n2\"}}");
+        fixture_start(&r);
+        control_on_dataplane_event(r.control,
+                &(struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = &self, .n_members = 1 });
+        ck_assert(fake_run_until(&r.loop, report_matches, &r));
+        fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "s2");
+        r.want = "absent";
+        fake_run_for(&r.loop, SPEAKER_NODES_FORGET_MS - 1000);
+        ck_assert(report_matches(&r));
+        r.want = NULL;
+        fake_run_for(&r.loop, 30000);
+        ck_assert(report_matches(&r));
+        fixture_fini(&r);
+}
+END_TEST
+
 static void request_api_check(struct fixture *r)
 {
         control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_CHECK_API });
@@ -1365,6 +1407,7 @@ int main(void)
         tcase_add_test(tc, move_is_one_event_per_service_and_one_count);
         tcase_add_test(tc, every_cause_has_a_message_and_node_labels_are_limited);
         tcase_add_test(tc, proxy_arp_and_forwarding_failure_only_warn);
+        tcase_add_test(tc, deleted_speaker_pod_counts_until_the_delay_ends);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 40);
         tcase_add_test(tc, survives_allocation_failure_at_startup);
         tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);
