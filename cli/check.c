@@ -48,35 +48,56 @@ static const char *missing_verbs(struct check_report *c, const struct cli_check_
         return text;
 }
 
-static void check_permissions(struct check_report *c, const struct cli_check_probes *probes)
-{
-        size_t n_controller_rules = 0, n_speaker_rules = 0, denied = 0;
-        size_t n_rules = marks_dead_pods(c) ? CHECK_RBAC_N_RULES : CHECK_RBAC_N_DEFAULT_RULES;
+struct check_rbac_counts {
+        size_t n_known, n_denied; /* Numbers of rules. */
+};
 
-        for (size_t i = 0; probes && i < n_rules; i++) {
+/* Adds a row for each rule of @component that is denied. */
+static struct check_rbac_counts check_component_permissions(
+        struct check_report *c, const struct cli_check_probes *probes, const char *component)
+{
+        size_t n_rules = marks_dead_pods(c) ? CHECK_RBAC_N_RULES : CHECK_RBAC_N_DEFAULT_RULES;
+        struct check_rbac_counts counts = { 0, 0 };
+
+        for (size_t i = 0; i < n_rules; i++) {
                 const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
 
-                *(check_rbac_rules[i].component[0] == 's' ? &n_speaker_rules : &n_controller_rules) +=
-                        probes->permissions[i].known != 0;
+                if (strcmp(check_rbac_rules[i].component, component) != 0)
+                        continue;
+                counts.n_known += probes->permissions[i].known != 0;
                 if (verbs[0] == '\0')
                         continue;
-                denied++;
+                counts.n_denied++;
                 check_add_row(c, impact ? CHECK_WARN : CHECK_FAIL, "RBAC",
                         "the %s lacks permission to %s %s: %s. Apply the RBAC rules of the chart or manifests",
-                        check_rbac_rules[i].component, verbs, check_rbac_rules[i].resource,
-                        impact ? impact : "it cannot run");
+                        component, verbs, check_rbac_rules[i].resource, impact ? impact : "it cannot run");
         }
-        if (!probes)
+        return counts;
+}
+
+static void check_permissions(struct check_report *c, const struct cli_check_probes *probes)
+{
+        static const char *const unchecked[2][2] = { { NULL, "speakers" },
+                { "the controller", "controller and speakers" } };
+        const bool has_speakers = !c->model->speakers_disabled;
+        struct check_rbac_counts controller, speaker = { 0, 0 };
+        const char *whom;
+
+        if (!probes) {
                 check_add_row(c, CHECK_UNKNOWN, "RBAC", "not checked: this requires a live cluster");
-        else if (n_controller_rules == 0 || n_speaker_rules == 0)
+                return;
+        }
+        controller = check_component_permissions(c, probes, "controller");
+        if (has_speakers)
+                speaker = check_component_permissions(c, probes, "speaker");
+        whom = unchecked[controller.n_known == 0][has_speakers && speaker.n_known == 0];
+        if (whom)
                 check_add_row(c, CHECK_UNKNOWN, "RBAC",
                         "not checked for %s: you lack permission to create SubjectAccessReviews, or the ServiceAccount was not found",
-                        n_controller_rules > 0        ? "speakers"
-                                : n_speaker_rules > 0 ? "the controller"
-                                                      : "controller and speakers");
-        else if (denied == 0)
-                check_add_row(
-                        c, CHECK_OK, "RBAC", "the controller and the speakers have all required permissions");
+                        whom);
+        else if (controller.n_denied + speaker.n_denied == 0)
+                check_add_row(c, CHECK_OK, "RBAC", "the controller %s all required permissions",
+                        has_speakers ? "and the speakers have" : "has");
 }
 
 static void check_pods(struct check_report *c)
@@ -84,7 +105,10 @@ static void check_pods(struct check_report *c)
         size_t controllers = 0, speakers = 0, n_ready = 0;
         const char *pod_security = diagnose_pod_security(c->model);
 
-        if (pod_security)
+        if (c->model->speakers_disabled)
+                check_add_row(
+                        c, CHECK_OK, "speakers", PODS_SPEAKERS_DISABLED ", so announcements are not checked");
+        else if (pod_security)
                 check_add_row(c, CHECK_FAIL, "Pod Security", "%s", pod_security);
         if (!snapshot_knows(c->model->snap, SNAP_POD)) {
                 check_add_row(c, CHECK_UNKNOWN, "pods", "Pods in %s could not be read", c->model->snap->ns);
@@ -102,6 +126,8 @@ static void check_pods(struct check_report *c)
         else
                 check_add_row(c, CHECK_FAIL, "controller",
                         "no controller Pod is ready. See `kubectl get pods -n %s`", c->model->snap->ns);
+        if (c->model->speakers_disabled)
+                return;
         if (n_ready == 0)
                 check_add_row(c, CHECK_FAIL, "speakers", "%s", diagnose_no_speaker(c->model));
         else
@@ -330,9 +356,7 @@ static int check_advertisements(struct check_report *c)
         struct model *m = c->model;
         const struct snapshot_list *l = m->snap->lists;
         CLEANUP(announced_speakers_fini) struct announced_speakers speakers = { .arena = NULL };
-        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_L2ADV].v,
-                l[SNAP_L2ADV].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(m->snap, SNAP_NODE),
-                &speakers };
+        const struct diagnose_l2adv_input input = diagnose_l2adv_input_of(m->snap, &speakers);
         struct diagnose_l2adv_result result;
         size_t n_advertised = 0;
 
@@ -491,6 +515,30 @@ static void check_dead_nodes(struct check_report *c)
                         n_unwatched, n_nodes, names);
 }
 
+/* Checks what the speakers need from the nodes and from each other. */
+static void check_nodes(struct check_report *c)
+{
+        check_kube_proxy(c);
+        check_memberlist_port(c);
+        if (!c->not_installed) {
+                check_memberlist_connectivity(c);
+                check_fitness(c);
+        }
+        check_exclude_label(c);
+        if (!c->not_installed)
+                check_dead_nodes(c);
+}
+
+/* Returns 0 or -ENOMEM. */
+static int check_announcements(struct check_report *c)
+{
+        if (c->model->speakers_disabled)
+                return 0;
+        if (!c->not_installed)
+                check_ip_conflicts(c);
+        return check_advertisements(c);
+}
+
 int cli_cmd_check(
         struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
 {
@@ -506,20 +554,11 @@ int cli_cmd_check(
                 check_pods(&c);
                 check_admission(&c, probes, check_webhooks(&c));
         }
-        check_kube_proxy(&c);
-        check_memberlist_port(&c);
-        if (!c.not_installed) {
-                check_memberlist_connectivity(&c);
-                check_fitness(&c);
-        }
-        check_exclude_label(&c);
-        if (!c.not_installed)
-                check_dead_nodes(&c);
+        if (!m->speakers_disabled)
+                check_nodes(&c);
         check_other_load_balancers(&c);
         check_ranges(&c);
-        if (!c.not_installed)
-                check_ip_conflicts(&c);
-        if (check_advertisements(&c) < 0 || check_print(out, &c) < 0 || !arena_ok(m->arena))
+        if (check_announcements(&c) < 0 || check_print(out, &c) < 0 || !arena_ok(m->arena))
                 return -ENOMEM;
         return c.worst == CHECK_FAIL ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }

@@ -268,5 +268,6 @@ void check_ranges(struct check_report *c)
         if (n == 0)
                 check_add_row(
                         c, CHECK_OK, "ranges", "no pool overlaps a known node IP, Pod network or cluster IP");
-        check_subnets(c);
+        if (!c->model->speakers_disabled)
+                check_subnets(c);
 }

@@ -440,12 +440,11 @@ static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l
 void plan_apply_warn(
         struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
 {
-        const struct snapshot_list *l = proposed->lists;
-        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_L2ADV].v,
-                l[SNAP_L2ADV].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE),
-                speakers };
+        struct diagnose_l2adv_input input = diagnose_l2adv_input_of(proposed, speakers);
         struct diagnose_l2adv_result result;
 
+        /* The pools in the files have no conditions that could show this. */
+        input.speakers_disabled = pods_speakers_disabled(apply->current);
         SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
         {
                 if (!plan_apply_files_contain(apply, SNAP_POOL, o->name))

@@ -168,6 +168,10 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
                 cli_encode_speakers(&d, m);
                 return cli_finish_document(out, &d, m);
         }
+        if (m->speakers_disabled) {
+                cli_print_line(out, CLI_COLOR_NONE, PODS_SPEAKERS_DISABLED);
+                return 0;
+        }
         if (m->tables->n_nodes == 0) {
                 cli_print_line(out, CLI_COLOR_NONE, "no node is known");
                 return 0;

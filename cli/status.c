@@ -135,7 +135,7 @@ static void diagnose_pools(struct cli_status *s)
         }
 }
 
-static void diagnose_components(struct cli_status *s)
+static void diagnose_controller(struct cli_status *s)
 {
         struct model *m = s->model;
 
@@ -149,6 +149,14 @@ static void diagnose_components(struct cli_status *s)
                         s->controllers > 0
                                 ? "no controller Pod is ready, so IPs are not assigned or released. Check the controller's log"
                                 : "no controller Pod is running, so IPs are not assigned or released. Check the controller's Deployment");
+}
+
+static void diagnose_speakers(struct cli_status *s)
+{
+        struct model *m = s->model;
+
+        if (m->speakers_disabled)
+                return;
         if (snapshot_knows(m->snap, SNAP_POD) && m->n_speaker_pods == 0)
                 add_problem(s, DIAGNOSE_ERROR, "Pod", "speaker", diagnose_no_speaker(m));
         for (size_t i = 0; m->speakers_known && i < m->tables->n_nodes; i++) {
@@ -166,7 +174,11 @@ static void diagnose_components(struct cli_status *s)
                                         ? "the other speakers cannot reach this speaker. If the node is up, open TCP and UDP port 7946 between the nodes"
                                         : "the speaker Pod is not ready. Check its log and its node");
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
+}
+
+static void diagnose_config_states(struct cli_status *s)
+{
+        SNAPSHOT_FOREACH(o, s->model->snap, SNAP_CONFSTATE)
         if (strcmp(confstate_of(o)->result, "Invalid") == 0)
                 add_problem(s, DIAGNOSE_ERROR, "ConfigurationState", o->name, confstate_of(o)->summary);
 }
@@ -192,15 +204,16 @@ static int diagnose_all(struct cli_status *s)
         s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
         if (!arena_ok(s->model->arena))
                 return -ENOMEM;
-        s->l2adv_input = (struct diagnose_l2adv_input){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_L2ADV].v,
-                l[SNAP_L2ADV].n, l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->snap, SNAP_NODE),
-                &s->speakers };
+        s->l2adv_input = diagnose_l2adv_input_of(s->model->snap, &s->speakers);
         r = announced_collect_speakers_from_model(&s->speakers, s->model);
         if (r == 0)
                 r = model_simulate_allocation(s->model);
         if (r < 0)
                 return r;
-        diagnose_components(s); /* First, because these problems cause those of the Services. */
+        /* These come first, because their problems cause those of the Services. */
+        diagnose_controller(s);
+        diagnose_speakers(s);
+        diagnose_config_states(s);
         r = diagnose_services(s);
         if (r < 0)
                 return r;
@@ -298,7 +311,9 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
 
         buf_addc(out->buf, '\n');
         cli_print(out, CLI_COLOR_BOLD, "SERVICES");
-        cli_print(out, CLI_COLOR_DIM, "   %zu of type LoadBalancer, %zu announced", s->n, s->n_announced);
+        cli_print(out, CLI_COLOR_DIM, "   %zu of type LoadBalancer", s->n);
+        if (!s->model->speakers_disabled)
+                cli_print(out, CLI_COLOR_DIM, ", %zu announced", s->n_announced);
         if (s->service_ns)
                 cli_print(out, CLI_COLOR_DIM, " in namespace %s (-A shows all)", s->service_ns);
         if (s->n_other_class > 0)
@@ -343,8 +358,8 @@ static int print_all(struct cli_output *out, struct cli_status *s, struct err *e
 
         if (is_empty(s) && s->n_problems == 0) {
                 cli_print_line(out, CLI_COLOR_NONE,
-                        "nothing to do: no IPAddressPool in %s, and no Service of type LoadBalancer. Create a pool and an L2Advertisement first",
-                        s->model->snap->ns);
+                        "nothing to do: no IPAddressPool in %s, and no Service of type LoadBalancer. Create a pool%s first",
+                        s->model->snap->ns, s->model->speakers_disabled ? "" : " and an L2Advertisement");
                 return 0;
         }
         print_problems(out, s);

@@ -387,6 +387,7 @@ static void diagnose_from_conditions(
         const struct condition *announced = condition_get(&s->object->conditions, ANNOUNCED_CONDITION);
         const struct service_ingress *in = s->object->n_ingress > 0 ? s->object->ingress : NULL;
         const char *ip = in ? in->ip : "";
+        const bool is_only_assigned = allocated && !announced && *ip; /* As with --speakers=false. */
         struct diagnose_finding f = { .level = DIAGNOSE_WARNING, .reason = "Unknown" };
 
         if (s->reason == ELECT_NOT_LOAD_BALANCER) {
@@ -398,6 +399,10 @@ static void diagnose_from_conditions(
         } else if (announced && *ip) {
                 f.level = strcmp(announced->status, "True") == 0 ? DIAGNOSE_OK : DIAGNOSE_ERROR;
                 f.text = arena_printf(m->arena, "%s: %s", ip, announced->message);
+        } else if (is_only_assigned) {
+                f.level = DIAGNOSE_NOTE;
+                f.text = arena_printf(m->arena,
+                        "%s is assigned; the controller does not report whether it is announced", ip);
         } else if (*ip) {
                 f.text = arena_printf(
                         m->arena, "%s: the Service has no Announced condition. " ASK_ADMINISTRATOR, ip);

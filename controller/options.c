@@ -32,6 +32,9 @@ static const struct flag_def defs[] = {
         FLAG_BOOL("mark-dead-pods", struct controller_options, mark_dead_pods, NULL, NULL,
                 "Mark the Pods of a dead node as not ready, so that they leave their Services in about two "
                 "seconds. Requires --report-dead-nodes on the speakers, and more RBAC permissions."),
+        FLAG_BOOL("speakers", struct controller_options, speakers, "true", NULL,
+                "Whether speakers announce the IPs. Set it to false if something else does, such as the CNI. The "
+                "controller then reports nothing about announcements."),
         FLAG_STRING("webhook-mode", struct controller_options, webhook_mode_text, "enabled", NULL,
                 "Whether to serve the webhooks: enabled, disabled, or onlywebhook, which serves them but assigns no IPs."),
         FLAG_BOOL("disable-cert-rotation", struct controller_options, disable_cert_rotation, NULL, NULL,

@@ -32,6 +32,7 @@ struct controller_options { /* Strings are borrowed from argv and the environmen
         const char *reuse_delay_text;
         const char *on_conflict_text;
         bool mark_dead_pods;
+        bool speakers; /* If false, something else announces the IPs. */
         int webhook_port;
         const char *cert_life_text;
 

@@ -11,6 +11,26 @@
 #define NAMES_MAX    8
 #define NAME_LEN_MAX 63
 
+static const struct diagnose_l2adv_result not_checked = { .ok = true,
+        .reason = PODS_SPEAKERS_DISABLED_REASON,
+        .message = "not checked, because " PODS_SPEAKERS_DISABLED };
+
+struct diagnose_l2adv_input diagnose_l2adv_input_of(
+        const struct snapshot *s, const struct announced_speakers *speakers)
+{
+        const struct snapshot_list *l = s->lists;
+
+        return (struct diagnose_l2adv_input){ .pools = l[SNAP_POOL].v,
+                .n_pools = l[SNAP_POOL].n,
+                .l2advs = l[SNAP_L2ADV].v,
+                .n_l2advs = l[SNAP_L2ADV].n,
+                .nodes = l[SNAP_NODE].v,
+                .n_nodes = l[SNAP_NODE].n,
+                .nodes_known = snapshot_knows(s, SNAP_NODE),
+                .speakers = speakers,
+                .speakers_disabled = pods_speakers_disabled(s) };
+}
+
 /* ---- Building messages ---- */
 
 static void PRINTF_LIKE(2, 3) append_message(struct diagnose_l2adv_result *result, const char *fmt, ...)
@@ -164,7 +184,7 @@ static void append_fix(struct diagnose_l2adv_result *result)
                         append_message(result, ". %s", fixes[i][1]);
 }
 
-void diagnose_l2adv(
+static void evaluate_l2adv(
         struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
         struct l2adv_name_list l = { .result = ret };
@@ -204,6 +224,17 @@ void diagnose_l2adv(
                         add_name(&l, "announces the addresses of pools ", in->pools[i]->name);
         end_names(&l);
         sanitize_message(ret);
+}
+
+void diagnose_l2adv(
+        struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
+{
+        bool is_moot = in->speakers_disabled && !l2adv_config_error(l2adv);
+
+        if (is_moot)
+                *ret = not_checked;
+        else
+                evaluate_l2adv(ret, in, l2adv);
 }
 
 /* ---- Selectors that match nothing yet ---- */
@@ -250,6 +281,10 @@ void diagnose_l2adv_pool(
         static const char *const prefix[N_USABILITIES] = { "by L2Advertisements ",
                 "; invalid: ", "; selecting no node: ", "; naming no existing interface: " };
 
+        if (in->speakers_disabled) {
+                *ret = not_checked;
+                return;
+        }
         *ret = (struct diagnose_l2adv_result){ .ok = true, .reason = "Advertised" };
         for (enum l2adv_usability usability = USABLE; usability < N_USABILITIES; usability++) {
                 struct l2adv_name_list l = { .result = ret };

@@ -9,6 +9,7 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/diagnose/condition.h"
+#include "common/diagnose/pods.h"
 
 /* The objects to evaluate against. All lists are borrowed; pools and l2advs are sorted by name. */
 struct diagnose_l2adv_input {
@@ -21,7 +22,14 @@ struct diagnose_l2adv_input {
         bool nodes_known; /* If false, every L2Advertisement is assumed to select at least one node. */
         /* Provides the interfaces of each node; NULL if they are unknown. */
         const struct announced_speakers *speakers;
+        /* The controller runs with --speakers=false. Every pool and every valid L2Advertisement is then ok, with
+         * the reason PODS_SPEAKERS_DISABLED_REASON. */
+        bool speakers_disabled;
 };
+
+/* Returns the input for the objects in @s. @speakers may be NULL. */
+struct diagnose_l2adv_input diagnose_l2adv_input_of(
+        const struct snapshot *s, const struct announced_speakers *speakers);
 
 #define DIAGNOSE_L2ADV_TEXT_MAX 1024
 

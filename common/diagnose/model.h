@@ -91,6 +91,7 @@ struct model {
         uint64_t **reachable;
         /* If false, it is unknown where speakers run, and every Node is assumed to have one. */
         bool speakers_known;
+        bool speakers_disabled; /* See pods_speakers_disabled(). No node then has a speaker. */
         size_t n_alive_speakers, n_speaker_pods; /* Number of live speakers, and of speaker Pods. */
         bool ignore_exclude; /* The speakers ignore the exclude-from-external-load-balancers label. */
         struct pool_lint_subnets subnets; /* The subnets of the nodes that have a speaker. */
@@ -120,7 +121,7 @@ struct model_election {
         /* result.chosen is the elected node: the one that owns the IP once all faults and failback delays have
          * ended. */
         struct elect_result result;
-        /* One result per node; NULL if pool is NULL. The ranks are the failover order at this moment, and a
+        /* One result per node; NULL if pool is NULL or the speakers are disabled. The ranks are the failover order at this moment, and a
          * candidate that cannot announce the IP has rank 0. */
         const struct elect_node_result *node_results;
         size_t first; /* The node with rank 1, or SIZE_MAX. */

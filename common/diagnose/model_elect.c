@@ -79,9 +79,11 @@ int model_elect(struct model *m, const struct model_address *address, const stru
         r = elect_run(&ret->result, m->elect, &in, node_results);
         if (r == 0)
                 r = elect_rank(m->elect, &in, node_results);
-        ret->node_results = node_results;
         ret->claims = claims;
         ret->n_claims = n;
+        if (m->speakers_disabled)
+                return r;
+        ret->node_results = node_results;
         return r == 0 ? link_rank_reorder(m, ret, node_results, &address->ip, service) : r;
 }
 

@@ -190,13 +190,11 @@ static int collect_subnets(struct model *m)
         return 0;
 }
 
-int model_read_speakers(struct model *m)
+/* Returns true if a speaker Pod is on one of the Nodes. */
+static bool read_pods(struct model *m)
 {
-        bool pods_known = false;
+        bool any = false;
 
-        m->ignore_exclude = m->snap->ignore_exclude;
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                m->speakers[i].node = m->tables->nodes[i].name;
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
         {
                 struct model_speaker *s;
@@ -208,8 +206,15 @@ int model_read_speakers(struct model *m)
                 s = speaker_at(m, pod_of(o)->node);
                 if (s && (!s->pod || pod_of(o)->ready))
                         s->pod = pod_of(o);
-                pods_known |= s != NULL;
+                any |= s != NULL;
         }
+        return any;
+}
+
+static int read_states(struct model *m)
+{
+        if (m->speakers_disabled) /* The ConfigurationStates are those of former speakers. */
+                return 0;
         SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
         {
                 struct model_speaker *s =
@@ -222,7 +227,21 @@ int model_read_speakers(struct model *m)
                 if (read_report(m, s) < 0)
                         return -ENOMEM;
         }
-        m->speakers_known |= pods_known || snapshot_knows(m->snap, SNAP_POD);
+        return 0;
+}
+
+int model_read_speakers(struct model *m)
+{
+        bool pods_known;
+
+        m->ignore_exclude = m->snap->ignore_exclude;
+        m->speakers_disabled = pods_speakers_disabled(m->snap);
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                m->speakers[i].node = m->tables->nodes[i].name;
+        pods_known = read_pods(m);
+        m->speakers_known = pods_known || m->speakers_disabled || snapshot_knows(m->snap, SNAP_POD);
+        if (read_states(m) < 0)
+                return -ENOMEM;
         mark_running_speakers(m, pods_known);
         process_reports(m);
         for (size_t i = 0; i < m->tables->n_nodes; i++) {

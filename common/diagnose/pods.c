@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/flags.h"
 
@@ -84,6 +85,36 @@ bool pods_ignores_exclude_label(const struct pod *p)
         bool value;
 
         return flag && flags_parse_bool(&value, flag) && value;
+}
+
+static bool disables_speakers(const struct pod *p)
+{
+        const char *flag = flag_value(p, "speakers", true);
+        bool value;
+
+        return pods_is_controller(p) && flag && flags_parse_bool(&value, flag) && !value;
+}
+
+static bool shows_disabled_speakers(const struct pool *p)
+{
+        const struct condition *c = condition_get(&p->conditions, "metallb.io/Advertised");
+
+        return c && strcmp(c->reason, PODS_SPEAKERS_DISABLED_REASON) == 0;
+}
+
+bool pods_speakers_disabled(const struct snapshot *s)
+{
+        bool is_disabled = false;
+
+        SNAPSHOT_FOREACH(o, s, SNAP_POD)
+        {
+                if (pods_is_speaker(pod_of(o)))
+                        return false;
+                is_disabled |= disables_speakers(pod_of(o));
+        }
+        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
+        is_disabled |= shows_disabled_speakers(pool_of(o));
+        return is_disabled;
 }
 
 /* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or NULL if there

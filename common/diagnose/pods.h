@@ -21,3 +21,12 @@ const char *pods_image_tag(const struct pod *p);
  * Call snapshot_seal() first, because the class is borrowed from an object and sealing frees duplicate
  * objects. */
 void pods_detect_lb_class(struct snapshot *s, const char *user_class);
+
+/* The reason of a pool's Advertised condition under --speakers=false. The plugin reads it, so it is a stored
+ * format. */
+#define PODS_SPEAKERS_DISABLED_REASON "SpeakersDisabled"
+#define PODS_SPEAKERS_DISABLED        "the speakers are disabled (--speakers=false)"
+
+/* Returns true if the controller runs with --speakers=false and there is no speaker Pod. The flag is read from
+ * the controller's Pod or, because the user may not be allowed to list Pods, from the conditions of the pools. */
+bool pods_speakers_disabled(const struct snapshot *s);

@@ -789,6 +789,10 @@ static int diagnose_address(
                 a->announcer = model_announcer(m, ctx->result->service, a->elected);
         ctx->reason = condition_reason(m, a);
         ctx->claim = c;
+        if (m->speakers_disabled) {
+                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned", a->text));
+                return 0;
+        }
         if (a->reason != ELECT_ANNOUNCED) {
                 diagnose_not_elected(ctx, a);
                 return 0;
@@ -1045,6 +1049,14 @@ static void note_conflict_history(struct diagnose_context *ctx)
                                 m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
 }
 
+static void note_disabled_speakers(struct diagnose_context *ctx)
+{
+        bool applies = ctx->model->speakers_disabled && ctx->result->n_addresses > 0;
+
+        if (applies)
+                add_finding(ctx, DIAGNOSE_NOTE, PODS_SPEAKERS_DISABLED ", so announcements are not checked");
+}
+
 static void diagnose_spread_group(struct diagnose_context *ctx)
 {
         struct model *m = ctx->model;
@@ -1106,6 +1118,7 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
                 add_finding(&ctx, DIAGNOSE_WARNING, describe_pending_reassignment(&ctx));
         if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
                 add_finding(&ctx, DIAGNOSE_WARNING, plan_annotation_typo(m->arena, s->object));
+        note_disabled_speakers(&ctx);
         diagnose_spread_group(&ctx);
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
                 add_finding(&ctx, DIAGNOSE_NOTE,

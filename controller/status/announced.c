@@ -104,7 +104,8 @@ struct announced_status {
         bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
         uint64_t ifaces_hash; /* Hash of the nodes' interface names in the previous speaker summary. */
         bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
-        /* is_unavailable: RBAC denies listing ServiceL2Status objects, or their CRD is not installed. */
+        /* is_unavailable: RBAC denies listing ServiceL2Status objects, their CRD is not installed, or the
+         * speakers are disabled. */
         bool synced, is_unavailable, logged_eps_denied;
         /* Permissions to list ServiceL2Status objects and EndpointSlices. */
         struct permission_state l2status_permission, eps_permission;
@@ -1056,7 +1057,12 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
                 return r;
         }
         closer_init(&a->closer, destroy, a);
-        r = open_informer(a);
+        if (conf->speakers_disabled) {
+                a->is_unavailable = true;
+                a->reopen_ms = UINT64_MAX;
+        } else {
+                r = open_informer(a);
+        }
         if (r < 0) {
                 announced_status_close(a, NULL, NULL); /* Frees the object asynchronously. */
                 return r;

@@ -16,7 +16,8 @@
  *
  * If no speaker has ever reported, but speaker Pods exist or Pods cannot be listed, the speakers get one
  * minute to start. If RBAC forbids listing ServiceL2Status objects or their CRD is not installed, one warning
- * is logged and no Service gets the condition.
+ * is logged and no Service gets the condition. With --speakers=false no Service gets it either, and nothing is
+ * logged or listed.
  *
  * A condition that stays False is also recorded as a Warning event; see announced_event.h. So is a spread
  * group annotation that has no effect; see announced_spread.h. */
@@ -31,6 +32,7 @@ struct announced_status_conf {
         struct kube *kube;
         struct events *events;
         const char *ns, *lb_class;
+        bool speakers_disabled; /* --speakers=false */
         const struct informer *pools, *services;
         /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);

@@ -320,6 +320,8 @@ static const struct {
                 "192.168.1.240: no speaker\n" },
         { "/nodes", STATUS_WITH(IP, ""),
                 "192.168.1.240: the Service has no Announced condition. Ask a cluster administrator to run this command\n" },
+        { "/nodes", STATUS_WITH(IP, CONDITION("IPAllocated", "True", "Assigned IP")),
+                "192.168.1.240 is assigned; the controller does not report whether it is announced\n  Assigned IP\n" },
         { "/nodes", STATUS_WITH("{hostname: lb.example}", ""),
                 "lb.example: the status contains a host name and no IP\n" },
         { "/nodes", "",
