@@ -179,6 +179,7 @@ static void term_begin(struct controller *c)
                 .lb_class = c->opt.lb_class,
                 .reuse_delay_ms = c->opt.reuse_delay_ms,
                 .skip_conflicts = !c->opt.keep_on_conflict,
+                .speakers_disabled = !c->opt.speakers,
                 .may_write = may_write,
                 .on_restore = on_restore,
                 .ctx = c };
@@ -445,6 +446,7 @@ static int open_webhook(struct controller *c)
         const struct webhook_server_conf conf = { .kube = c->kube,
                 .ns = c->opt.ns,
                 .lb_class = c->opt.lb_class,
+                .speakers_disabled = !c->opt.speakers,
                 .port = c->opt.webhook_port,
                 .tls = &c->tls,
                 .rotate = !c->opt.disable_cert_rotation,

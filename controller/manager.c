@@ -767,6 +767,7 @@ static int create_components(struct manager *mgr)
                 .nodes = get_nodes,
                 .speakers = get_speaker_reports,
                 .speakers_pending = is_loading_speakers,
+                .speakers_disabled = mgr->conf.speakers_disabled,
                 .ctx = mgr };
         struct announced_status_conf announced_conf = { .kube = mgr->conf.kube,
                 .events = mgr->conf.events,
@@ -774,6 +775,7 @@ static int create_components(struct manager *mgr)
                 .lb_class = mgr->conf.lb_class,
                 .l2advs = get_l2advs,
                 .nodes = get_nodes,
+                .speakers_disabled = mgr->conf.speakers_disabled,
                 .on_service_changed = on_announced_changed,
                 .on_ifaces_changed = on_links_changed,
                 .ctx = mgr };

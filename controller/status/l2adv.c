@@ -55,6 +55,7 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
         if (snapshot->pools)
                 return snapshot;
         snapshot->nodes_known = nodes != NULL;
+        snapshot->speakers_disabled = s->conf.speakers_disabled;
         snapshot->speakers = s->conf.speakers(s->conf.ctx);
         s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
         snapshot->pools = informer_list_by_name(s->conf.pools, &snapshot->n_pools);

@@ -26,6 +26,7 @@ struct l2adv_status_conf {
         /* Returns true while the speaker summary is still expected. Conditions that depend on the nodes'
          * interfaces are not written during that time. */
         bool (*speakers_pending)(void *ctx);
+        bool speakers_disabled; /* --speakers=false */
         const struct informer *pools, *services;
         void *ctx;
 };

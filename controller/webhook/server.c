@@ -189,7 +189,9 @@ static void respond(struct webhook_request *req)
 {
         const struct object **owned[WEBHOOK_N_KINDS] = { NULL };
         struct webhook_server *w = req->w;
-        struct webhook_snapshot snapshot = { .ns = w->conf.ns, .lb_class = w->conf.lb_class };
+        struct webhook_snapshot snapshot = {
+                .ns = w->conf.ns, .lb_class = w->conf.lb_class, .speakers_disabled = w->conf.speakers_disabled
+        };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         unsigned required = webhook_review_required_kinds(req->review);
         int r = 0;

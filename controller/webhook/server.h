@@ -21,6 +21,7 @@ struct webhook_server;
 struct webhook_server_conf {
         struct kube *kube;
         const char *ns, *lb_class;
+        bool speakers_disabled; /* --speakers=false */
         int port; /* TCP port; 0 picks a free port, see webhook_server_port(). */
         const struct tlsopt *tls;
         /* If true, the server generates and rotates its certificates. Otherwise it reads them from files. */

@@ -53,6 +53,7 @@ struct webhook_object_list { /* The objects of one kind, borrowed and in any ord
 struct webhook_snapshot {
         const char *ns; /* The installation's namespace. */
         const char *lb_class;
+        bool speakers_disabled; /* --speakers=false */
         struct webhook_object_list lists[WEBHOOK_N_KINDS];
 };
 

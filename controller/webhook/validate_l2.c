@@ -58,8 +58,9 @@ static int warn_if_not_advertised(
         if (!l2advs)
                 return -ENOMEM;
         diagnose_l2adv_pool(&result,
-                &(struct diagnose_l2adv_input){
-                        .l2advs = l2advs, .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n },
+                &(struct diagnose_l2adv_input){ .l2advs = l2advs,
+                        .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n,
+                        .speakers_disabled = snapshot->speakers_disabled },
                 p);
         if (!result.ok)
                 webhook_warn(review, "IPAddressPool %.60s: %s", p->meta.name, result.message);
@@ -89,7 +90,8 @@ static void warn_about_entries(
         size_t n = 0;
 
         assert(p->addresses.n == p->n_ranges); /* The pool is valid. */
-        collect_subnets(&subnets, &snapshot->lists[WEBHOOK_CONFSTATES]);
+        if (!snapshot->speakers_disabled)
+                collect_subnets(&subnets, &snapshot->lists[WEBHOOK_CONFSTATES]);
         for (size_t i = 0; i < p->n_ranges; i++) {
                 if (pool_lint_host_bits(text, p->addresses.v[i]) && n++ < LINT_WARNINGS_MAX)
                         webhook_warn(review, "IPAddressPool %.60s: %s", p->meta.name, text);
@@ -165,9 +167,10 @@ static int warn_if_ineffective(
         const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS],
                                          *nodes = &snapshot->lists[WEBHOOK_NODES];
         CLEANUP(freep) const struct object **sorted_pools = NULL, **sorted_nodes = NULL;
-        struct diagnose_l2adv_input input = {
-                .n_pools = pools->n, .n_nodes = nodes->n, .nodes_known = nodes->known
-        };
+        struct diagnose_l2adv_input input = { .n_pools = pools->n,
+                .n_nodes = nodes->n,
+                .nodes_known = nodes->known,
+                .speakers_disabled = snapshot->speakers_disabled };
         struct diagnose_l2adv_result result;
 
         if (!pools->known)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import ipaddress
 import subprocess
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -470,3 +471,35 @@ def test_controller_works_with_upstream_crds(lab: Lab, block: str, upstream_crds
     warnings = [x["resource"] for x in lab.controller.lines(level="warn", resource=lambda r: r in (
         "ipaddresspools", "l2advertisements"))]
     assert sorted(warnings) == ["ipaddresspools", "l2advertisements"], warnings
+
+
+def test_controller_without_speakers_is_quiet(lab: Lab, block: str) -> None:
+    """With --speakers=false something else announces the IPs, so a missing speaker or L2Advertisement is no problem."""
+    def plugin(*args: str) -> str:
+        r = lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args, "--kubeconfig", str(lab.kubeconfig)], netns=lab.cp.name, check=False)
+        assert r.returncode == 0, r.stdout + r.stderr
+        return r.stdout
+    assert lab.controller
+    lab.pool("pool", block)
+    lab.service("old", lab.web)
+    lab.wait_for("the condition is False", lambda: condition_at(lab, service_path("old"), "metallb.io/Announced").get("status") == "False")
+    for speaker in lab.speakers.values():
+        speaker.stop()
+        speaker.delete_pod()
+    try:
+        restart_controller(lab, "--speakers=false")
+        lab.service("web", lab.web)
+        ip = lab.wait_address("web")
+        assert wait_pool_condition(lab, "pool", "Advertised", "SpeakersDisabled")["status"] == "True"
+        time.sleep(12)  # A NotAnnounced event would take ten seconds.
+        assert [e["reason"] for e in lab.events("web")] == ["IPAllocated"]
+        assert [condition_at(lab, service_path(name), "metallb.io/Announced") for name in ("old", "web")] == [{}, {}]
+        assert "announce" not in lab.controller.log().lower().replace("metallb.io/announced", "")
+        assert "Warning" not in lab.kubectl("label", "-n", NAMESPACE, "ipaddresspool", "pool", "a=b", "--warnings-as-errors")
+        assert "FAIL" not in plugin("check")
+        assert plugin("status").startswith("no problems\n")
+        assert plugin("why", "web").startswith(f"default/web: {ip} is assigned; the speakers are disabled")
+    finally:
+        for speaker in lab.speakers.values():
+            speaker.create_pod()
+        restart_controller(lab)

@@ -762,6 +762,37 @@ static void expect_warnings(struct controller_fixture *s, unsigned after_ms, uns
         ck_assert_uint_eq(warnings.n, n);
 }
 
+static const char *advertised(const struct controller_fixture *s, const char *field)
+{
+        return condition_field(
+                fake_cluster_get(s->api, "ipaddresspools", "lb", "p"), "metallb.io/Advertised", field);
+}
+
+/* The conditions of an earlier run with speakers are cleared too. */
+START_TEST(nothing_is_reported_if_speakers_are_disabled)
+{
+        struct controller_fixture s;
+        unsigned lists;
+
+        setup(&s);
+        start_counting_warnings(&s);
+        wait_for(&s, NO_L2ADV);
+        expect_warnings(&s, 2000, 0);
+        ck_assert_str_eq(advertised(&s, "status"), "False");
+        s.speakers_disabled = true;
+        controller_fixture_restart(&s);
+        lists = fake_cluster_requests(s.api, "GET", "servicel2statuses");
+        controller_fixture_put_service(&s, "s1", "LoadBalancer", "{}");
+        expect_warnings(&s, 120000, 0);
+        ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.11");
+        ck_assert_str_eq(announced(&s, "status"), "");
+        ck_assert_str_eq(advertised(&s, "status"), "True");
+        ck_assert_str_eq(advertised(&s, "reason"), "SpeakersDisabled");
+        ck_assert_uint_eq(fake_cluster_requests(s.api, "GET", "servicel2statuses"), lists);
+        controller_fixture_fini(&s);
+}
+END_TEST
+
 START_TEST(one_event_per_cause)
 {
         struct controller_fixture s;
@@ -915,6 +946,7 @@ static Suite *suite(void)
         tcase_add_test(tc, grace_period_extends_during_mass_takeover);
         tcase_add_test(tc, unannounced_service_is_rechecked_rarely);
         tcase_add_test(tc, diagnoses_run_in_short_batches);
+        tcase_add_test(tc, nothing_is_reported_if_speakers_are_disabled);
         tcase_add_test(tc, one_event_per_cause);
         tcase_add_loop_test(tc, no_event_while_pods_start, 0, 2);
         tcase_add_test(tc, next_leader_records_a_pending_event);

@@ -453,6 +453,41 @@ START_TEST(validates_bgp_kinds)
 }
 END_TEST
 
+/* Adds the report of a speaker whose node is on 10.0.0.0/16. */
+static void add_node_report(struct fixture *w)
+{
+        add(w, WEBHOOK_CONFSTATES,
+                &(struct object_text){ NS, "speaker-n1", 1,
+                        "'annotations':{'metallb.io/node-report':'{\\'v\\':2,\\'links\\':[{\\'n\\':\\'e\\',"
+                        "\\'mac\\':\\'02:00:00:00:00:01\\',\\'nets\\':[\\'10.0.0.0/16\\']}]}'}",
+                        NULL, NULL });
+}
+
+static const struct row announcement_rows[] = {
+        { "a pool without an L2Advertisement", POOLS, "IPAddressPool", "UPDATE", NULL,
+                "'addresses':['10.0.5.0/28']", "'addresses':['10.0.5.0/28']", NULL, "not announced", 0 },
+        { "an L2Advertisement without a pool", L2ADVS, "L2Advertisement", "CREATE", NULL,
+                "'ipAddressPools':['zz']", NULL, NULL, "not fully effective", 0 },
+        { "a pool outside the subnets", POOLS, "IPAddressPool", "CREATE", NULL, "'addresses':['10.9.5.0/28']",
+                NULL, NULL, "subnet", 0 },
+};
+
+START_TEST(warns_about_announcements_only_with_speakers)
+{
+        struct row row = announcement_rows[_i];
+        struct fixture w;
+
+        fixture_init(&w);
+        add_node_report(&w);
+        fill_snapshot(&w);
+        check_row(&row, &w.snapshot);
+        w.snapshot.speakers_disabled = true;
+        row.warning = NULL;
+        check_row(&row, &w.snapshot);
+        fixture_fini(&w);
+}
+END_TEST
+
 /* Without any cluster state, only the object itself is validated, and validation must not crash. */
 START_TEST(validates_without_cluster_state)
 {
@@ -668,11 +703,7 @@ START_TEST(warns_about_pools_outside_the_node_subnets)
 
         fixture_init(&w);
         add(&w, WEBHOOK_CONFSTATES, &(struct object_text){ NS, "controller", 1, NULL, NULL, NULL });
-        add(&w, WEBHOOK_CONFSTATES,
-                &(struct object_text){ NS, "speaker-n1", 1,
-                        "'annotations':{'metallb.io/node-report':'{\\'v\\':2,\\'links\\':[{\\'n\\':\\'e\\',"
-                        "\\'mac\\':\\'02:00:00:00:00:01\\',\\'nets\\':[\\'10.0.0.0/16\\']}]}'}",
-                        NULL, NULL });
+        add_node_report(&w);
         fill_snapshot(&w);
         check_row(&row, &w.snapshot);
 
@@ -871,6 +902,8 @@ int main(void)
         tcase_add_loop_test(tc, validates_l2advs, 0, (int)ARRAY_LEN(l2adv_rows));
         tcase_add_loop_test(tc, validates_bgp_kinds, 0, (int)ARRAY_LEN(bgp_rows));
         tcase_add_loop_test(tc, validates_without_cluster_state, 0, (int)ARRAY_LEN(pool_rows));
+        tcase_add_loop_test(
+                tc, warns_about_announcements_only_with_speakers, 0, (int)ARRAY_LEN(announcement_rows));
         tcase_add_test(tc, denies_deleting_used_bfd_profile);
         tcase_add_loop_test(tc, handles_existing_overlaps, 0, (int)ARRAY_LEN(existing_overlap_rows));
         tcase_add_loop_test(tc, warns_about_lost_addresses, 0, (int)ARRAY_LEN(impact_rows));
