@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define GROUP             "metallb.io/"
-#define FIELD_PATH_MAX    160
-#define TYPO_LEN_MAX      40 /* Longest name for which a correction is suggested. */
-#define TYPO_DISTANCE_MAX 2 /* Largest edit distance at which a correction is suggested. */
+#include "common/base/typo.h"
+
+#define GROUP          "metallb.io/"
+#define FIELD_PATH_MAX 160
 
 /* ---- The schemas ---- */
 
@@ -107,29 +107,6 @@ static const struct {
 
 /* ---- Suggestions for typos ---- */
 
-/* Returns the Levenshtein distance: the number of characters to insert, delete or replace. */
-static size_t edit_distance(const char *a, const char *b)
-{
-        size_t row[TYPO_LEN_MAX + 1], n = strlen(b);
-
-        if (n > TYPO_LEN_MAX || strlen(a) > TYPO_LEN_MAX)
-                return SIZE_MAX;
-        for (size_t j = 0; j <= n; j++)
-                row[j] = j;
-        for (size_t i = 0; a[i]; i++) {
-                size_t before = row[0];
-
-                row[0] = i + 1;
-                for (size_t j = 0; j < n; j++) {
-                        size_t changed = before + (a[i] != b[j]);
-
-                        before = row[j + 1];
-                        row[j + 1] = MIN(changed, MIN(row[j + 1], row[j]) + 1);
-                }
-        }
-        return row[n];
-}
-
 struct schema_suggestion {
         const char *word;
         size_t distance;
@@ -137,7 +114,7 @@ struct schema_suggestion {
 
 static void consider_suggestion(struct schema_suggestion *suggestion, const char *word, const char *candidate)
 {
-        size_t d = edit_distance(word, candidate);
+        size_t d = typo_distance(word, candidate);
 
         if (d <= TYPO_DISTANCE_MAX && (!suggestion->word || d < suggestion->distance))
                 *suggestion = (struct schema_suggestion){ candidate, d };
