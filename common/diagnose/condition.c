@@ -12,6 +12,7 @@
 #include "common/api/l2adv.h"
 #include "common/api/pool.h"
 #include "common/diagnose/service.h"
+#include "common/diagnose/spare_pool.h"
 
 struct announced_context {
         struct snapshot snap; /* The object arrays are borrowed from the caller. */
@@ -153,6 +154,14 @@ static const struct object *find_unadvertised_pool(
         return found;
 }
 
+static const char *advise_about_spare_pool(
+        const struct service *s, const struct object *pool, const struct announced_lists *l)
+{
+        const struct spare_pool_config config = { l->pools.v, l->pools.n, l->l2advs.v, l->l2advs.n };
+
+        return spare_pool_advice(s, pool_of(pool), &config);
+}
+
 bool announced_check_partial(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l)
 {
@@ -175,7 +184,8 @@ bool announced_check_partial(
                 if (has_l2adv)
                         append_message(ret, ". Correct its nodeSelectors");
                 else
-                        append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, pool->ns);
+                        append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, pool->ns,
+                                advise_about_spare_pool(s, pool, l));
                 return true;
         }
         return false;
@@ -219,7 +229,7 @@ bool announced_check_uncovered(
         *ret = (struct announced_result){ .reason = "NoAdvertisement" };
         append_message(ret,
                 "%s is not announced: no L2Advertisement covers pool \"%s\". " DIAGNOSE_CREATE_L2ADV_FORMAT,
-                s->ingress[0].ip, pool->name, pool->ns);
+                s->ingress[0].ip, pool->name, pool->ns, advise_about_spare_pool(s, pool, l));
         return true;
 }
 

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/diagnose/spare_pool.h"
+
 /* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
  * bytes. */
 #define NAMES_MAX    8
@@ -305,4 +307,7 @@ void diagnose_l2adv_pool(
                         ret, "no valid L2Advertisement selects this pool, so its IPs are not announced");
         }
         append_message(ret, ". Create or correct an L2Advertisement in the pool's namespace");
+        if (spare_pool_is_likely(
+                    pool, &(struct spare_pool_config){ in->pools, in->n_pools, in->l2advs, in->n_l2advs }))
+                append_message(ret, ", or set autoAssign: false if Services should use another pool");
 }

@@ -60,6 +60,6 @@ void diagnose_l2adv_add_unmatched(
         struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched);
 
 /* Checks whether any node would announce the IPs of @pool. The reason is "Advertised" or "NotAdvertised".
- * in->pools is not read. */
+ * in->pools may be empty; it affects only the advice. */
 void diagnose_l2adv_pool(
         struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool);

@@ -14,6 +14,7 @@
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/link_rank.h"
 #include "common/diagnose/namespace.h"
+#include "common/diagnose/spare_pool.h"
 
 #define NAMES_MAX 6 /* Maximum number of entries shown in one list. */
 
@@ -453,6 +454,9 @@ static const char *describe_invalid_l2adv(struct model *m, const struct cluster_
 static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
 {
         struct diagnose_name_list other = { .model = ctx->model };
+        const struct snapshot_list *lists = ctx->model->snap->lists;
+        const struct spare_pool_config config = { lists[SNAP_POOL].v, lists[SNAP_POOL].n, lists[SNAP_L2ADV].v,
+                lists[SNAP_L2ADV].n };
         const char *name = (*pool->object)->name;
 
         if (completeness_files_lack(ctx->model->snap, SNAP_L2ADV))
@@ -462,8 +466,8 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
         if (other.n > 0)
                 ctx->fix = "Label the Service to match, or change the serviceSelectors";
         else if (!namespace_only_misplaced(ctx->model->snap, SNAP_L2ADV))
-                ctx->fix =
-                        arena_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, ctx->model->snap->ns);
+                ctx->fix = arena_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, ctx->model->snap->ns,
+                        spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
         if (other.n > 0)
                 return arena_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" selects this Service: serviceSelectors of %s do not match%s",

@@ -98,8 +98,9 @@ const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind
 #define DIAGNOSE_SPLIT_BRAIN_FORMAT \
         "%s is announced by %s and %s at once (split brain), because their speakers cannot reach each other. " DIAGNOSE_OPEN_PORT
 #define DIAGNOSE_OPEN_PORT "Open TCP and UDP port 7946 between the nodes"
-/* Advice for a pool without an L2Advertisement. Its argument is the install namespace. */
-#define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an L2Advertisement for the pool in namespace %s"
+/* Advice for a pool without an L2Advertisement. Its arguments are the install namespace and the result of
+ * spare_pool_advice(). */
+#define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an L2Advertisement for the pool in namespace %s%s"
 
 const char *diagnose_format_mac(struct arena *a, const uint8_t mac[static 6]);
 /* Returns the ranges of the pool as written in its spec, such as "10.0.0.1-10.0.0.9,fd00::/64". The string is

@@ -248,7 +248,7 @@ static const struct {
         { "nothing there", { NULL },
                 "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace" },
         { "others only", { "'ipAddressPools':['b']" },
-                "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace" },
+                "no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace, or set autoAssign: false if Services should use another pool" },
         { "one", { GOLD }, "by L2Advertisements \"ad1\"" },
         { "two of four", { GOLD, "'ipAddressPools':['b']", RACK1, NO_MATCHING_NODE },
                 "by L2Advertisements \"ad1\", \"ad3\"" },

@@ -762,6 +762,24 @@ static void expect_warnings(struct controller_fixture *s, unsigned after_ms, uns
         ck_assert_uint_eq(warnings.n, n);
 }
 
+/* The pool "p" sorts before the advertised pool, so the Service gets its IP, as with MetalLB. */
+START_TEST(spare_pool_is_pointed_out)
+{
+        static const char message[] = NO_L2ADV
+                ". If Services should use another pool, set autoAssign: false on this one, and move this Service with the annotation metallb.io/address-pool";
+        struct controller_fixture s;
+
+        setup(&s);
+        controller_fixture_put_pool(&s, "q", "10.0.1.0/28");
+        put_l2adv(&s, "a", "q");
+        start_counting_warnings(&s);
+        wait_for(&s, message);
+        expect_warnings(&s, 15000, 1);
+        ck_assert_str_eq(warnings.message, message);
+        controller_fixture_fini(&s);
+}
+END_TEST
+
 static const char *advertised(const struct controller_fixture *s, const char *field)
 {
         return condition_field(
@@ -947,6 +965,7 @@ static Suite *suite(void)
         tcase_add_test(tc, unannounced_service_is_rechecked_rarely);
         tcase_add_test(tc, diagnoses_run_in_short_batches);
         tcase_add_test(tc, nothing_is_reported_if_speakers_are_disabled);
+        tcase_add_test(tc, spare_pool_is_pointed_out);
         tcase_add_test(tc, one_event_per_cause);
         tcase_add_loop_test(tc, no_event_while_pods_start, 0, 2);
         tcase_add_test(tc, next_leader_records_a_pending_event);
