@@ -4,14 +4,8 @@
  *
  * An invalid pool still decodes. pool.error then holds a message for the user, and the valid parts are filled
  * in. */
+#include "common/api/annotation.h"
 #include "common/api/object.h"
-
-/* Pool annotation that lists addresses and ranges of the pool that are never allocated, separated by commas
- * or newlines. The full key is this name after "metallb.io/" or "metallb.universe.tf/". */
-#define POOL_RESERVED_ANNOTATION "reserved-addresses"
-/* Pool annotation, with the same prefixes. The value "true" states that clients reach the pool through a
- * route, and turns off the warning about ranges outside the nodes' subnets. It changes nothing else. */
-#define POOL_ROUTED_ANNOTATION "routed"
 
 struct pool {
         struct object meta;

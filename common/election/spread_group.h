@@ -6,10 +6,10 @@
  * A member of a group is an election key (elect_input.key), which is the first IP of a Service. Both IPs of a
  * dual-stack Service, and all Services on a shared IP, are therefore one member. The oldest annotated Service
  * with that key represents the member and names its group. Members are ordered by age and then by name. */
+#include "common/api/annotation.h"
 #include "common/api/service.h"
 #include "common/base/tree.h"
 
-#define SPREAD_ANNOTATION  "spread-group"
 #define SPREAD_MEMBERS_MAX 16
 
 struct spread_groups { /* Zero-initialize before use. */

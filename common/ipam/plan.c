@@ -114,17 +114,10 @@ static void add_log(struct plan_builder *b, enum plan_level level, const char *e
 
 const char *plan_annotation_typo(struct arena *a, const struct service *s)
 {
-        const struct kv_list *l = &s->meta.annotations;
+        char text[ANNOTATION_TYPO_MAX];
 
-        for (size_t i = 0; i < l->n; i++) {
-                const char *slash = strchr(l->v[i].key, '/'),
-                           *suggestion = slash ? request_suggest_annotation(slash + 1) : NULL;
-
-                if (suggestion && !service_annotation(&s->meta, suggestion))
-                        return format_message(a, "annotation %s is ignored: did you mean metallb.io/%s?",
-                                slash + 1, suggestion);
-        }
-        return NULL;
+        return annotation_find_typo(text, ANNOTATION_OF_SERVICE, &s->meta) ? format_message(a, "%s", text)
+                                                                           : NULL;
 }
 
 static void set_condition(struct plan_builder *b, bool is_true, const char *reason, const char *message)
@@ -559,7 +552,7 @@ static void report_annotation_problems(struct plan_builder *b)
         /* Skip typos, which are reported above, and the old pool annotation, which the user did not write. */
         for (size_t i = 0; i < l->n; i++)
                 if (strncmp(l->v[i].key, OLD_PREFIX, strlen(OLD_PREFIX)) == 0 &&
-                        !request_suggest_annotation(l->v[i].key + strlen(OLD_PREFIX)) &&
+                        !annotation_suggest(ANNOTATION_OF_SERVICE, l->v[i].key + strlen(OLD_PREFIX)) &&
                         strcmp(l->v[i].key, PLAN_OLD_POOL_ANNOTATION) != 0)
                         add_event(b, true, "deprecatedAnnotation",
                                 format_message(b->a,

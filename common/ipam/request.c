@@ -2,7 +2,6 @@
 /* Parses and validates the address request of a Service. */
 #include "common/ipam/request.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,32 +10,6 @@
 
 #define FROM_POOL_SUFFIX "ip-allocated-from-pool"
 #define QUOTED_MAX       64 /* Maximum bytes of user input that an error message quotes. */
-
-/* Converts @text to lower case and removes hyphens, underscores and a final "s". */
-static void normalize_name(char out[static 20], const char *text)
-{
-        size_t n = 0;
-
-        for (; *text && n < 19; text++)
-                if (*text != '-' && *text != '_')
-                        out[n++] = (char)tolower((unsigned char)*text);
-        n -= n > 0 && out[n - 1] == 's';
-        out[n] = '\0';
-}
-
-const char *request_suggest_annotation(const char *suffix)
-{
-        static const char *const known[] = { REQUEST_IPS_SUFFIX, REQUEST_POOL_SUFFIX, REQUEST_SHARE_SUFFIX };
-        char have[20], want[20];
-
-        normalize_name(have, suffix);
-        for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-                normalize_name(want, known[i]);
-                if (strcmp(have, want) == 0)
-                        return strcmp(suffix, known[i]) == 0 ? NULL : known[i];
-        }
-        return NULL;
-}
 
 uint32_t request_port(const char *protocol, uint16_t port)
 {

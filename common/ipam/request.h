@@ -3,11 +3,8 @@
 /* request - the address request of one Service, parsed once from its spec, labels and annotations.
  * Pure: no I/O, clock or logging. This module makes no decisions about pools. An invalid request is stored as
  * an error code, with a message for the owner of the Service. */
+#include "common/api/annotation.h"
 #include "common/api/service.h"
-
-#define REQUEST_POOL_SUFFIX  "address-pool"
-#define REQUEST_IPS_SUFFIX   "loadBalancerIPs"
-#define REQUEST_SHARE_SUFFIX "allow-shared-ip"
 
 enum request_error {
         REQUEST_OK,
@@ -55,10 +52,6 @@ struct request {
         enum request_error error;
         const char *error_message; /* At most 256 bytes, without a final period; "" for REQUEST_OK. */
 };
-
-/* If @suffix is a misspelling of a supported annotation (wrong case, hyphens or final "s"), returns the
- * correct name, and otherwise NULL. Both names are without the annotation prefix. */
-const char *request_suggest_annotation(const char *suffix);
 
 /* Encodes a protocol and a port as one number. All unknown protocols have the same code. */
 uint32_t request_port(const char *protocol, uint16_t port);

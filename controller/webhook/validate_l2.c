@@ -104,6 +104,14 @@ static void warn_about_entries(
                         p->meta.name, n - LINT_WARNINGS_MAX);
 }
 
+static void warn_about_annotations(struct webhook_review *review, const struct pool *p)
+{
+        char text[ANNOTATION_TYPO_MAX];
+
+        if (annotation_find_typo(text, ANNOTATION_OF_POOL, &p->meta))
+                webhook_warn(review, "IPAddressPool %.60s: %s", p->meta.name, text);
+}
+
 unsigned webhook_pool_required_kinds(const struct webhook_review *review)
 {
         unsigned required = BIT(WEBHOOK_POOLS) | BIT(WEBHOOK_L2ADVS) | BIT(WEBHOOK_CONFSTATES);
@@ -145,6 +153,7 @@ int webhook_validate_pool(struct webhook_review *review, const struct webhook_sn
                         return r;
         }
         warn_about_entries(review, p, snapshot);
+        warn_about_annotations(review, p);
         return review->op == WEBHOOK_OP_CREATE ? 0 : warn_if_not_advertised(review, p, snapshot);
 }
 

@@ -222,31 +222,6 @@ START_TEST(survives_failing_allocations)
 }
 END_TEST
 
-static const struct {
-        const char *written, *suggestion;
-} typos[] = {
-        { "loadBalancerIP", REQUEST_IPS_SUFFIX },
-        { "loadbalancerIPs", REQUEST_IPS_SUFFIX },
-        { "load-balancer-ips", REQUEST_IPS_SUFFIX },
-        { "addressPool", REQUEST_POOL_SUFFIX },
-        { "address_pools", REQUEST_POOL_SUFFIX },
-        { "allow-shared-IP", REQUEST_SHARE_SUFFIX },
-        { "address-pool", NULL },
-        { "ip-allocated-from-pool", NULL },
-        { "loadBalancerIPsOfAnotherProgram", NULL },
-        { "", NULL },
-};
-
-START_TEST(suggests_annotation_for_typo)
-{
-        const char *suggestion = request_suggest_annotation(typos[_i].written);
-
-        ck_assert_msg(suggestion == typos[_i].suggestion ||
-                        (suggestion && typos[_i].suggestion && !strcmp(suggestion, typos[_i].suggestion)),
-                "%s: got %s", typos[_i].written, suggestion ? suggestion : "nothing");
-}
-END_TEST
-
 int main(void)
 {
         Suite *s = suite_create("request");
@@ -254,7 +229,6 @@ int main(void)
 
         suite_add_tcase(s, tc);
         tcase_add_loop_test(tc, parses_requests, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, suggests_annotation_for_typo, 0, (int)ARRAY_LEN(typos));
         tcase_add_test(tc, rejects_long_address_list);
         tcase_add_test(tc, survives_failing_allocations);
         return unit_main(s);

@@ -199,6 +199,10 @@ static void check_row(const struct row *row, const struct webhook_snapshot *w)
 #define NO_L2ADV "no valid L2Advertisement selects this pool"
 
 static const struct row pool_rows[] = {
+        { "a misspelled annotation", POOLS, "IPAddressPool", "CREATE", NULL,
+                "{'metadata':{'name':'new','namespace':'" NS
+                "','annotations':{'metallb.io/reservedAddresses':'10.0.5.1'}},'spec':{'addresses':['10.0.5.0/28']}}",
+                NULL, NULL, "did you mean metallb.io/reserved-addresses?", 0 },
         { "fine, without an ad", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24"), NULL, NULL,
                 NULL, 0 },
         { "host bits", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.240/24"), NULL, NULL,

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* annotation - the annotations that users write, and the detection of their misspellings. Pure: no I/O, clock
+ * or logging.
+ *
+ * The names here lack the prefix, which is "metallb.io/" or "metallb.universe.tf/". A new name also needs an
+ * entry in the table of annotation.c. */
+#include "common/api/object.h"
+
+#define REQUEST_POOL_SUFFIX  "address-pool"
+#define REQUEST_IPS_SUFFIX   "loadBalancerIPs"
+#define REQUEST_SHARE_SUFFIX "allow-shared-ip"
+#define SPREAD_ANNOTATION    "spread-group"
+/* Lists the addresses and ranges of a pool that are never allocated, separated by commas or newlines. */
+#define POOL_RESERVED_ANNOTATION "reserved-addresses"
+/* The value "true" states that clients reach the pool through a route, and turns off the warning about ranges
+ * outside the nodes' subnets. It changes nothing else. */
+#define POOL_ROUTED_ANNOTATION "routed"
+
+enum annotation_kind { ANNOTATION_OF_SERVICE, ANNOTATION_OF_POOL };
+
+#define ANNOTATION_TYPO_MAX 160
+
+/* If @name is a misspelling of an annotation of @kind, returns the correct name, and otherwise NULL. Case,
+ * separators and up to TYPO_DISTANCE_MAX other characters may be wrong. */
+const char *annotation_suggest(enum annotation_kind kind, const char *name);
+
+/* Returns true, and writes a message to @out, if @o has a misspelled annotation and lacks the correct one. */
+bool annotation_find_typo(
+        char out[static ANNOTATION_TYPO_MAX], enum annotation_kind kind, const struct object *o);

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the detection of misspelled annotations. */
+#include <string.h>
+
+#include "common/api/annotation.h"
+#include "common/api/misc.h"
+#include "test/lib/kube/objects.h"
+#include "test/lib/unit.h"
+
+static const struct {
+        enum annotation_kind kind;
+        const char *written, *meant; /* meant is "" if nothing is suggested. */
+} names[] = {
+        { ANNOTATION_OF_SERVICE, "loadBalancerIP", "loadBalancerIPs" },
+        { ANNOTATION_OF_SERVICE, "loadbalancerIPs", "loadBalancerIPs" },
+        { ANNOTATION_OF_SERVICE, "load-balancer-ips", "loadBalancerIPs" },
+        { ANNOTATION_OF_SERVICE, "addressPool", "address-pool" },
+        { ANNOTATION_OF_SERVICE, "address_pools", "address-pool" },
+        { ANNOTATION_OF_SERVICE, "ip-address-pool", "address-pool" },
+        { ANNOTATION_OF_SERVICE, "adress-pool", "address-pool" },
+        { ANNOTATION_OF_SERVICE, "allow-shared-IP", "allow-shared-ip" },
+        { ANNOTATION_OF_SERVICE, "SPREAD_GROUPS", "spread-group" },
+        { ANNOTATION_OF_SERVICE, "spread.gruop", "spread-group" },
+        { ANNOTATION_OF_SERVICE, "address-pool", "" },
+        { ANNOTATION_OF_SERVICE, "spread-group", "" },
+        { ANNOTATION_OF_SERVICE, "spread-gr", "" },
+        { ANNOTATION_OF_SERVICE, "ip-allocated-from-pool", "" },
+        { ANNOTATION_OF_SERVICE, "loadBalancerIPsOfAnotherProgramWithAVeryLongNameIndeed", "" },
+        { ANNOTATION_OF_SERVICE, "", "" },
+        { ANNOTATION_OF_SERVICE, "Routed", "" },
+        { ANNOTATION_OF_POOL, "Routed", "routed" },
+        { ANNOTATION_OF_POOL, "reservedAddress", "reserved-addresses" },
+};
+
+START_TEST(suggests_the_name)
+{
+        const char *meant = annotation_suggest(names[_i].kind, names[_i].written);
+
+        ck_assert_str_eq(meant ? meant : "", names[_i].meant);
+}
+END_TEST
+
+static const struct {
+        const char *meta, *message; /* message is "" if nothing is reported. */
+} objects[] = {
+        { "'annotations':{'metallb.io/address-pool':'p','metallb.universe.tf/spreadgroup':'g'}",
+                "annotation spreadgroup is ignored: did you mean metallb.io/spread-group?" },
+        { "'annotations':{'metallb.io/spread-group':'g','metallb.io/spreadgroup':'g'}", "" },
+        { "'annotations':{'example.com/spreadgroup':'g'}", "" },
+};
+
+START_TEST(reports_a_typo_that_takes_no_effect)
+{
+        struct object *o = object_make(
+                metadata_decode, &(struct object_text){ "d", "s", 1, objects[_i].meta, NULL, NULL });
+        char text[ANNOTATION_TYPO_MAX] = "";
+
+        ck_assert(annotation_find_typo(text, ANNOTATION_OF_SERVICE, o) == (objects[_i].message[0] != '\0'));
+        ck_assert_str_eq(text, objects[_i].message);
+        object_free(o);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("annotation");
+        TCase *tc = tcase_create("annotation");
+
+        tcase_add_loop_test(tc, suggests_the_name, 0, ARRAY_LEN(names));
+        tcase_add_loop_test(tc, reports_a_typo_that_takes_no_effect, 0, ARRAY_LEN(objects));
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
