@@ -254,6 +254,7 @@ void check_ranges(struct check_report *c)
                 report_no_pools(c, &used);
                 return;
         }
+        (void)add_warnings(c, "annotations", cli_warn_annotation);
         /* Host bits come first, because they are the usual cause of an overlap with the nodes. */
         (void)add_warnings(c, "ranges", cli_warn_host_bits);
         SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)

@@ -162,3 +162,11 @@ void cli_warn_host_bits(struct cli_pool_warnings *w, struct model *m, const stru
                 if (pool_lint_host_bits(text, p->addresses.v[i]))
                         add_warning(w, m, text);
 }
+
+void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
+{
+        char text[ANNOTATION_TYPO_MAX];
+
+        if (annotation_find_typo(text, ANNOTATION_OF_POOL, &p->meta))
+                add_warning(w, m, text);
+}

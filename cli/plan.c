@@ -374,8 +374,8 @@ static int compare_new_ip(struct cli_plan *c, const struct model_service *old_sv
         return r == 0 && !new_node && old_node ? add_withdrawal(c, old_svc, new_svc, new_claim, old_node) : r;
 }
 
-/* Adds the warnings about the ranges of the pools in the files. */
-static void warn_about_ranges(struct cli_plan *c)
+/* Adds the warnings about the pools in the files. */
+static void warn_about_pools(struct cli_plan *c)
 {
         SNAPSHOT_FOREACH(o, &c->proposed, SNAP_POOL)
         {
@@ -383,6 +383,7 @@ static void warn_about_ranges(struct cli_plan *c)
 
                 if (!plan_apply_files_contain(&c->files, SNAP_POOL, o->name))
                         continue;
+                cli_warn_annotation(&w, &c->old_model, pool_of(o));
                 cli_warn_host_bits(&w, &c->old_model, pool_of(o));
                 cli_warn_off_subnet(&w, &c->old_model, pool_of(o));
                 for (size_t i = 0; i < w.n; i++)
@@ -560,7 +561,7 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
                 r = compare_all(c);
         if (r < 0)
                 return r;
-        warn_about_ranges(c);
+        warn_about_pools(c);
         warn_about_spread_groups(c);
         if (!arena_ok(c->old_model.arena) || !arena_ok(c->arena))
                 return -ENOMEM;

@@ -406,8 +406,19 @@ static const struct object *with_spread_group(struct arena *a, const struct serv
         return &copy->meta;
 }
 
+/* Adds a warning and returns true if the Service @o has a misspelled annotation. */
+static bool warn_about_typo(struct plan_apply *apply, const struct object *o)
+{
+        char text[ANNOTATION_TYPO_MAX];
+
+        if (!annotation_find_typo(text, ANNOTATION_OF_SERVICE, o))
+                return false;
+        plan_apply_add_warning(apply, "warning: Service %s: %s", o->name, text);
+        return true;
+}
+
 /* Applies the spread groups of the Services in the files to @l. Returns the number of those Services that are
- * or were in a group, or -ENOMEM. */
+ * or were in a group or have a misspelled annotation, or -ENOMEM. */
 static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l)
 {
         const struct object **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct object *));
@@ -422,8 +433,10 @@ static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l
         {
                 const char *group = spread_group_name(service_of(o));
                 size_t at = find_service(l, o);
+                bool was_in_group = at != SIZE_MAX && spread_group_name(service_of(v[at]));
+                bool is_relevant = warn_about_typo(apply, o) || group || was_in_group;
 
-                if (!group && (at == SIZE_MAX || !spread_group_name(service_of(v[at]))))
+                if (!is_relevant)
                         continue;
                 n++;
                 if (at == SIZE_MAX)

@@ -6,11 +6,16 @@
 #include "cli/internal.h"
 #include "common/diagnose/completeness.h"
 
+static bool is_dual_stack(const struct ipam_counts *c)
+{
+        return c->capacity[0] > 0 && c->capacity[1] > 0;
+}
+
 /* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
 static const char *format_family_counts(
         struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
 {
-        if (c->capacity[0] > 0 && c->capacity[1] > 0)
+        if (is_dual_stack(c))
                 return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
         return arena_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
 }
@@ -106,6 +111,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 "SERVICES", "ADVERTISED BY" };
         struct cli_table table = CLI_TABLE_INIT(out);
         int r = model_simulate_allocation(m);
+        bool needs_legend = false;
 
         (void)e;
         if (r < 0)
@@ -134,6 +140,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
                 o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
+                needs_legend |= is_dual_stack(&info.counts);
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
                 cli_table_add_cell(
@@ -151,6 +158,8 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
         }
         cli_table_print(&table, 0);
+        if (needs_legend)
+                cli_print_line(out, CLI_COLOR_DIM, "a count such as 3+1 means 3 IPv4 and 1 IPv6 addresses");
         for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
                 struct ipam_pool_info info;
 

@@ -86,6 +86,7 @@ static void add_pool_warnings(struct cli_status *s, const struct pool *p)
 {
         struct cli_pool_warnings w = { .n = 0 };
 
+        cli_warn_annotation(&w, s->model, p);
         cli_warn_off_subnet(&w, s->model, p);
         cli_warn_host_bits(&w, s->model, p);
         for (size_t i = 0; i < w.n; i++)
@@ -176,11 +177,25 @@ static void diagnose_speakers(struct cli_status *s)
         }
 }
 
+/* A speaker's ConfigurationState is out of date once that speaker is down or its node is deleted. */
+static bool is_current(const struct model *m, const struct object *state)
+{
+        const char *node = announced_state_node_name(state);
+        const struct model_speaker *speaker = node ? model_find_speaker(m, node) : NULL;
+
+        return !node || (speaker && speaker->alive);
+}
+
 static void diagnose_config_states(struct cli_status *s)
 {
         SNAPSHOT_FOREACH(o, s->model->snap, SNAP_CONFSTATE)
-        if (strcmp(confstate_of(o)->result, "Invalid") == 0)
-                add_problem(s, DIAGNOSE_ERROR, "ConfigurationState", o->name, confstate_of(o)->summary);
+        {
+                bool is_invalid = strcmp(confstate_of(o)->result, "Invalid") == 0 && is_current(s->model, o);
+
+                if (is_invalid)
+                        add_problem(
+                                s, DIAGNOSE_ERROR, "ConfigurationState", o->name, confstate_of(o)->summary);
+        }
 }
 
 static int by_level(const void *a, const void *b)

@@ -129,6 +129,11 @@ static const struct {
         { "a pool partly outside the subnets", POOL("far", "addresses: [192.168.1.250-192.168.2.9]"),
                 "warning   subnets             pool far: 192.168.1.250-192.168.2.9 is partly outside every node's subnet",
                 CLI_EXIT_OK },
+        { "a misspelled annotation",
+                "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: x, namespace: metallb-system, annotations: "
+                "{metallb.io/route: 'true'}}\nspec: {addresses: [192.168.1.9/32]}\n",
+                "warning   annotations         pool x: annotation route is ignored: did you mean metallb.io/routed?\n",
+                CLI_EXIT_OK },
         { "a range contains node IPs",
                 POOL("x", "addresses: [10.9.9.0/24, 10.0.0.0/24]") NODE(
                         META("n1") "status: {addresses: [{type: InternalIP, address: 10.0.0.1}]}\n")

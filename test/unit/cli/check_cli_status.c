@@ -10,6 +10,10 @@
 #define MEMBER_COUNTS(node, counts) \
         SPEAKER(node, "{\"v\":1,\"ring\":{" counts "}," LINK("true", "02:00:00:00:00:01") "}")
 
+#define INVALID_STATE(name) \
+        "---\napiVersion: metallb.io/v1beta1\nkind: ConfigurationState\n" INSTALL_META( \
+                name) "status: {result: Invalid, errorSummary: oops}\n"
+
 static const struct {
         const char *name, *objects;
         /* Text that the output must contain (has) and must not contain (lacks). NULL entries are not
@@ -28,6 +32,31 @@ static const struct {
         { "the user cannot list Pods", "", { "no problems\n", "CONTROLLER   unknown, handles" }, NULL },
         { "a pool outside the subnets", POOL("far", "addresses: [10.9.9.0/24]"),
                 { "PROBLEMS\n  IPAddressPool   far   10.9.9.0/24 " OFF_SUBNET "\n", NULL }, NULL },
+        { "a speaker's configuration error", INVALID_STATE("speaker-n2"),
+                { "ConfigurationState   speaker-n2   oops\n", NULL }, NULL },
+        { "the controller's configuration error", INVALID_STATE("controller"),
+                { "ConfigurationState   controller   oops\n", NULL }, NULL },
+        { "the error of a deleted node", INVALID_STATE("speaker-n9"), { "no problems\n", NULL }, NULL },
+        { "the error of a speaker that is down",
+                INVALID_STATE("speaker-n2") ALL_PODS("True", "")
+                        COMPONENT_POD("s2", "speaker", "n2", "False", ""),
+                { "the speaker Pod is not ready", NULL }, "oops" },
+        { "a dual-stack pool",
+                POOL("lan", "addresses: [192.168.1.240-192.168.1.241, 'fd00::/126']")
+                        POOL("z", "addresses: [192.168.1.9/32]"),
+                { "1+0", "\na count such as 3+1 means 3 IPv4 and 1 IPv6 addresses\n" }, NULL },
+        { "a pool of one family", "", { "POOLS", NULL }, "IPv6" },
+        { "a pool that is not advertised",
+                POOL("a", "addresses: [192.168.1.9/32]") L2ADV("ad", "ipAddressPools: [lan]"),
+                { "in the pool's namespace, or set autoAssign: false if Services should use another pool\n",
+                        NULL },
+                NULL },
+        { "a misspelled pool annotation",
+                "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: lan, namespace: metallb-system, annotations: "
+                "{metallb.io/reserved-adresses: 192.168.1.241}}\nspec: {addresses: [192.168.1.240/31]}\n",
+                { "lan   annotation reserved-adresses is ignored: did you mean metallb.io/reserved-addresses?\n",
+                        NULL },
+                NULL },
         { "a routed pool", ROUTED_POOL("lan", "10.9.9.0/24") SERVICE("web", INGRESS_IP("10.9.9.1"), ""),
                 { "no problems\n", NULL }, NULL },
         { "host bits", POOL("lan", "addresses: [192.168.1.240/24]"), { HOST_BITS, NULL }, NULL },

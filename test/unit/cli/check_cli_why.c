@@ -38,15 +38,25 @@
         "}]}\n" INGRESS_IP("192.168.1.240")
 #define TWO_SHARERS \
         SHARER("web", "80") \
-        SHARER("db", \
-                "81") "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\n" \
-                      "metadata: {name: db-1, namespace: shop, labels: {kubernetes.io/service-name: db}}\nendpoints: [{nodeName: n1}]\n"
+        SHARER("db", "81") \
+        "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\n" \
+        "metadata: {name: db-1, namespace: shop, labels: {kubernetes.io/service-name: db}}\nendpoints: [{nodeName: n1}]\n"
 /* Limits the Service @app to @nodes, and takes the fixture's L2Advertisement away from the pool. */
 #define ONLY_FOR(app, nodes) \
         NODE("metadata: {name: n1, labels: {host: n1}}\n") \
-        NODE("metadata: {name: n2, labels: {host: n2}}\n") L2ADV("ad", "ipAddressPools: [other]") L2ADV(app, \
+        NODE("metadata: {name: n2, labels: {host: n2}}\n") \
+        L2ADV("ad", "ipAddressPools: [other]") \
+        L2ADV(app, \
                 "serviceSelectors: [{matchLabels: {app: " app "}}], " \
                 "nodeSelectors: [{matchExpressions: [{key: host, operator: In, values: [" nodes "]}]}]")
+#define ONLY_OTHER_POOL POOL("other", "addresses: [192.168.1.250/32]") L2ADV("ad", "ipAddressPools: [other]")
+#define NOT_COVERED \
+        "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\". Create an L2Advertisement for the pool in namespace metallb-system"
+#define ANNOTATED(annotation) \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: {metallb.io/" annotation \
+        "}}\n" \
+        "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n" INGRESS_IP( \
+                "192.168.1.240")
 #define N2_NEXT \
         "192.168.1.240: interface eth0 of node n1 is down, so it fails over to n2, but no speaker has reported announcing it yet"
 #define PODS(one, two) \
@@ -83,6 +93,22 @@ static const struct {
         { "no problem", "", "192.168.1.240 is announced by n1" },
         { "missing advertisement", L2ADV("ad", "ipAddressPools: [other]"),
                 "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\". Create an L2Advertisement for the pool in namespace metallb-system" },
+        { "another pool is advertised", ONLY_OTHER_POOL,
+                NOT_COVERED
+                ". If Services should use another pool, set autoAssign: false on this one, and move "
+                "this Service with the annotation metallb.io/address-pool\n" },
+        { "the pool already has autoAssign: false",
+                ONLY_OTHER_POOL POOL("lan", "addresses: [192.168.1.240/32], autoAssign: false"),
+                NOT_COVERED "\n" },
+        { "the Service requests the pool", ONLY_OTHER_POOL ANNOTATED("address-pool: lan"), NOT_COVERED "\n" },
+        { "the Service requests the IP", ONLY_OTHER_POOL ANNOTATED("loadBalancerIPs: 192.168.1.240"),
+                NOT_COVERED "\n" },
+        { "the Service has a loadBalancerIP",
+                ONLY_OTHER_POOL SERVICE(
+                        "web", INGRESS_IP("192.168.1.240"), ", loadBalancerIP: 192.168.1.240"),
+                NOT_COVERED "\n" },
+        { "misspelled spread group", ANNOTATED("spreadGroup: dns"),
+                "annotation spreadGroup is ignored: did you mean metallb.io/spread-group?\n  192.168.1.240 is announced by n1" },
         { "advertisement for other Services", L2ADV("ad", "serviceSelectors: [{matchLabels: {a: b}}]"),
                 "192.168.1.240 is not announced: no L2Advertisement for pool \"lan\" selects this Service: "
                 "serviceSelectors of ad do not match. Label the Service to match, or change the serviceSelectors" },
