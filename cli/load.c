@@ -57,6 +57,34 @@ static int load_directory(struct snapshot *s, const char *path, bool to_apply, s
                       : r;
 }
 
+/* Tries the JSON parser first, because it is faster and accepts larger files. Parses anything else as YAML. */
+static int parse(cJSON **ret, const struct buf *text, struct err *e)
+{
+        int r = json_parse(ret, buf_str(text), text->len);
+
+        if (r == ERR_MALFORMED)
+                r = json_parse_all(ret, buf_str(text), text->len);
+        if (r < 0 && r != -ENOMEM)
+                r = yaml_parse_large(ret, buf_str(text), text->len, FETCH_FILE_MAX / 10, e);
+        if (r == ERR_TOO_BIG && text->len > FETCH_FILE_MAX / 10)
+                (void)err_set(e, r, "too large for YAML: save it with -o json");
+        if (r == ERR_MALFORMED)
+                r = yaml_errors_explain(e, buf_str(text), text->len);
+        if (r == 0 && !completeness_list_is_intact(*ret))
+                r = err_set(e, -ENODATA, "the file is truncated");
+        return r;
+}
+
+static int check_to_apply(const cJSON *tree, const struct buf *text, struct err *e)
+{
+        int r = schema_check(tree, e);
+        bool is_suspect = r < 0 || yaml_errors_has_odd_key(tree);
+
+        if (!is_suspect)
+                return 0;
+        return yaml_errors_explain_pasted(e, buf_str(text), text->len) ? -EINVAL : r;
+}
+
 int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -73,22 +101,10 @@ int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct 
                 r = bug_report_read(s, buf_str(&text), text.len, e);
                 return r < 0 ? err_wrap(e, r, "%s", path) : 0;
         }
-        /* Try the JSON parser first, because it is faster and accepts larger files. Parse anything else as
-         * YAML. */
-        r = json_parse(&tree, buf_str(&text), text.len);
-        if (r == ERR_MALFORMED)
-                r = json_parse_all(&tree, buf_str(&text), text.len);
-        if (r < 0 && r != -ENOMEM)
-                r = yaml_parse_large(&tree, buf_str(&text), text.len, FETCH_FILE_MAX / 10, e);
-        if (r == ERR_TOO_BIG && text.len > FETCH_FILE_MAX / 10)
-                (void)err_set(e, r, "too large for YAML: save it with -o json");
-        if (r == ERR_MALFORMED)
-                r = yaml_errors_explain(e, buf_str(&text), text.len);
-        if (r == 0 && !completeness_list_is_intact(tree))
-                r = err_set(e, -ENODATA, "the file is truncated");
+        r = parse(&tree, &text, e);
         if (r < 0)
                 return err_wrap(e, r, "%s", path);
+        r = to_apply ? check_to_apply(tree, &text, e) : 0;
         buf_fini(&text);
-        r = to_apply ? schema_check(tree, e) : 0;
         return r < 0 ? err_wrap(e, r, "%s", path) : snapshot_add_json(s, tree);
 }

@@ -285,14 +285,34 @@ static bool is_known_version(const char *version, const char *known)
         return at && n > 0 && (at == known || at[-1] == ' ') && (at[n] == ' ' || at[n] == '\0');
 }
 
+/* SOPS adds the member "sops", and may encrypt any value. An encrypted object of another kind does no harm. */
+static bool is_needed_but_encrypted(const cJSON *json, const char *version, const char *kind)
+{
+        bool hides_kind = kind[0] == '\0' || strncmp(kind, "ENC[", 4) == 0;
+        bool is_needed = strncmp(version, GROUP, strlen(GROUP)) == 0 || strcmp(kind, "Service") == 0;
+
+        return json_at(json, "sops.mac") && (hides_kind || is_needed);
+}
+
+static int reject_without_kind(const cJSON *json, struct err *e)
+{
+        if (json_at(json, "metadata"))
+                return err_set(e, -EINVAL, "an object in the files would be rejected: it has no kind");
+        return err_set(e, -EINVAL,
+                "this is not a Kubernetes object, because it has no kind: render Helm values with `helm template`, and keep other files out of the directory");
+}
+
 static int check_one(const cJSON *json, struct err *e)
 {
         const char *version = json_str_at(json, "apiVersion", ""), *kind = json_str_at(json, "kind", "");
         struct schema_validator c = { .e = e, .kind = kind, .name = json_str_at(json, "metadata.name", "") };
         struct schema_suggestion suggestion = { NULL, 0 };
 
+        if (is_needed_but_encrypted(json, version, kind))
+                return err_set(e, -EINVAL,
+                        "the file is encrypted with SOPS: decrypt it first (sops -d FILE | kubectl metallb plan -f -)");
         if (kind[0] == '\0')
-                return err_set(e, -EINVAL, "an object in the files would be rejected: it has no kind");
+                return reject_without_kind(json, e);
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
                 const struct schema_field top = { .type = OBJECT, .children = kinds[i].fields };
 

@@ -119,6 +119,93 @@ static bool find_tab_or_template(struct err *e, const char *text, size_t len)
         return true;
 }
 
+/* ---- Text that was copied from a web page or a chat ---- */
+
+static const struct {
+        const char *bytes, *name;
+} odd_spaces[] = {
+        { "\xc2\xa0", "a no-break space (U+00A0)" },
+        { "\xe2\x80\x8b", "a zero-width space (U+200B)" },
+        { "\xe2\x80\xaf", "a narrow no-break space (U+202F)" },
+        { "\xe3\x80\x80", "an ideographic space (U+3000)" },
+};
+
+/* Returns the name of an odd space in the first @len bytes of @text, or NULL. */
+static const char *find_odd_space(const char *text, size_t len)
+{
+        for (size_t i = 0; i < ARRAY_LEN(odd_spaces); i++)
+                if (memmem(text, len, odd_spaces[i].bytes, strlen(odd_spaces[i].bytes)))
+                        return odd_spaces[i].name;
+        return NULL;
+}
+
+bool yaml_errors_has_odd_key(const cJSON *tree)
+{
+        const cJSON *item;
+
+        /* The recursion is bounded, because the parser limits the nesting depth. */
+        cJSON_ArrayForEach (item, tree) {
+                bool is_odd = item->string && find_odd_space(item->string, strlen(item->string));
+
+                if (is_odd)
+                        return true;
+                if (yaml_errors_has_odd_key(item))
+                        return true;
+        }
+        return false;
+}
+
+/* Returns the length of the line before its first quote or comment, where any character is allowed. */
+static size_t unquoted_len(const struct yaml_line_reader *l)
+{
+        size_t n = 0;
+
+        while (n < l->len && !strchr("'\"#", l->start[n]))
+                n++;
+        return n;
+}
+
+static bool explain_odd_space(struct err *e, const struct yaml_line_reader *l)
+{
+        const char *name = find_odd_space(l->start, unquoted_len(l));
+
+        if (name)
+                (void)err_set(e, 0, "line %zu contains %s, which YAML reads as text: type ordinary spaces",
+                        l->number, name);
+        return name != NULL;
+}
+
+static bool explain_wrapper(struct err *e, const struct yaml_line_reader *l)
+{
+        static const char fence[] = "a Markdown code fence: keep only the lines between the fences",
+                          shell[] = "part of a shell command: keep only the YAML";
+        static const char *const starts[][2] = { { "```", fence }, { "~~~", fence }, { "cat <<", shell },
+                { "kubectl ", shell }, { "$ ", shell }, { "EOF", shell } };
+
+        for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
+                if (!starts_with(l, starts[i][0]))
+                        continue;
+                (void)err_set(e, 0, "line %zu: this is %s", l->number, starts[i][1]);
+                return true;
+        }
+        return false;
+}
+
+bool yaml_errors_explain_pasted(struct err *e, const char *text, size_t len)
+{
+        struct yaml_line_reader l = { .next = text, .end = text + len };
+
+        while (next_line(&l)) {
+                if (explain_wrapper(e, &l))
+                        return true;
+                if (explain_odd_space(e, &l))
+                        return true;
+        }
+        return false;
+}
+
+/* ---- The explanation ---- */
+
 static bool is_truncated_json(const char *text, size_t len)
 {
         static const char spaces[] = " \t\r\n";
@@ -139,6 +226,8 @@ int yaml_errors_explain(struct err *e, const char *text, size_t len)
         if (is_truncated_json(text, len))
                 return err_set(e, -ENODATA, "the file is truncated");
         if (find_tab_or_template(e, text, len))
+                return ERR_MALFORMED;
+        if (yaml_errors_explain_pasted(e, text, len))
                 return ERR_MALFORMED;
         if (strstr(e->text, "<document start>"))
                 (void)err_set(e, 0, "%s: " SEPARATOR, e->text);

@@ -15,7 +15,7 @@
 
 #define SAVE ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,"
 
-static int read_text(struct snapshot *s, const char *text, size_t len, struct err *e)
+static int read_as(struct snapshot *s, const char *text, size_t len, bool to_apply, struct err *e)
 {
         char path[] = "/tmp/check_explain_files.XXXXXX";
         int fd = mkstemp(path), r;
@@ -23,11 +23,16 @@ static int read_text(struct snapshot *s, const char *text, size_t len, struct er
         ck_assert_int_ge(fd, 0);
         ck_assert_int_eq(write(fd, text, len), (ssize_t)len);
         ck_assert_int_eq(close(fd), 0);
-        r = fetch_from_file(s, path, false, e);
+        r = fetch_from_file(s, path, to_apply, e);
         ck_assert_int_eq(unlink(path), 0);
         if (r < 0) /* Strip the "PATH: " prefix from the message. */
                 memmove(e->text, e->text + strlen(path) + 2, strlen(e->text) - strlen(path) - 1);
         return r;
+}
+
+static int read_text(struct snapshot *s, const char *text, size_t len, struct err *e)
+{
+        return read_as(s, text, len, false, e);
 }
 
 #define OBJECT(name) "apiVersion: v1\nkind: Node\nmetadata: {name: " name "}\n"
@@ -57,6 +62,65 @@ START_TEST(parse_errors_are_explained)
 
         ck_assert_int_eq(read_text(&s, text, strlen(text), &e), ERR_MALFORMED);
         ck_assert_str_eq(e.text, malformed_cases[_i].message);
+        snapshot_fini(&s);
+}
+END_TEST
+
+#define NBSP      "\xc2\xa0"
+#define POOL_HEAD "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata:\n  name: a\n"
+#define POOL_FILE POOL_HEAD "spec:\n  addresses: [10.0.0.0/28]\n"
+#define SOPS      "sops: {mac: 'ENC[AES256_GCM,data:x]', version: 3.9.0}\n"
+#define ENCRYPTED \
+        "the file is encrypted with SOPS: decrypt it first (sops -d FILE | kubectl metallb plan -f -)"
+#define NO_OBJECT \
+        "this is not a Kubernetes object, because it has no kind: render Helm values with `helm template`, and keep other files out of the directory"
+#define NBSP_IN(line) \
+        "line " line " contains a no-break space (U+00A0), which YAML reads as text: type ordinary spaces"
+#define FENCE(line) "line " line ": this is a Markdown code fence: keep only the lines between the fences"
+#define SHELL(line) "line " line ": this is part of a shell command: keep only the YAML"
+
+static const struct {
+        const char *text, *message; /* message is "" if the file is accepted. */
+} pasted_cases[] = {
+        { "apiVersion: ENC[AES256_GCM,data:x]\nkind: ENC[AES256_GCM,data:y]\n" SOPS, ENCRYPTED },
+        { POOL_HEAD "spec:\n  addresses: ['ENC[AES256_GCM,data:x]']\n" SOPS, ENCRYPTED },
+        { "apiVersion: v1\nkind: Service\nmetadata: {name: a}\n" SOPS, ENCRYPTED },
+        { "password: ENC[AES256_GCM,data:x]\n" SOPS, ENCRYPTED },
+        /* The plan does not depend on a Secret. */
+        { "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n" SOPS, "" },
+        { "speaker:\n  frr: {enabled: false}\n", NO_OBJECT },
+        { "apiVersion: v2\nname: chart\n", NO_OBJECT },
+        { POOL_HEAD "spec:\n" NBSP NBSP "addresses: [10.0.0.0/28]\n", NBSP_IN("6") },
+        { POOL_FILE "  autoAssign:" NBSP "false\n", NBSP_IN("7") },
+        { POOL_FILE "  autoAssign: false" NBSP "\n", NBSP_IN("7") },
+        { POOL_HEAD "spec:\n  addresses:\n  -" NBSP "10.0.0.0/28\n", NBSP_IN("7") },
+        /* This parses, but the Service has no annotations. */
+        { "apiVersion: v1\nkind: Service\nmetadata:\n  name: a\n " NBSP NBSP "annotations: {}\n",
+                NBSP_IN("5") },
+        { "apiVersion: v1\nkind: Service\nmetadata:\n" NBSP " name: a\n", NBSP_IN("4") },
+        { "\xe2\x80\x8b" POOL_FILE,
+                "line 1 contains a zero-width space (U+200B), which YAML reads as text: type ordinary spaces" },
+        { POOL_HEAD "  annotations: {a: b" NBSP "c}\nspec:\n  addresses: [10.0.0.0/28]\n", "" },
+        { "# a" NBSP "b\n" POOL_HEAD "  annotations: {a: 'b" NBSP "c', d: \"" NBSP "\"}\n",
+                "IPAddressPool a would be rejected: spec is missing" },
+        { "```yaml\n" POOL_FILE "```\n", FENCE("1") },
+        { POOL_FILE "```\n", FENCE("7") },
+        { "Apply this:\n\n~~~yaml\n" POOL_FILE "~~~\n", FENCE("3") },
+        { "cat <<EOF | kubectl apply -f -\n" POOL_FILE "EOF\n", SHELL("1") },
+        { POOL_FILE "EOF\n", SHELL("7") },
+        { "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  README: |\n    ```\n    a" NBSP
+          "b\n",
+                "" },
+};
+
+START_TEST(files_to_apply_name_the_cause)
+{
+        struct snapshot s = SNAPSHOT_INIT;
+        const char *text = pasted_cases[_i].text, *message = pasted_cases[_i].message;
+        struct err e = { "" };
+
+        ck_assert_msg((read_as(&s, text, strlen(text), true, &e) == 0) == (message[0] == '\0'), "%s", e.text);
+        ck_assert_str_eq(e.text, message);
         snapshot_fini(&s);
 }
 END_TEST
@@ -223,6 +287,7 @@ static Suite *suite(void)
         TCase *tc = tcase_create("cli_files");
 
         tcase_add_loop_test(tc, parse_errors_are_explained, 0, (int)ARRAY_LEN(malformed_cases));
+        tcase_add_loop_test(tc, files_to_apply_name_the_cause, 0, ARRAY_LEN(pasted_cases));
         tcase_add_test(tc, concatenated_json_is_accepted);
         tcase_add_test(tc, nul_byte_is_rejected);
         tcase_add_test(tc, oversized_yaml_suggests_json);

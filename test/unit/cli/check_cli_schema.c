@@ -84,7 +84,7 @@ START_TEST(kind_and_string_name_are_required)
 {
         struct err e = { "" };
 
-        ck_assert_int_eq(check("a: b\n", &e), -EINVAL);
+        ck_assert_int_eq(check("metadata: {name: a}\n", &e), -EINVAL);
         ck_assert_str_eq(e.text, "an object in the files would be rejected: it has no kind");
         ck_assert_int_eq(
                 check("apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: 10}\n", &e),
