@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/typo.h"
 
@@ -114,7 +115,7 @@ struct schema_suggestion {
 
 static void consider_suggestion(struct schema_suggestion *suggestion, const char *word, const char *candidate)
 {
-        size_t d = typo_distance(word, candidate);
+        size_t d = strcasecmp(word, candidate) == 0 ? 0 : typo_distance(word, candidate);
 
         if (d <= TYPO_DISTANCE_MAX && (!suggestion->word || d < suggestion->distance))
                 *suggestion = (struct schema_suggestion){ candidate, d };

@@ -3,6 +3,7 @@
  * token name "<document start>". */
 #include "cli/yaml_errors.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -191,11 +192,28 @@ static bool explain_wrapper(struct err *e, const struct yaml_line_reader *l)
         return false;
 }
 
+static bool explain_json_comment(struct err *e, const struct yaml_line_reader *l)
+{
+        struct yaml_line_reader rest = *l;
+
+        for (; rest.len > 0 && isblank((unsigned char)*rest.start); rest.len--)
+                rest.start++;
+        if (!starts_with(&rest, "//"))
+                return false;
+        (void)err_set(e, 0, "line %zu: this is a comment, which JSON does not allow: remove it", l->number);
+        return true;
+}
+
 bool yaml_errors_explain_pasted(struct err *e, const char *text, size_t len)
 {
         struct yaml_line_reader l = { .next = text, .end = text + len };
+        const bool is_json = len > 0 && strchr("{[/", text[0]);
 
         while (next_line(&l)) {
+                bool is_comment = is_json && explain_json_comment(e, &l);
+
+                if (is_comment)
+                        return true;
                 if (explain_wrapper(e, &l))
                         return true;
                 if (explain_odd_space(e, &l))

@@ -10,7 +10,7 @@
 int yaml_errors_explain(struct err *e, const char *text, size_t len);
 
 /* Replaces the message in @e, and returns true, if the text has a trace of being copied from a web page: a
- * no-break space, a Markdown code fence or a shell command. Such a text may parse, but not as it was meant. */
+ * no-break space, a Markdown code fence, a shell command or a comment in JSON. Such a text may parse, but not as it was meant. */
 bool yaml_errors_explain_pasted(struct err *e, const char *text, size_t len);
 /* Returns true if a key in @tree contains a no-break space or the like, which was then meant as indentation. */
 bool yaml_errors_has_odd_key(const cJSON *tree);

@@ -107,6 +107,12 @@ static const struct {
         { POOL_FILE "```\n", FENCE("7") },
         { "Apply this:\n\n~~~yaml\n" POOL_FILE "~~~\n", FENCE("3") },
         { "cat <<EOF | kubectl apply -f -\n" POOL_FILE "EOF\n", SHELL("1") },
+        { "{\n  // mine\n  \"kind\": \"IPAddressPool\"\n}\n",
+                "line 2: this is a comment, which JSON does not allow: remove it" },
+        { "apiVersion: metallb.io/v1beta1\nkind: IPADDRESSPOOL\nmetadata: {name: a}\n",
+                "IPADDRESSPOOL a would be rejected: unknown kind (IPAddressPool?)" },
+        { POOL_HEAD "  annotations:\n    a: |\n      // b\n",
+                "IPAddressPool a would be rejected: spec is missing" },
         { POOL_FILE "EOF\n", SHELL("7") },
         { "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  README: |\n    ```\n    a" NBSP
           "b\n",
