@@ -1053,6 +1053,34 @@ static void note_conflict_history(struct diagnose_context *ctx)
                                 m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
 }
 
+static const char *describe_release(struct diagnose_context *ctx)
+{
+        const struct model_service *s = ctx->result->service;
+
+        if (!ctx->result->addresses[0].election.pool) /* The finding about the IP says so already. */
+                return NULL;
+        if (completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
+                return NULL;
+        return arena_printf(ctx->model->arena, "the controller will release the Service's IP: %s",
+                s->rejections ? describe_rejections(ctx) : s->message);
+}
+
+/* Compares the IPs that the Service has with what the allocator would do now. */
+static void diagnose_assignment(struct diagnose_context *ctx)
+{
+        const struct model_service *s = ctx->result->service;
+
+        switch (s->state) {
+        case PLAN_DEGRADED: add_finding(ctx, DIAGNOSE_WARNING, s->message); break;
+        case PLAN_PENDING: add_finding(ctx, DIAGNOSE_WARNING, describe_release(ctx)); break;
+        case PLAN_ASSIGNED:
+                add_finding(ctx, DIAGNOSE_WARNING, describe_pending_reassignment(ctx));
+                add_finding(ctx, DIAGNOSE_WARNING, plan_annotation_typo(ctx->model->arena, s->object));
+                break;
+        default: break;
+        }
+}
+
 static void note_disabled_speakers(struct diagnose_context *ctx)
 {
         bool applies = ctx->model->speakers_disabled && ctx->result->n_addresses > 0;
@@ -1116,12 +1144,8 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         for (size_t i = 0; i < s->n_claims && r == 0; i++)
                 r = diagnose_address(&ctx, &ret->addresses[i], &s->claims[i]);
         ctx.claim = NULL;
-        if (s->n_claims > 0 && m->ipam && s->state == PLAN_DEGRADED)
-                add_finding(&ctx, DIAGNOSE_WARNING, s->message);
-        else if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
-                add_finding(&ctx, DIAGNOSE_WARNING, describe_pending_reassignment(&ctx));
-        if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
-                add_finding(&ctx, DIAGNOSE_WARNING, plan_annotation_typo(m->arena, s->object));
+        if (s->n_claims > 0 && m->ipam)
+                diagnose_assignment(&ctx);
         note_disabled_speakers(&ctx);
         diagnose_spread_group(&ctx);
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
