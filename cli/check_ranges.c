@@ -256,7 +256,7 @@ void check_ranges(struct check_report *c)
         }
         (void)add_warnings(c, "annotations", cli_warn_annotation);
         /* Host bits come first, because they are the usual cause of an overlap with the nodes. */
-        (void)add_warnings(c, "ranges", cli_warn_host_bits);
+        (void)add_warnings(c, "ranges", cli_warn_entries);
         SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
         {
                 struct check_pool_rows rows = { c, pool_of(o), "ranges", 0 };

@@ -154,10 +154,12 @@ void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const str
                         add_warning(w, m, text);
 }
 
-void cli_warn_host_bits(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
+void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
 {
         char text[POOL_LINT_TEXT_MAX];
 
+        if (p->ignored)
+                add_warning(w, m, arena_printf(m->arena, "%s. The entry is ignored", p->ignored));
         for (size_t i = 0; i < p->addresses.n; i++)
                 if (pool_lint_host_bits(text, p->addresses.v[i]))
                         add_warning(w, m, text);

@@ -75,9 +75,9 @@ struct cli_pool_warnings {
         const char *v[CLI_POOL_WARNINGS_MAX]; /* The first warnings, allocated in the model's arena. */
         size_t n, total;
 };
-/* These add the ranges outside the nodes' subnets, the CIDRs with host bits, and a misspelled annotation to @w. */
+/* These add the ranges outside the nodes' subnets, the entries that are ignored or have host bits, and a misspelled annotation to @w. */
 void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
-void cli_warn_host_bits(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
+void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
 void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
 
 #define CLI_MOVES_MAX 8

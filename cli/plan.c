@@ -384,7 +384,7 @@ static void warn_about_pools(struct cli_plan *c)
                 if (!plan_apply_files_contain(&c->files, SNAP_POOL, o->name))
                         continue;
                 cli_warn_annotation(&w, &c->old_model, pool_of(o));
-                cli_warn_host_bits(&w, &c->old_model, pool_of(o));
+                cli_warn_entries(&w, &c->old_model, pool_of(o));
                 cli_warn_off_subnet(&w, &c->old_model, pool_of(o));
                 for (size_t i = 0; i < w.n; i++)
                         plan_apply_add_warning(&c->files, "warning: IPAddressPool %s: %s", o->name, w.v[i]);

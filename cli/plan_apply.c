@@ -282,7 +282,7 @@ static void set_server_metadata(
 static const char *error_of(const struct object *o, enum snapshot_kind kind)
 {
         assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
-        return kind == SNAP_POOL ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
+        return kind == SNAP_POOL ? pool_config_error(pool_of(o)) : l2adv_config_error(l2adv_of(o));
 }
 
 static int apply_one(

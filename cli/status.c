@@ -88,7 +88,7 @@ static void add_pool_warnings(struct cli_status *s, const struct pool *p)
 
         cli_warn_annotation(&w, s->model, p);
         cli_warn_off_subnet(&w, s->model, p);
-        cli_warn_host_bits(&w, s->model, p);
+        cli_warn_entries(&w, s->model, p);
         for (size_t i = 0; i < w.n; i++)
                 add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", p->meta.name, w.v[i]);
 }

@@ -3,6 +3,7 @@
 #include "common/api/pool.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,6 +38,39 @@ static void check_overlap(struct pool *p, struct pool_range_entry *v, size_t n)
         }
 }
 
+static bool is_range_from_v4_to_v6(const char *text)
+{
+        char first[IP_TEXT_MAX], last[IP_TEXT_MAX], rest;
+        struct ip a, b;
+
+        _Static_assert(IP_TEXT_MAX > 45, "the field widths below must fit");
+        if (sscanf(text, " %45[0-9.] - %45s %c", first, last, &rest) != 2)
+                return false;
+        return ip_parse(&a, first) == 0 && ip_parse(&b, last) == 0 && b.family == IP_V6;
+}
+
+/* Removes the entries that pool.ignored describes, unless no other entry is left. */
+static void drop_empty_ranges(struct pool *p)
+{
+        size_t n = 0, n_empty = 0;
+        struct ip_range unused;
+        struct err e = { "" };
+
+        for (size_t i = 0; i < p->addresses.n; i++)
+                n_empty += is_range_from_v4_to_v6(p->addresses.v[i]);
+        if (n_empty == p->addresses.n)
+                return;
+        for (size_t i = 0; i < p->addresses.n; i++) {
+                const char *text = p->addresses.v[i];
+
+                if (!is_range_from_v4_to_v6(text))
+                        p->addresses.v[n++] = text;
+                else if (ip_range_parse(&unused, text, &e) < 0)
+                        object_set_error(&p->ignored, p->meta.arena, "%s", e.text);
+        }
+        p->addresses.n = n;
+}
+
 static int fill_ranges(struct pool *p, const cJSON *list)
 {
         CLEANUP(freep) struct pool_range_entry *entries = NULL;
@@ -50,6 +84,9 @@ static int fill_ranges(struct pool *p, const cJSON *list)
         }
         if (p->addresses.n != (size_t)cJSON_GetArraySize(list))
                 object_set_error(&p->error, p->meta.arena, "each entry of spec.addresses must be a string");
+        if (!arena_ok(p->meta.arena))
+                return -ENOMEM;
+        drop_empty_ranges(p);
         entries = calloc(p->addresses.n, sizeof(*entries));
         p->ranges = arena_calloc(p->meta.arena, p->addresses.n, sizeof(*p->ranges));
         if (!entries || !p->ranges)
