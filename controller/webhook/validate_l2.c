@@ -130,18 +130,21 @@ int webhook_validate_pool(struct webhook_review *review, const struct webhook_sn
 {
         struct pool *p = (struct pool *)review->object;
         const struct pool *old = review->old ? pool_of(review->old) : NULL;
+        const char *error, *old_error;
         int r;
 
         if (review->op == WEBHOOK_OP_DELETE)
                 return old ? webhook_warn_pool_impact(review, snapshot, old, NULL) : 0;
         /* A request whose objects are missing or cannot be decoded was denied before this call. */
         assert(p && (old || !review->spec_unchanged));
-        if (review->spec_unchanged && p->error && old->error && strcmp(p->error, old->error) == 0) {
-                webhook_warn(review, "the pool is still invalid: %s", p->error);
+        error = pool_config_error(p);
+        old_error = old ? pool_config_error(old) : NULL;
+        if (review->spec_unchanged && error && old_error && strcmp(error, old_error) == 0) {
+                webhook_warn(review, "the pool is still invalid: %s", error);
                 return 0;
         }
-        if (p->error)
-                return webhook_deny(review, "%s", p->error);
+        if (error)
+                return webhook_deny(review, "%s", error);
         if (!review->spec_unchanged) {
                 r = validate_overlap(review, p, &snapshot->lists[WEBHOOK_POOLS]);
                 if (r < 0 || review->code)

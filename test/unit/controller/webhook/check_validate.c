@@ -226,6 +226,8 @@ static const struct row pool_rows[] = {
                 "10.9.0.9-10.9.0.1", NULL, 0 },
         { "two families", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.9-fc00::1"), NULL,
                 "10.9.0.9-fc00::1", NULL, 0 },
+        { "two families beside a valid range", POOLS, "IPAddressPool", "CREATE", NULL,
+                "'addresses':['10.9.0.9-fc00::1','10.9.1.0/28']", NULL, "10.9.0.9-fc00::1", NULL, 0 },
         { "overlaps itself", POOLS, "IPAddressPool", "CREATE", NULL,
                 "'addresses':['10.9.0.0/24','10.9.0.7/32']", NULL, "overlaps with already defined CIDR", NULL,
                 0 },
