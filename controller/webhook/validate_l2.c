@@ -126,11 +126,18 @@ unsigned webhook_pool_required_kinds(const struct webhook_review *review)
         return required;
 }
 
+static bool has_same_error(const struct pool *a, const struct pool *b)
+{
+        const char *x = pool_config_error(a), *y = pool_config_error(b);
+
+        return x && y && strcmp(x, y) == 0;
+}
+
 int webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         struct pool *p = (struct pool *)review->object;
         const struct pool *old = review->old ? pool_of(review->old) : NULL;
-        const char *error, *old_error;
+        const char *error;
         int r;
 
         if (review->op == WEBHOOK_OP_DELETE)
@@ -138,8 +145,7 @@ int webhook_validate_pool(struct webhook_review *review, const struct webhook_sn
         /* A request whose objects are missing or cannot be decoded was denied before this call. */
         assert(p && (old || !review->spec_unchanged));
         error = pool_config_error(p);
-        old_error = old ? pool_config_error(old) : NULL;
-        if (review->spec_unchanged && error && old_error && strcmp(error, old_error) == 0) {
+        if (review->spec_unchanged && has_same_error(p, old)) {
                 webhook_warn(review, "the pool is still invalid: %s", error);
                 return 0;
         }
