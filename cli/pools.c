@@ -105,13 +105,29 @@ void cli_encode_pools(struct encode_doc *d, struct model *m)
         encode_close(d, ']');
 }
 
+/* Prints the lines below the table. */
+static void print_notes(struct cli_output *out, struct model *m)
+{
+        struct ipam_pool_info info;
+        bool needs_legend = false;
+
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+                needs_legend |= is_dual_stack(&info.counts);
+        if (needs_legend)
+                cli_print_line(out, CLI_COLOR_DIM, "a count such as 3+1 means 3 IPv4 and 1 IPv6 addresses");
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+                if (info.error)
+                        cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
+        list_set_aside(out, NULL, m, o);
+}
+
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
 {
         static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "RESERVED", "AUTO ASSIGN",
                 "SERVICES", "ADVERTISED BY" };
         struct cli_table table = CLI_TABLE_INIT(out);
         int r = model_simulate_allocation(m);
-        bool needs_legend = false;
 
         (void)e;
         if (r < 0)
@@ -140,7 +156,6 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
                 o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
-                needs_legend |= is_dual_stack(&info.counts);
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
                 cli_table_add_cell(
@@ -158,15 +173,6 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
         }
         cli_table_print(&table, 0);
-        if (needs_legend)
-                cli_print_line(out, CLI_COLOR_DIM, "a count such as 3+1 means 3 IPv4 and 1 IPv6 addresses");
-        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
-                struct ipam_pool_info info;
-
-                if (ipam_pool_at(m->ipam, i, &info) && info.error)
-                        cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
-        }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        list_set_aside(out, NULL, m, o);
+        print_notes(out, m);
         return 0;
 }

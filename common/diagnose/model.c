@@ -229,7 +229,7 @@ static int build(struct model *m)
         if (!m->speakers || !m->reachable || model_read_speakers(m) < 0)
                 return -ENOMEM;
         m->groups = &m->own_groups;
-        m->spread_off = model_why_spread_is_off(m);
+        m->spread_off = m->speakers_disabled ? "there are no speakers" : model_why_spread_is_off(m);
         model_mark_spread_nodes(m);
         return add_services(m);
 }

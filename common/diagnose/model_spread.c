@@ -23,8 +23,6 @@ const char *model_why_spread_is_off(struct model *m)
         const char *cause = NULL;
         bool on = false, waiting = false;
 
-        if (m->speakers_disabled)
-                return "there are no speakers";
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
                 const char *text = cause && !s->alive ? NULL : describe_speaker(m, s);

@@ -476,7 +476,8 @@ def test_controller_works_with_upstream_crds(lab: Lab, block: str, upstream_crds
 def test_controller_without_speakers_is_quiet(lab: Lab, block: str) -> None:
     """With --speakers=false something else announces the IPs, so a missing speaker or L2Advertisement is no problem."""
     def plugin(*args: str) -> str:
-        r = lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args, "--kubeconfig", str(lab.kubeconfig)], netns=lab.cp.name, check=False)
+        argv = [str(lab.build / "kubectl-metallb"), *args, "--kubeconfig", str(lab.kubeconfig)]
+        r = lab.sandbox.run(argv, netns=lab.cp.name, check=False)
         assert r.returncode == 0, r.stdout + r.stderr
         return r.stdout
     assert lab.controller

@@ -4,11 +4,12 @@
 #include "test/unit/cli/fixture.h"
 
 /* Everything here would keep a speaker from announcing. The fixture's speakers have left their objects behind. */
-#define HOSTILE \
-        L2ADV("ad", "ipAddressPools: [other]") \
-        EXCLUDED("n1") EXCLUDED("n2") ENDPOINTSLICE("") NAMESPACE_ENFORCING("baseline") POOL("far", \
-                "addresses: [10.9.9.0/24]") "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: kube-proxy, namespace: kube-system}\n" \
-                                            "data: {config.conf: 'mode: ipvs'}\n"
+#define IPVS \
+        "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: kube-proxy, namespace: kube-system}\n" \
+        "data: {config.conf: 'mode: ipvs'}\n"
+#define BAD_NODES        EXCLUDED("n1") EXCLUDED("n2") NAMESPACE_ENFORCING("baseline") IPVS
+#define BAD_POOLS        L2ADV("ad", "ipAddressPools: [other]") POOL("far", "addresses: [10.9.9.0/24]")
+#define OBSTACLES        BAD_NODES BAD_POOLS ENDPOINTSLICE("")
 #define CONTROLLER(args) COMPONENT_POD("c", "controller", "n1", "True", args)
 #define LAN_IS(reason) \
         POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") \
@@ -19,15 +20,15 @@ static const struct {
         const char *objects;
         bool is_disabled;
 } cases[] = {
-        { HOSTILE CONTROLLER("--speakers=false"), true },
+        { OBSTACLES CONTROLLER("--speakers=false"), true },
         /* A user who may not list Pods sees the flag in the pools' conditions. */
-        { HOSTILE LAN_IS("SpeakersDisabled"), true },
-        { HOSTILE CONTROLLER("") LAN_IS("Advertised"), false },
-        { HOSTILE CONTROLLER("--speakers"), false },
-        { HOSTILE CONTROLLER("--speakers=perhaps"), false },
-        { HOSTILE CONTROLLER("") COMPONENT_POD("x", "other", "n1", "True", "--speakers=false"), false },
+        { OBSTACLES LAN_IS("SpeakersDisabled"), true },
+        { OBSTACLES CONTROLLER("") LAN_IS("Advertised"), false },
+        { OBSTACLES CONTROLLER("--speakers"), false },
+        { OBSTACLES CONTROLLER("--speakers=perhaps"), false },
+        { OBSTACLES CONTROLLER("") COMPONENT_POD("x", "other", "n1", "True", "--speakers=false"), false },
         /* Another release runs the speakers. */
-        { HOSTILE CONTROLLER("--speakers=false") SPEAKER_POD, false },
+        { OBSTACLES CONTROLLER("--speakers=false") SPEAKER_POD, false },
 };
 
 static struct snapshot snap;
