@@ -69,7 +69,7 @@ START_TEST(ranks_match_known_vectors)
 
         for (; vectors[_i].nodes[in.n_nodes]; in.n_nodes++)
                 nodes[in.n_nodes] = (struct elect_node){ vectors[_i].nodes[in.n_nodes], true, false, false,
-                        false, false };
+                        false, false, false };
         ck_assert_int_eq(elect_new(&e), 0);
         ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
         ck_assert_int_eq(elect_rank(e, &in, node_results), 0);
