@@ -39,10 +39,15 @@ TLIBS   := $(shell pkg-config --libs check 2>/dev/null)
 ARM32   := $(filter arm%,$(shell $(CC) -dumpmachine 2>/dev/null))
 TIME64  := $(if $(ARM32),-D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
 
-WARN    := -Wall -Wextra -Werror -Wshadow -Wpointer-arith -Wcast-qual -Wstrict-prototypes -Wmissing-prototypes \
+# Warnings are errors only with WERROR=1, which the test targets set, so that a new compiler's warning cannot break a user's build.
+STRICT  := $(if $(filter 1,$(WERROR)),-Werror)
+WARN    := -Wall -Wextra -Wshadow -Wpointer-arith -Wcast-qual -Wstrict-prototypes -Wmissing-prototypes \
            -Wwrite-strings -Wvla -Wformat=2 -Wundef -Wimplicit-fallthrough -Wnull-dereference \
            $(if $(CLANG),-Wno-gnu-zero-variadic-macro-arguments,-Wjump-misses-init -Wlogical-op -Wduplicated-cond)
-OPT_release := -O2 -g -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection
+# Level 3 needs gcc 12 or clang 9, and glibc warns if the compiler lacks it. Some compilers predefine another level.
+FORTIFY := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=
+FORTIFY := $(FORTIFY)$(shell $(CC) -O2 -Werror $(FORTIFY)3 -include features.h -E -x c /dev/null >/dev/null 2>&1 && echo 3 || echo 2)
+OPT_release := -O2 -g $(FORTIFY) -fstack-protector-strong -fstack-clash-protection
 # For test/codehash.py: optimized code that does not depend on file names, line numbers or assertions.
 OPT_compare := -O2 -DNDEBUG -D__FILE__=0 -D__LINE__=0 -Wno-builtin-macro-redefined -w
 OPT_debug   := -Og -g3
@@ -128,6 +133,7 @@ test: deps ## run the tests that every change must pass: lint, unit tests under 
 	$(Q)$(PY) -m test.run
 test-all: deps-all ## run all tests, which takes hours; PART=failover runs one part (docs/testing.md lists them)
 	$(Q)$(if $(filter all versions,$(or $(PART),all)),test/deps --versions)
+	$(Q)$(if $(filter all compilers,$(or $(PART),all)),test/deps --compilers)
 	$(Q)$(PY) -m test.run $(or $(PART),all)
 unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## run the unit tests; T=check_ip runs one, VARIANT=asan adds sanitizers
 	$(Q)for t in $^; do $$t || exit 1; done
@@ -145,6 +151,7 @@ deps: ## install the packages and build the tools that make test needs
 	$(Q)test/deps
 deps-all: ## install what make test-all and make bench need
 	$(Q)test/deps --all
+test test-all lint: export WERROR := 1
 fuzzers: $(FUZZERS)
 labtools: $(LABTOOLS) $(CLUSTER) $(INTEROP)
 list-parts: # for the matrix of the nightly workflow
@@ -162,7 +169,9 @@ picture: deps-all ## draw docs/dashboard.svg from the metrics of a test cluster
 	$(Q)$(PY) -m test.lab.picture
 dist: check-tag ## build all release files in build/dist
 	$(Q)VERSION=$(VERSION) packaging/dist $(BUILD)/dist
-publish: dist ## build the release files, and push the images and the chart; REGISTRY=registry.example/me
+publish: check-tag ## build the release files, and push the images and the chart; REGISTRY=registry.example/me
+	$(Q)VERSION=$(VERSION) packaging/publish --check
+	$(Q)VERSION=$(VERSION) packaging/dist $(BUILD)/dist
 	$(Q)VERSION=$(VERSION) packaging/publish $(BUILD)/dist
 github-release: check-tag ## create a GitHub release with the files of make publish; needs gh
 	$(Q)gh release create v$(VERSION) --verify-tag --notes 'See CHANGELOG.md.' $(if $(findstring -,$(VERSION)),--prerelease) \
@@ -186,6 +195,7 @@ check-deps:
 	@missing='$(filter-out $(FOUND),$(if $(PLUGIN_ONLY),$(PLUGIN_PKGS),$(PKGS)))'; \
 	command -v pkg-config >/dev/null || missing=pkg-config; \
 	if ! command -v $(firstword $(CC)) >/dev/null; then missing="$(firstword $(CC)) $$missing"; \
+	elif ! $(CC) $(CFLAGS) -E -x c /dev/null >/dev/null; then echo 'The compiler failed; the lines above give the reason.' >&2; exit 1; \
 	elif ! $(CC) $(CFLAGS) -include uthash.h -E -x c /dev/null >/dev/null 2>&1; then missing="$$missing uthash"; fi; \
 	[ -z "$$missing" ] || { printf '%s\n' "Missing build dependencies: $$(echo $$missing). Install them with:" \
 		'  Debian, Ubuntu:  sudo apt-get install gcc libc6-dev make pkg-config libcjson-dev libcurl4-openssl-dev libssl-dev libuv1-dev libyaml-dev uthash-dev$(call unless_plugin,libmsgpack-dev libpcap-dev libpcre2-dev)' \
@@ -227,17 +237,25 @@ $(LABTOOLS): $(BIN)/lab/%: $(O)/test/lab/%.o
 	$(Q)$(CC) $(LDALL) -o $@ $^ $(LIBS)
 $(CLUSTER): $(BIN)/cluster/%: test/cluster/%.c # static, for an image without libraries
 	$(LINK)
-	$(Q)$(CC) -std=gnu17 -D_GNU_SOURCE -O2 $(WARN) -static -o $@ $<
+	$(Q)$(CC) $(STRICT) -std=gnu17 -D_GNU_SOURCE -O2 $(WARN) -static -o $@ $< $(KEEP_WARNINGS)
 $(INTEROP): $(BIN)/interop/%: $(O)/test/interop/%.o $(O)/speaker.a $(O)/common.a
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -o $@ $^ $(LIBS)
 $(O)/%.o: %.c $(O)/flags
 	@mkdir -p $(@D); $(if $(V),,echo '  CC    $<')
-	$(Q)$(CCACHE) $(CC) $(CCALL) -MMD -MP -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) $(STRICT) $(CCALL) -MMD -MP -c -o $@ $< $(KEEP_WARNINGS)
 
-# Record the compiler command line, so that changing it rebuilds everything.
+# Builds with and without WERROR share their objects. FILE.warnings marks a file that compiled with warnings, and WERROR=1 compiles
+# only those again.
+KEEP_WARNINGS = $(if $(MAKE_TERMERR),-fdiagnostics-color) 2>$@.warnings; status=$$?; \
+	if [ -s $@.warnings ]; then cat $@.warnings >&2; else rm $@.warnings; fi; exit $$status
+ifneq ($(STRICT),)
+$(basename $(wildcard $(CLUSTER:%=%.warnings)) $(shell find $(O) -name '*.warnings' 2>/dev/null)): FORCE
+endif
+
+# Record the compiler command line, so that changing it rebuilds everything. It is recorded with -Werror, for clang-tidy.
 $(O)/flags: FORCE | $(if $(STATIC),,check-deps)
-	@mkdir -p $(@D); echo '$(subst ','\'',$(CC) $(CCALL))' | cmp -s - $@ || echo '$(subst ','\'',$(CC) $(CCALL))' >$@
+	@mkdir -p $(@D); line='$(subst ','\'',$(CC) -Werror $(CCALL))'; echo "$$line" | cmp -s - $@ || echo "$$line" >$@
 
 $(O)/lean: FORCE
 	@mkdir -p $(@D); echo '$(LEANLIBS)' | cmp -s - $@ || echo '$(LEANLIBS)' >$@

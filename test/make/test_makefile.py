@@ -18,7 +18,7 @@ PLUGIN_LIBRARIES = ("libcurl", "libcjson", "yaml-0.1", "libuv", "openssl")
 
 
 def make(*args: str, cwd: Path = ROOT, **env: str) -> subprocess.CompletedProcess[str]:
-    inherited = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MAKELEVEL", "MFLAGS")}
+    inherited = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MAKELEVEL", "MFLAGS", "WERROR")}
     return subprocess.run([shutil.which("make") or "make", *args], cwd=cwd, env=inherited | env, capture_output=True, text=True)
 
 
@@ -58,6 +58,50 @@ def test_a_missing_compiler_is_named(tmp_path: Path) -> None:
 def test_a_missing_header_is_named(tmp_path: Path) -> None:
     r = make(f"BUILD={tmp_path}/out", "CFLAGS=-nostdinc")
     assert r.returncode != 0 and r.stderr.startswith("Missing build dependencies: uthash. "), r.stderr
+
+
+def test_a_failing_compiler_is_quoted_and_no_header_is_blamed(tmp_path: Path) -> None:
+    r = make(f"BUILD={tmp_path}/out", "CFLAGS=-fno-such-option")
+    assert r.returncode != 0 and "-fno-such-option" in r.stderr and "uthash" not in r.stderr, r.stderr
+
+
+@pytest.fixture
+def small_project(tmp_path: Path) -> Path:
+    """The Makefile with one clean source file, and one that gets a warning."""
+    for name in ("Makefile", "VERSION"):
+        shutil.copy(ROOT / name, tmp_path)
+    (tmp_path / "clean.c").write_text("int clean;\n")
+    (tmp_path / "warns.c").write_text("static int unused;\n")
+    return tmp_path
+
+
+def compile_file(project: Path, name: str, *args: str) -> subprocess.CompletedProcess[str]:
+    return make(f"build/obj/release/{name}.o", "CCACHE=", *args, cwd=project)
+
+
+def test_a_warning_fails_only_the_gate_even_after_a_plain_build(small_project: Path) -> None:
+    for _ in range(2):
+        strict = compile_file(small_project, "warns", "WERROR=1")
+        assert strict.returncode != 0 and "-Werror=unused-variable" in strict.stderr
+        (small_project / "warns.c").touch()
+        plain = compile_file(small_project, "warns")
+        assert plain.returncode == 0 and "-Wunused-variable" in plain.stderr
+        assert "CC" not in compile_file(small_project, "warns").stdout
+    (small_project / "warns.c").write_text("int used;\n")
+    assert ["CC" in compile_file(small_project, "warns", "WERROR=1").stdout for _ in range(2)] == [True, False]
+
+
+@pytest.mark.parametrize("order", [("", "1", ""), ("1", "", "1")])
+def test_the_gate_and_a_plain_build_share_their_objects(small_project: Path, order: tuple[str, ...]) -> None:
+    assert ["CC" in compile_file(small_project, "clean", f"WERROR={value}").stdout for value in order] == [True, False, False]
+
+
+@pytest.mark.parametrize("target,expected", [("test", "1"), ("test-all", "1"), ("lint", "1"), ("bench", "")])
+def test_the_test_targets_make_warnings_errors(small_project: Path, target: str, expected: str) -> None:
+    (small_project / "test").mkdir()
+    (small_project / "test/deps").symlink_to(shutil.which("true") or "true")
+    r = make("-s", target, "MAKE=true", 'PY=echo "[$$WERROR]"', cwd=small_project)
+    assert r.stdout.startswith(f"[{expected}]"), r.stdout + r.stderr
 
 
 def test_the_plugin_builds_without_the_libraries_of_the_speaker(tmp_path: Path) -> None:
