@@ -19,6 +19,7 @@ INDEX = "application/vnd.oci.image.index.v1+json"
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 CONFIG = "application/vnd.oci.image.config.v1+json"
 LAYER = "application/vnd.oci.image.layer.v1.tar+gzip"
+SOURCE = "org.opencontainers.image.source"
 
 
 def zipped(layer: bytes) -> bytes:
@@ -28,6 +29,7 @@ def zipped(layer: bytes) -> bytes:
 class Layout:
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}'}
+        self.annotations: dict[str, str] = {}  # of the index, where registries look for those of a multi-architecture image
 
     def blob(self, kind: str, data: bytes, **more: Any) -> dict[str, Any]:
         digest = hashlib.sha256(data).hexdigest()
@@ -47,6 +49,9 @@ class Layout:
             config = read(entry["Config"])
             layers = [self.blob(LAYER, zipped(read(name))) for name in entry["Layers"]]
         parsed = json.loads(config)
+        labels = parsed.get("config", {}).get("Labels") or {}
+        if SOURCE in labels:
+            self.annotations[SOURCE] = labels[SOURCE]
         platform = {k: parsed[k] for k in ("architecture", "os", "variant") if parsed.get(k)}
         return self.document(MANIFEST, {"config": self.blob(CONFIG, config), "layers": layers}, platform=platform)
 
@@ -60,7 +65,10 @@ class Layout:
 
 def main(out: str, name: str, tars: list[str]) -> None:
     layout = Layout()
-    index = layout.document(INDEX, {"manifests": [layout.image(Path(t)) for t in tars]})
+    content: dict[str, Any] = {"manifests": [layout.image(Path(t)) for t in tars]}
+    if layout.annotations:
+        content["annotations"] = layout.annotations
+    index = layout.document(INDEX, content)
     index["annotations"] = {"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name.rpartition(":")[2]}
     layout.files["index.json"] = json.dumps({"schemaVersion": 2, "mediaType": INDEX, "manifests": [index]}, sort_keys=True).encode()
     layout.write(Path(out))

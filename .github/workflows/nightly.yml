@@ -35,7 +35,7 @@ jobs:
       - uses: actions/cache/restore@v4
         with:
           path: ~/.cache/metallb-c-lab
-          key: tools-${{ hashFiles('test/deps', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
+          key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
           restore-keys: tools-
       # Kubelets and containerd need root.
       - run: sudo make test-all PART="$PART" CI=true XDG_CACHE_HOME="$HOME/.cache"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Publishes a tag such as v1.2.3 to the repository owner's GitHub Container Registry, and creates a GitHub release.
+# Publishes a tag such as v1.2.3 to ghcr.io/OWNER/REPOSITORY, and creates a GitHub release.
 # If the secrets COSIGN_KEY and COSIGN_PASSWORD exist, the release is signed. See docs/releasing.md.
 name: release
 on:
@@ -32,7 +32,8 @@ jobs:
           password: ${{ github.token }}
       - run: make publish
         env:
-          REGISTRY: ghcr.io/${{ github.repository_owner }}
+          # The token cannot push to another project's package, and OWNER/controller may be one.
+          REGISTRY: ghcr.io/${{ github.repository }}
           CONTAINER_TOOL: buildah # only buildah builds the images reproducibly
           COSIGN_KEY: ${{ secrets.COSIGN_KEY && 'env://COSIGN_PRIVATE_KEY' || '' }}
           COSIGN_PRIVATE_KEY: ${{ secrets.COSIGN_KEY }}

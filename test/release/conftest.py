@@ -18,14 +18,15 @@ def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="session")
-def shared_cluster(dist: Path) -> Iterator[Cluster]:
+def shared_cluster() -> Iterator[Cluster]:
     with Cluster(grace_s=50, load_images=False) as c:
         start_registries(c)
         yield c
 
 
 @pytest.fixture(scope="session")
-def user(shared_cluster: Cluster) -> Workstation:
+def user(dist: Path, shared_cluster: Cluster) -> Workstation:
+    """Depends on `dist` for the layer cache."""
     return Workstation(shared_cluster, clone(shared_cluster.dir / "clone"))
 
 

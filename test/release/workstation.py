@@ -16,6 +16,7 @@ from test.cluster.cluster import Cluster
 from test.lab import network
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
+from test.release.builders import containers_settings
 
 VERSION = (ROOT / "VERSION").read_text().strip()
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
@@ -56,13 +57,8 @@ class Workstation:
     def __init__(self, cluster: Cluster, checkout: Path) -> None:
         self.cluster, self.checkout = cluster, checkout
         self.home = cluster.dir / "home"
-        # podman shares the layer cache of buildah, and runs the build steps without an OCI runtime, as buildah does.
-        store = CACHE / "metallb-c-lab/containers"
-        driver = "overlay" if (store / "overlay-images").exists() else "vfs"
-        (self.home / "storage.conf").write_text(f'[storage]\ndriver = "{driver}"\ngraphroot = "{store}"\nrunroot = "{store}/run"\n')
         self.env = {"KUBECONFIG": str(cluster.kubeconfig), "SSL_CERT_FILE": str(cluster.ca), "XDG_CACHE_HOME": str(CACHE),
-                    "HELM_CACHE_HOME": str(self.home / "helm"), "CONTAINERS_STORAGE_CONF": str(self.home / "storage.conf"),
-                    "BUILDAH_ISOLATION": "chroot", "COSIGN_PASSWORD": "test"}
+                    "HELM_CACHE_HOME": str(self.home / "helm"), "COSIGN_PASSWORD": "test", **containers_settings(self.home, CACHE)}
 
     def run(self, *argv: str, check: bool = True, input: str | None = None, **env: str) -> subprocess.CompletedProcess[str]:
         """Runs a command in the home directory, outside the checkout."""
