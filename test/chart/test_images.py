@@ -153,7 +153,7 @@ def test_build_with_docker(tmp_path: Path) -> None:
         "SOURCE_DATE_EPOCH": "7", "FRESH": "", "CONTAINER_TOOL": "", "PREFIX": "here/lb", "SAID": f"{tmp_path}/said", "SAVED": str(image)})
     calls = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "said").read_text()).split("\n")
     base = "docker.io/library/debian:trixie-slim"
-    assert calls == ["version", f"inspect --type image {base}", *(line for name in ("controller", "speaker") for line in (
+    assert calls == ["version", "build --help", f"inspect --type image {base}", *(line for name in ("controller", "speaker") for line in (
         "build --network host --build-arg VERSION=1.2.3 --build-arg SOURCE_DATE_EPOCH=7 --build-arg FRESH= "
         f"-t here/lb/{name}:v1.2.3 -f Dockerfile.{name} .",
         f"save -o {tmp_path}/out/{name}.tar here/lb/{name}:v1.2.3")), ""]
