@@ -57,7 +57,8 @@ LONG: dict[str, Part] = {
                                         "test/chart/test_value_forms.py", "test/e2e/test_migrate_helm.py", env=(("TEST_HELM", "helm4"),)),
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
     "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
-                                           variants=("release",)),
+                                           "test/make/test_deps.py", variants=("release",)),
+    "compilers": lambda: stages.files_stage("test/make/test_compilers.py", variants=()),
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,
     "release-pipeline": stages.release_pipeline_stage,
@@ -86,7 +87,7 @@ WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
 # The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
 # CPU-bound ones run after the labs.
 TIMING_SENSITIVE = ("failover", "controller", "speaker")
-CPU_BOUND = ("tsan", "release", "clang", "sim", "model")
+CPU_BOUND = ("tsan", "release", "clang", "compilers", "sim", "model")
 
 
 class Totals:
