@@ -2,14 +2,18 @@
 /* Decides whether a registered Service could get a given address now. Pure: no I/O, clock or logging. */
 #include "common/ipam/internal.h"
 
-bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
+static bool can_join_on_request(const struct ipam_svc *s, const struct ipam_alloc *alloc)
 {
         const struct ipam_svc *blocker;
         uint32_t port;
 
-        return alloc->owners && !alloc->pool->error &&
-                !ipam_pool_check_reserved(m, alloc->pool, &alloc->ip) &&
+        return alloc->owners && !alloc->pool->error && !ipam_pool_reserves(alloc->pool, &alloc->ip) &&
                 !ipam_share_check(alloc, s, s->group, s->ports, s->n_ports, &blocker, &port);
+}
+
+bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
+{
+        return !ipam_is_node_ip(m, &alloc->ip) && can_join_on_request(s, alloc);
 }
 
 /* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
@@ -24,7 +28,7 @@ bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const s
                 return true;
         if (ipam_reserved_for_ports(m, ip, s->key, s->ports, s->n_ports))
                 return false;
-        return alloc ? ipam_can_join(m, s, alloc) : r && !ipam_pool_check_reserved(m, r->pool, ip);
+        return alloc ? can_join_on_request(s, alloc) : r && !ipam_pool_reserves(r->pool, ip);
 }
 
 bool ipam_available_from_pool(
@@ -32,7 +36,7 @@ bool ipam_available_from_pool(
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
 
-        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) &&
+        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) && !ipam_is_node_ip(m, ip) &&
                 !ipam_reserved_by_other(m, ip, s->key) && ipam_available_on_request(m, s, ip);
 }
 

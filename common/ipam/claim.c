@@ -33,6 +33,15 @@ static struct ipam_pool *invalid_pool_for(
         return !s && *q->current_pool && q->n_current == 2 ? any : NULL;
 }
 
+/* True if @ip is a node's address that another load balancer may have written into the status. */
+static bool is_foreign_node_ip(const struct ipam *m, struct ipam_svc *s, const struct request *q,
+        const struct ipam_alloc *alloc, const struct ip *ip)
+{
+        bool is_assigned = *q->current_pool || q->current_is_confirmed || ipam_svc_slot_for(s, alloc);
+
+        return !is_assigned && !request_has_ip(q, ip) && ipam_is_node_ip(m, ip);
+}
+
 /* Checks whether the Service may keep @ip. Returns 0 with @to filled in, or the reason for the rejection. */
 static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const struct request *q,
         const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
@@ -52,13 +61,12 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
                 return IPAM_NOT_COVERED;
         }
         rejection->pool = to->pool->spec->name;
-        if (!*q->current_pool && !q->current_is_confirmed && !ipam_svc_slot_for(s, alloc) &&
-                ipam_is_node_ip(m, ip))
+        if (is_foreign_node_ip(m, s, q, alloc, ip))
                 return IPAM_NODE_IP;
         if (r && r->pool->spec->avoid_buggy && ip_is_buggy(ip))
                 return IPAM_BUGGY_IP;
         if (r)
-                reason = ipam_pool_check_allowed(r->pool, q);
+                reason = ipam_pool_check_may_keep(r->pool, q);
         if (!reason && alloc)
                 reason = ipam_share_check_request(m, alloc, s, q, &blocker, &rejection->port);
         if (blocker)

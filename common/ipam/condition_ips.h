@@ -9,10 +9,11 @@
  *
  *   ["192.0.2.1"]   or   ["192.0.2.1" "2001:db8::1"]
  *
- * These lists are a stored format, which every release has written. The words around them are never read and
- * may change. */
+ * These lists are a stored format, which every release has written. The words around them may change,
+ * except for those that condition_ips_refused_node_ip() reads. */
 #include "common/base/ip.h"
 
+#define CONDITION_IPS_TYPE     "metallb.io/IPAllocated"
 #define CONDITION_IPS_TEXT_MAX (2 * IP_TEXT_MAX + 8)
 
 struct condition_ips {
@@ -25,3 +26,5 @@ const char *condition_ips_format(const struct ip *ips, size_t n, char out[static
 /* Returns the IPs of the well-formed lists in @message. IPs beyond the fourth are ignored. */
 struct condition_ips condition_ips_parse(const char *message);
 bool condition_ips_has(const struct condition_ips *l, const struct ip *ip);
+/* True if @message says that the Service keeps its IPs because the requested @ip belongs to a node. */
+bool condition_ips_refused_node_ip(const char *message, const struct ip *ip);

@@ -11,7 +11,8 @@
  *   free_ranges, availability, reason_hint    which addresses are free, and for which Service
  *   dirty                                     Services that must be planned again
  *   waitqueue                                 Services that wait for an address
- *   assign, reserved_update, node_update      changes of ownership and of reserved addresses
+ *   assign, reserved_update, node_update,     changes of ownership, of reserved addresses and of namespaces
+ *     namespace_update
  *   claim, swap, expiry                       operations that change ownership
  *   select, pool_update                       ipam_allocate() and ipam_set_pools()
  *   ipam                                      creating and freeing the allocator
@@ -146,6 +147,7 @@ struct ipam_pool_spec {
         int64_t priority; /* Sort key; a configured priority of 0 or less is stored as INT64_MAX. */
         struct str_list namespaces;
         struct selector_list ns_selectors, service_selectors;
+        bool selects_a_namespace; /* @ns_selectors match some namespace. Set by ipam_set_namespaces(). */
         struct ipam_range *ranges;
         size_t n_ranges;
         /* Reserved addresses and all addresses of the pool, by family, as ascending disjoint intervals. */
@@ -546,7 +548,12 @@ struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name);
 /* Returns 0 if the Service may use the pool, otherwise IPAM_NAMESPACE_NOT_ALLOWED or
  * IPAM_SERVICE_NOT_SELECTED. */
 enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q);
-/* Returns IPAM_NODE_IP or IPAM_RESERVED_BY_POOL if @ip is reserved for that reason, otherwise 0. */
+/* Like ipam_pool_check_allowed(), for an address that the Service already has. */
+enum ipam_reason ipam_pool_check_may_keep(const struct ipam_pool *p, const struct request *q);
+/* True if the pool's annotation reserves @ip, so that not even a request gets it. */
+bool ipam_pool_reserves(const struct ipam_pool *p, const struct ip *ip);
+/* Returns IPAM_NODE_IP or IPAM_RESERVED_BY_POOL if automatic selection must skip @ip for that reason,
+ * otherwise 0. */
 enum ipam_reason ipam_pool_check_reserved(
         const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
 void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p);
@@ -597,7 +604,7 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
 void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell);
 
 /* ---- availability.c ---- */
-/* True if @s could share @alloc with its current owners. */
+/* True if automatic selection may let @s share @alloc with its current owners. */
 bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc);
 /* True if @s could get @ip by requesting it explicitly. */
 bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip);

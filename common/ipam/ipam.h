@@ -21,6 +21,7 @@
  *
  * Order of calls in a program:
  *   ipam_set_pools(), ipam_set_nodes()   at startup and after every change of pools or nodes
+ *   ipam_set_namespaces()                after ipam_set_pools(), and after every change of namespaces
  *   ipam_claim() for every Service       oldest first, with the IPs in its status (plan_claim_all())
  *   ipam_claim() + ipam_allocate()       for one Service at a time (plan_service())
  *   ipam_set_pending_release(), ipam_set_external_ips(), ipam_set_foreign_ips()
@@ -33,22 +34,24 @@
  * Allocation rules (docs/differences.md compares them with MetalLB's):
  * - A Service may use a pool that is not pinned. It may use a pinned pool if both of these are true: the pool
  *   has neither namespaces nor namespace selectors, or one of them matches the Service's namespace; and the
- *   pool has no service selectors, or one of them matches the Service. No Service may use a pool whose
- *   namespace selectors match nothing.
+ *   pool has no service selectors, or one of them matches the Service. A pool that has only
+ *   namespace selectors which match nothing allocates no address, but takes none away for that reason.
  * - Automatic selection considers only pools with autoAssign: first pinned pools by priority (1, 2, ...; then
  *   0 and negative values) and name, then unpinned pools by name. Within a pool, the lowest free address is
- *   chosen. A Service with a sharing key prefers an address that is already allocated under that key, from
- *   the first of these pools in which it can share one.
+ *   chosen. A Service with a sharing key prefers an address that is already allocated under that key, but
+ *   only among the pools of the best priority that can serve it.
  * - A dual-stack Service gets both families from one pool if possible, and otherwise from two pools.
  *   PreferDualStack takes the addresses that a pinned pool offers before it considers unpinned pools, and
- *   accepts a single family (the primary family first) rather than none.
+ *   accepts a single family (the primary family first) rather than none. It then gains the other family only
+ *   from the same pool, unless that replaces a lost address.
  * - Services can share an address if they have the same non-empty sharing key, the same backend key and no
  *   port in common. The sole owner of an address may change its keys and ports freely.
  * - A Service that lost an address and got no replacement receives the same address again, if that is still
  *   available, when it is next served from that pool.
- * - Node addresses, addresses reserved by the pool, and addresses in their reuse delay are never allocated,
- *   even on request. An existing owner keeps such an address, and the last owner of an address in its reuse
- *   delay may request it again.
+ * - A node address is allocated only to a Service that requests that address.
+ * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
+ *   An existing owner keeps such an address, and the last owner of an address in its reuse delay may request
+ *   it again.
  * - A Service that requests specific addresses keeps its current addresses until the requested ones are
  *   available. Services that request each other's addresses swap them.
  * - Pools must not overlap. Of two overlapping pools, the newer one (by creation time, then name) is invalid.
@@ -78,6 +81,10 @@ DEFINE_CLEANUP(struct ipam, ipam_free);
  * after conf.orphan_grace_ms, because a pool that is being replaced or split may be back by then. Afterwards,
  * ipam_next_runnable() returns every affected Service and every waiting Service. */
 int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms) MUST_CHECK;
+/* Evaluates the pools' namespace selectors for @namespaces, which is the complete set. Until this call, the
+ * selectors of a new or changed pool count as matching nothing. Afterwards, ipam_next_runnable() returns the
+ * Services that may have lost the right to their address. */
+void ipam_set_namespaces(struct ipam *m, const struct object *const *namespaces, size_t n);
 /* Replaces the set of node addresses. Returns 1 if this affected a pool, 0 if not, or -ENOMEM. */
 int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n) MUST_CHECK;
 
@@ -154,6 +161,7 @@ enum ipam_reason {
          * it. */
         IPAM_SINGLE_STACK_POLICY,
         IPAM_NO_POOLS, /* No pool exists. */
+        IPAM_NOT_FIRST_POOL, /* The PreferDualStack Service has its first address from another pool. */
 };
 
 struct ipam_rejection {
@@ -206,8 +214,8 @@ bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip
 /* Registers the Service with its current request (pool, sharing keys, ports) and sets its addresses to
  * exactly those of @ips that it may keep. @ips has 0 to 2 addresses of different families. Special cases:
  * - The Service may keep reserved addresses. It keeps a node's address only if it already owned the address,
- *   its annotation names a pool, or request.current_is_confirmed is set, because other load balancers also
- *   write node addresses into a status.
+ *   it requests the address, its annotation names a pool, or request.current_is_confirmed is set, because
+ *   other load balancers also write node addresses into a status.
  * - The Service may keep an address of an invalid pool if it already owned the address, if the pool's last
  *   valid spec or the parsable part of its current spec contains the address, or if the Service's annotation
  *   names that pool.

@@ -308,6 +308,25 @@ static void report_allocation_failure(struct plan_builder *b, int code)
         b->p->pending_reason = ipam_rejection_label(&b->rejections);
 }
 
+/* Warns about each new address that belongs to a node. Only a request gets such an address. */
+static void report_new_node_ips(struct plan_builder *b)
+{
+        char text[IP_TEXT_MAX];
+
+        for (const struct ip *ip = b->assigned.ips; ip < b->assigned.ips + b->assigned.n; ip++) {
+                bool is_new_node_ip =
+                        request_has_ip(&b->q, ip) && !in_status(&b->q, ip) && ipam_is_node_ip(b->m, ip);
+
+                if (is_new_node_ip)
+                        add_event(b, true, "NodeIPAssigned",
+                                format_message(b->a,
+                                        "the requested IP %s is an address of a Node. If the node really has it, the Service's "
+                                        "ports hide the node's own, and the IP cannot fail over. Request another IP unless you "
+                                        "intend that",
+                                        ip_format(ip, text)));
+        }
+}
+
 static void report_assigned(struct plan_builder *b)
 {
         char reasons[IPAM_MESSAGE_MAX], ip[IP_TEXT_MAX];
@@ -330,6 +349,7 @@ static void report_assigned(struct plan_builder *b)
                         format_message(b->a, "Assigned IP %s", format_ip_list(&b->assigned, &ips)));
                 add_log(b, PLAN_INFO, "ipAllocated", "", "", "IP address assigned by controller");
         }
+        report_new_node_ips(b);
         if (b->rejections.n == 0) {
                 set_condition(b, true, "IPAllocated",
                         format_message(b->a, "Assigned IP %s from %s", format_ip_list(&b->assigned, &ips),
@@ -923,13 +943,8 @@ static bool requests_move(const struct request *q)
 {
         bool moves = *q->pool && *q->current_pool && strcmp(q->pool, q->current_pool) != 0;
 
-        for (size_t i = 0; q->n_ips > 0 && i < q->n_current; i++) {
-                bool is_requested = false;
-
-                for (size_t j = 0; j < q->n_ips; j++)
-                        is_requested |= ip_equal(&q->current[i], &q->ips[j]);
-                moves |= !is_requested;
-        }
+        for (size_t i = 0; q->n_ips > 0 && i < q->n_current; i++)
+                moves |= !request_has_ip(q, &q->current[i]);
         return moves;
 }
 

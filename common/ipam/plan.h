@@ -10,15 +10,16 @@
  *   plan_claim_all(), then plan_service() for each Service.
  * - When a Service or the labels of its namespace change: call plan_service(). When a Service is deleted:
  *   call plan_deleted().
- * - When pools or nodes change: call ipam_set_pools() or ipam_set_nodes().
+ * - When pools, namespaces or nodes change: pass them to the allocator, see ipam.h.
  * - After each of these: call plan_service() for every key that ipam_next_runnable() returns. */
+#include "common/ipam/condition_ips.h"
 #include "common/ipam/conflict.h"
 #include "common/ipam/ipam.h"
 
 #define PLAN_POOL_ANNOTATION "metallb.io/ip-allocated-from-pool"
 /* Deprecated name; it is removed from Services. */
 #define PLAN_OLD_POOL_ANNOTATION "metallb.universe.tf/ip-allocated-from-pool"
-#define PLAN_CONDITION           "metallb.io/IPAllocated"
+#define PLAN_CONDITION           CONDITION_IPS_TYPE
 
 /* Returns a message about a misspelled annotation, allocated in @a, or NULL. Example: "annotation
  * loadBalancerIP is ignored: did you mean metallb.io/loadBalancerIPs?". Such a typo would otherwise go

@@ -51,6 +51,11 @@ struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name)
         return p ? *p : NULL;
 }
 
+static enum ipam_reason check_service_selectors(const struct ipam_pool *p, const struct request *q)
+{
+        return selector_list_matches(&p->spec->service_selectors, q->labels) ? 0 : IPAM_SERVICE_NOT_SELECTED;
+}
+
 enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q)
 {
         const struct ipam_pool_spec *spec = p->spec;
@@ -61,7 +66,15 @@ enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct
 
         if ((spec->namespaces.n > 0 || spec->ns_selectors.n > 0) && !by_name && !by_label)
                 return IPAM_NAMESPACE_NOT_ALLOWED;
-        return selector_list_matches(&spec->service_selectors, q->labels) ? 0 : IPAM_SERVICE_NOT_SELECTED;
+        return check_service_selectors(p, q);
+}
+
+/* MetalLB opens a pool to all namespaces while its selectors match none, so Services may depend on that. */
+enum ipam_reason ipam_pool_check_may_keep(const struct ipam_pool *p, const struct request *q)
+{
+        bool has_namespaces = p->spec->namespaces.n > 0 || p->spec->selects_a_namespace;
+
+        return has_namespaces ? ipam_pool_check_allowed(p, q) : check_service_selectors(p, q);
 }
 
 bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
@@ -69,17 +82,20 @@ bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
         return m->n_nodes > 0 && bsearch(ip, m->nodes, m->n_nodes, sizeof(*ip), ip_cmp_v);
 }
 
-enum ipam_reason ipam_pool_check_reserved(
-        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+bool ipam_pool_reserves(const struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_pool_spec *spec = p->spec;
         size_t f = ipam_family_index(ip->family);
 
+        return ipam_bounds_contain(spec->reserved[f], spec->n_reserved[f], ipam_ip_to_u128(ip));
+}
+
+enum ipam_reason ipam_pool_check_reserved(
+        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+{
         if (ipam_is_node_ip(m, ip))
                 return IPAM_NODE_IP;
-        return ipam_bounds_contain(spec->reserved[f], spec->n_reserved[f], ipam_ip_to_u128(ip))
-                ? IPAM_RESERVED_BY_POOL
-                : 0;
+        return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
 }
 
 void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p)

@@ -116,6 +116,9 @@ static void add_pool_reason(struct message_item *item, const struct ipam_rejecti
         case IPAM_REMAINDER_RESERVED:
                 append(item, "has no free%s address, the rest is reserved", family);
                 break;
+        case IPAM_NOT_FIRST_POOL:
+                append(item, "adds an IP to one from another pool only with ipFamilyPolicy RequireDualStack");
+                break;
         default: append(item, "cannot be used"); break;
         }
 }
@@ -234,6 +237,7 @@ const char *ipam_rejection_fix(const struct ipam_rejection_list *list)
         case IPAM_NOT_COVERED: return "Request an IP from a pool, or add this IP to a pool";
         case IPAM_BUGGY_IP: return "Use an IP that does not end in .0 or .255, or set avoidBuggyIPs to false";
         case IPAM_NODE_IP:
+                return "Request another IP. To use the node's IP, remove the request and then add it again";
         case IPAM_EXTERNAL_IP: return "Request another IP";
         case IPAM_RESERVED_BY_POOL:
                 return "Request another IP, or remove this one from the pool's annotation metallb.io/reserved-addresses";

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/ipam/condition_ips.h"
 
 #define FROM_POOL_SUFFIX "ip-allocated-from-pool"
 #define QUOTED_MAX       64 /* Maximum bytes of user input that an error message quotes. */
@@ -20,6 +21,14 @@ uint32_t request_port(const char *protocol, uint16_t port)
                 if (strcmp(protocol, known[i]) == 0)
                         code = i + 1;
         return code << 16 | port;
+}
+
+bool request_has_ip(const struct request *q, const struct ip *ip)
+{
+        for (size_t i = 0; i < q->n_ips; i++)
+                if (ip_equal(&q->ips[i], ip))
+                        return true;
+        return false;
 }
 
 /* Records an error, unless an earlier error is already recorded. */
@@ -157,6 +166,14 @@ static void read_current(struct request *q, const struct service *s)
         }
 }
 
+static void read_refusal(struct request *q, const struct service *s)
+{
+        const struct condition *c = condition_get(&s->conditions, CONDITION_IPS_TYPE);
+
+        for (size_t i = 0; c && i < q->n_ips; i++)
+                q->node_ip_is_refused |= condition_ips_refused_node_ip(c->message, &q->ips[i]);
+}
+
 static int port_cmp(const void *a, const void *b)
 {
         uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
@@ -221,6 +238,7 @@ int request_init(
         if (q.error == REQUEST_OK)
                 read_ips(&q, a, s);
         read_current(&q, s);
+        read_refusal(&q, s);
         read_ports(&q, a, s);
         if (!arena_ok(a) || !q.backend_key)
                 return -ENOMEM;

@@ -49,12 +49,17 @@ struct request {
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
         bool current_is_confirmed;
+        /* Version 1.0.0 refused the request for a node's address, and the Service kept another address. The
+         * refusal lasts until the request changes, so that an upgrade moves no Service. */
+        bool node_ip_is_refused;
         enum request_error error;
         const char *error_message; /* At most 256 bytes, without a final period; "" for REQUEST_OK. */
 };
 
 /* Encodes a protocol and a port as one number. All unknown protocols have the same code. */
 uint32_t request_port(const char *protocol, uint16_t port);
+
+bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @ip is requested. */
 
 /* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all
  * three must outlive @ret. Returns 0 or -ENOMEM. */

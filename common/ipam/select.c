@@ -21,6 +21,8 @@ struct selection {
         bool missing[2]; /* Families that still need an address. */
         /* The allocation that the Service keeps, if it already has one of its families. */
         struct ipam_alloc *kept;
+        /* If not NULL, the only pool that may supply the missing family; see only_pool_for_second(). */
+        const struct ipam_pool *only_pool;
         /* Allocation is postponed, because the owners of orphaned addresses may need the free addresses. */
         bool deferred[2];
 };
@@ -113,47 +115,60 @@ static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
         return p->marked && (tier & (p->spec->pinned ? TIER_PINNED : TIER_UNPINNED));
 }
 
-/* Returns the first shareable address in any pool of @tier, or else the first free address. */
-static bool best_single(
-        const struct selection *sel, size_t f, enum pool_tier tier, bool shared_only, struct candidate *ret)
+/* True if MetalLB could choose either of the two pools. Only then does a sharing key decide between them. */
+static bool have_same_priority(const struct ipam_pool *a, const struct ipam_pool *b)
 {
-        struct candidate cand;
-        bool found = false;
-
-        for (size_t i = 0; i < sel->m->n_pools; i++) {
-                struct ipam_pool *p = sel->m->by_order[i];
-
-                if (!is_in_tier(p, tier) || !find_candidate(sel, p, f, &cand) || (found && !cand.is_shared) ||
-                        (shared_only && !cand.is_shared))
-                        continue;
-                *ret = cand;
-                found = true;
-                if (cand.is_shared || !sel->group)
-                        break;
-        }
-        return found;
+        return a->spec->pinned == b->spec->pinned && a->spec->priority == b->spec->priority;
 }
 
-/* Selects both families from a single pool. Picks the first pool with the most shareable addresses, and
- * requires at least @min_shared of them. */
-static bool best_pair(
-        const struct selection *sel, enum pool_tier tier, int min_shared, struct candidate ret[2])
+/* Finds a candidate in @p for each of the @n families from the index @first on. Returns how many of them are
+ * shared, or -1 if a family has none. */
+static int find_candidates(
+        const struct selection *sel, struct ipam_pool *p, size_t first, size_t n, struct candidate *cand)
 {
-        struct candidate cand[2];
-        int best = min_shared - 1;
+        int n_shared = 0;
 
-        for (size_t i = 0; i < sel->m->n_pools; i++) {
-                struct ipam_pool *p = sel->m->by_order[i];
-
-                if (!is_in_tier(p, tier) || !find_candidate(sel, p, 0, &cand[0]) ||
-                        !find_candidate(sel, p, 1, &cand[1]) || cand[0].is_shared + cand[1].is_shared <= best)
-                        continue;
-                memcpy(ret, cand, sizeof(cand));
-                best = cand[0].is_shared + cand[1].is_shared;
-                if (best == 2 || !sel->group)
-                        break;
+        for (size_t i = 0; i < n; i++) {
+                if (!find_candidate(sel, p, first + i, &cand[i]))
+                        return -1;
+                n_shared += cand[i].is_shared;
         }
-        return best >= min_shared;
+        return n_shared;
+}
+
+/* Selects @n families, from the index @first on, from the first pool of @tier that has them all. A later pool
+ * of the same priority wins if it has more addresses to share. */
+static bool best_of_one_pool(
+        const struct selection *sel, enum pool_tier tier, size_t first, size_t n, struct candidate *ret)
+{
+        int best = -1, enough = sel->group ? (int)n : 0;
+        struct candidate cand[2];
+
+        assert(first + n <= ARRAY_LEN(cand));
+        for (size_t i = 0; i < sel->m->n_pools && best < enough; i++) {
+                struct ipam_pool *p = sel->m->by_order[i];
+                bool has_lower_priority = best >= 0 && !have_same_priority(p, ret->target.pool);
+                int n_shared;
+
+                if (has_lower_priority)
+                        break;
+                n_shared = is_in_tier(p, tier) ? find_candidates(sel, p, first, n, cand) : -1;
+                if (n_shared <= best)
+                        continue;
+                memcpy(ret, cand, n * sizeof(*ret));
+                best = n_shared;
+        }
+        return best >= 0;
+}
+
+static bool best_single(const struct selection *sel, size_t f, enum pool_tier tier, struct candidate *ret)
+{
+        return best_of_one_pool(sel, tier, f, 1, ret);
+}
+
+static bool best_pair(const struct selection *sel, enum pool_tier tier, struct candidate ret[2])
+{
+        return best_of_one_pool(sel, tier, 0, 2, ret);
 }
 
 /* ---- dual-stack selection ---- */
@@ -165,59 +180,89 @@ static void choose_both(const struct selection *sel, struct candidate cand[2], b
         bool require = sel->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 
         has[0] = has[1] = true;
-        if (sel->group) {
-                /* Prefer addresses of Services with the same sharing key, provided that the Service then gets
-                 * an address of both families. */
-                if (best_pair(sel, TIER_ANY, 2, cand))
-                        return;
-                if (best_single(sel, 0, TIER_ANY, true, &cand[0]) &&
-                        best_single(sel, 1, TIER_ANY, true, &cand[1]))
-                        return;
-                if (best_pair(sel, TIER_ANY, 1, cand))
-                        return;
-        }
         if (require) {
-                if (best_pair(sel, TIER_ANY, 0, cand))
+                if (best_pair(sel, TIER_ANY, cand))
                         return;
-                has[0] = best_single(sel, 0, TIER_ANY, false, &cand[0]);
-                has[1] = best_single(sel, 1, TIER_ANY, false, &cand[1]);
+                has[0] = best_single(sel, 0, TIER_ANY, &cand[0]);
+                has[1] = best_single(sel, 1, TIER_ANY, &cand[1]);
                 return;
         }
         for (size_t i = 0; i < ARRAY_LEN(prefer); i++) {
                 has[0] = has[1] = true;
-                if (best_pair(sel, prefer[i], 0, cand))
+                if (best_pair(sel, prefer[i], cand))
                         return;
-                has[0] = best_single(sel, 0, prefer[i], false, &cand[0]);
-                has[1] = best_single(sel, 1, prefer[i], false, &cand[1]);
+                has[0] = best_single(sel, 0, prefer[i], &cand[0]);
+                has[1] = best_single(sel, 1, prefer[i], &cand[1]);
                 if (!has[0] && !has[1])
                         continue;
                 for (size_t f = 0; f < 2; f++)
                         if (!has[f])
-                                has[f] = best_single(sel, f, TIER_ANY, false, &cand[f]);
+                                has[f] = best_single(sel, f, TIER_ANY, &cand[f]);
                 return;
         }
+}
+
+/* Returns the pool of the address that the Service keeps, if the Service may get another address from it. That
+ * needs no autoAssign. */
+static struct ipam_pool *usable_kept_pool(const struct selection *sel)
+{
+        struct ipam_pool *p = sel->kept ? sel->kept->pool : NULL;
+        bool is_usable = p && !p->error && !ipam_pool_check_allowed(p, sel->q);
+
+        return is_usable ? p : NULL;
 }
 
 /* Selects the address of one family, preferably from the pool of the address that the Service keeps. */
 static bool choose_one(const struct selection *sel, size_t f, struct candidate *cand)
 {
-        struct ipam_pool *p = sel->kept ? sel->kept->pool : NULL;
+        struct ipam_pool *p = usable_kept_pool(sel);
+        bool found = p && find_candidate(sel, p, f, cand);
 
-        if (p && !p->error && find_candidate(sel, p, f, cand))
+        if (found)
                 return true;
-        return best_single(sel, f, TIER_ANY, false, cand);
+        return !sel->only_pool && best_single(sel, f, TIER_ANY, cand);
+}
+
+/* True if the Service has lost an address of the family with index @f, and has no replacement yet. */
+static bool lost_family(const struct selection *sel, size_t f)
+{
+        struct ip previous;
+
+        for (size_t i = 0; i < sel->q->n_current; i++)
+                if (ipam_family_index(sel->q->current[i].family) == f)
+                        return true;
+        return sel->svc && ipam_svc_previous_ip(sel->svc, f, &previous);
+}
+
+/* Returns the only pool from which a Service with the @n addresses @to may gain its second family, or NULL if
+ * any pool will do. As in MetalLB, a PreferDualStack Service stays within its pool: it works with one address,
+ * and another pool may be public or unadvertised. */
+static const struct ipam_pool *only_pool_for_second(
+        const struct selection *sel, const struct ipam_target *to, size_t n)
+{
+        bool is_optional =
+                sel->q->policy == SERVICE_PREFER_DUAL_STACK && n == 1 && !lost_family(sel, sel->missing[1]);
+
+        return is_optional ? to[0].pool : NULL;
 }
 
 /* ---- collecting rejections ---- */
+
+static bool is_other_than_only_pool(const struct selection *sel, const struct ipam_pool *p)
+{
+        return sel->only_pool && sel->only_pool != p;
+}
 
 static enum ipam_reason family_reason(const struct selection *sel, const struct ipam_pool *p, size_t f)
 {
         struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
-        if (p->free[f].root)
-                return sel->deferred[f] ? IPAM_REMAINDER_RESERVED : 0;
         if (!p->spec->has_family[f])
                 return IPAM_NO_FAMILY;
+        if (is_other_than_only_pool(sel, p))
+                return IPAM_NOT_FIRST_POOL;
+        if (p->free[f].root)
+                return sel->deferred[f] ? IPAM_REMAINDER_RESERVED : 0;
         if (ipam_u128_cmp(p->spec->capacity[f], ipam_u128_of(0)) == 0)
                 return IPAM_BUGGY_IP;
         return ipam_u128_cmp(used, p->spec->capacity[f]) < 0 ? IPAM_REMAINDER_RESERVED : IPAM_FULL;
@@ -324,6 +369,14 @@ static struct ipam_pool *invalid_pool_at(const struct ipam *m, const struct ip *
         return NULL;
 }
 
+static enum ipam_reason check_reserved_on_request(
+        const struct selection *sel, const struct ipam_pool *p, const struct ip *ip)
+{
+        if (sel->q->node_ip_is_refused)
+                return ipam_pool_check_reserved(sel->m, p, ip);
+        return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
+}
+
 static enum ipam_reason check_address(
         struct selection *sel, const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
 {
@@ -358,7 +411,7 @@ static enum ipam_reason check_address(
                 return IPAM_BUGGY_IP;
         reason = ipam_pool_check_allowed(to->pool, sel->q);
         if (!reason)
-                reason = ipam_pool_check_reserved(sel->m, to->pool, ip);
+                reason = check_reserved_on_request(sel, to->pool, ip);
         if (!reason && alloc && alloc->reuse_at_ms > 0 &&
                 alloc->last_owner_hash != fnv_text(FNV_BASIS, sel->q->key))
                 reason = IPAM_IN_REUSE_DELAY;
@@ -401,6 +454,8 @@ static int allocate_addresses(
                         blocked_ip = rejection.ip;
                 else
                         can_wait = false;
+                /* The wait queues and swaps consider a node's address available on request. */
+                can_wait &= rejection.reason != IPAM_NODE_IP;
         }
         *n = sel->q->n_ips;
         if (sel->rejections->n == 0)
@@ -444,10 +499,11 @@ static size_t find_missing(struct selection *sel, struct ipam_target *to)
 /* Fills in @need, and leaves only those pools marked in which a released address would help. */
 static void wait_for_pools(const struct selection *sel, struct ipam_need *need)
 {
+        const struct ipam_pool *kept_pool = *sel->q->pool ? NULL : usable_kept_pool(sel);
+
         for (size_t i = 0; i < sel->m->n_pools; i++) {
                 struct ipam_pool *p = sel->m->by_order[i];
-                bool is_candidate =
-                        p->marked || (sel->kept && sel->kept->pool == p && !p->error && !*sel->q->pool);
+                bool is_candidate = (p->marked || p == kept_pool) && !is_other_than_only_pool(sel, p);
 
                 p->marked = is_candidate &&
                         ((sel->missing[0] && p->spec->has_family[0]) ||
@@ -503,6 +559,7 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
                 add_rejections(sel, &(struct ipam_need){ .n_ips = 0 });
                 return error_code_of(sel->rejections);
         }
+        sel->only_pool = only_pool_for_second(sel, to, *n);
         if (sel->missing[0] && sel->missing[1])
                 choose_both(sel, cand, has);
         else
@@ -524,6 +581,8 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
         if (!sel->missing[0] && !sel->missing[1])
                 return 0;
         enough = sel->q->policy == SERVICE_PREFER_DUAL_STACK && *n > 0;
+        /* Report what the next plan would, when the Service has the address that it gets now. */
+        sel->only_pool = only_pool_for_second(sel, to, *n);
         add_rejections(sel, need);
         if (!enough) /* Nothing is allocated, so recompute the missing families from the current addresses. */
                 (void)find_missing(sel, (struct ipam_target[2]){ 0 });

@@ -48,7 +48,7 @@ static bool add_blockers(struct swap_cycle *cycle, struct ipam_svc *s, const str
 
         if (ipam_svc_slot_for(s, alloc))
                 return true;
-        if (!range || ipam_pool_check_reserved(cycle->m, range->pool, ip) || (alloc && !alloc->owners) ||
+        if (!range || ipam_pool_reserves(range->pool, ip) || (alloc && !alloc->owners) ||
                 ipam_reserved_hash(cycle->m, ip, s->key) > 0)
                 return false;
         for (const struct ipam_slot *slot = alloc ? alloc->owners : NULL; slot; slot = slot->next) {

@@ -141,11 +141,11 @@ static uint64_t blockers_hash_at(const struct ipam *m, const struct ipam_svc *s,
         const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
         const struct ipam_range *r = ipam_range_at(m, ip);
         const struct ipam_svc *blocker;
-        uint64_t sum = ipam_reserved_hash(m, ip, s->key);
+        uint64_t sum = 2 * ipam_reserved_hash(m, ip, s->key) + ipam_is_node_ip(m, ip);
         uint32_t port;
 
-        if ((alloc && !alloc->owners) || (r && ipam_pool_check_reserved(m, r->pool, ip)))
-                /* The address is in its reuse delay, belongs to a node or is reserved by its pool. */
+        if ((alloc && !alloc->owners) || (r && ipam_pool_reserves(r->pool, ip)))
+                /* The address is in its reuse delay or is reserved by its pool. */
                 return 1;
         if (!alloc || !ipam_share_check(alloc, s, s->group, s->ports, s->n_ports, &blocker, &port))
                 return sum;

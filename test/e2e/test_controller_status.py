@@ -83,15 +83,13 @@ def test_configuration_without_pools_is_valid(lab: Lab) -> None:
 
 # ---- IPs that are never allocated ----
 
-def test_node_ips_are_not_allocated(lab: Lab) -> None:
+def test_node_ips_are_allocated_only_on_request(lab: Lab) -> None:
     one, two = (ipaddress.ip_address(n.ip) for n in lab.nodes)
     lab.pool("lan", f"{one - 1}-{two + 1}", f"{lab.nodes[0].ip6}/128")
     lab.advertisement("all")
     for name in ("a", "b"):
         lab.service(name)
     assert {lab.wait_address(n) for n in ("a", "b")} == {str(one - 1), str(two + 1)}
-    lab.service("asks", annotations={IPS: str(one)})
-    wait_service_condition(lab, "asks", f"{one} belongs to a node")
     lab.service("waits")
     wait_service_condition(lab, "waits", "the rest is reserved")
     wait_counters(lab, "lan", assignedIPv4=2, availableIPv4=0, withheldIPv4=2, withheldIPv6=1, availableIPv6=0)
@@ -108,6 +106,8 @@ def test_node_ips_are_not_allocated(lab: Lab) -> None:
         lab.api.patch(lab.nodes[1].path() + "/status", {"status": {"addresses": addresses}})
     wait_counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
     assert lab.addresses("waits") == [str(two)], "an allocated IP is kept"
+    lab.service("asks", annotations={IPS: str(one)})
+    assert lab.wait_address("asks") == str(one)
 
 
 def test_reserved_addresses(lab: Lab, block: str) -> None:

@@ -47,6 +47,11 @@ void ipam_fixture_fini(struct ipam_fixture *w)
         w->m = ipam_free(w->m);
 }
 
+static void set_namespaces(struct ipam_fixture *w)
+{
+        ipam_set_namespaces(w->m, (const struct object *const *)w->namespaces, w->n_namespaces);
+}
+
 int ipam_fixture_set_pools(struct ipam_fixture *w)
 {
         const struct pool *v[IPAM_FIXTURE_POOLS_MAX];
@@ -56,6 +61,7 @@ int ipam_fixture_set_pools(struct ipam_fixture *w)
                 v[i] = pool_of(w->pools[i].o);
         r = ipam_set_pools(w->m, v, w->n_pools, w->now_ms);
         ck_assert_int_ge(r, 0);
+        set_namespaces(w);
         return r;
 }
 
@@ -236,6 +242,7 @@ static void cmd_ns(struct ipam_fixture *w, const char *name, char *args)
                 w->n_namespaces++;
         w->namespaces[i] = object_make(
                 metadata_decode, &(struct object_text){ NULL, name, 0, buf_str(&meta), NULL, NULL });
+        set_namespaces(w);
 }
 
 const struct kv_list *ipam_fixture_ns_labels(const struct ipam_fixture *w, const char *ns)

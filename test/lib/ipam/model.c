@@ -158,12 +158,24 @@ bool model_may_share(const struct model_svc *a, const struct model_svc *b)
         return a->key != 0 && a->key == b->key && backend_a == backend_b && (a->ports & b->ports) == 0;
 }
 
+/* True if @s may keep an address of @p. A selector that matches no namespace takes no address away. */
+static bool lets_keep(const struct model *m, const struct model_pool *p, const struct model_svc *s)
+{
+        struct model_pool without_selector = *p;
+        bool has_namespace = p->ns != MODEL_NONE;
+
+        for (int i = 0; i < MODEL_NS; i++)
+                has_namespace |= m->ns_label[i] == p->ns_label;
+        without_selector.ns_label = MODEL_NONE;
+        return model_pool_allows(m, has_namespace ? p : &without_selector, s);
+}
+
 bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool strict)
 {
         int pool_index = model_pool_of(m, ip);
 
         if (pool_index != MODEL_NONE)
-                return model_pool_allows(m, &m->pools[pool_index], s) &&
+                return lets_keep(m, &m->pools[pool_index], s) &&
                         !(m->pools[pool_index].buggy && model_is_buggy(ip));
         for (int i = 0; i < MODEL_POOLS; i++) {
                 const struct model_pool *p = &m->pools[i];
@@ -177,9 +189,14 @@ bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bo
         return false;
 }
 
-static bool is_reserved(const struct model *m, const struct model_pool *p, int ip)
+static bool requests(const struct model_svc *s, int ip)
 {
-        return is_node(m, ip) || (p->has_reserved && in_range(&p->reserved, ip));
+        return (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
+}
+
+static bool is_reserved(const struct model *m, const struct model_pool *p, const struct model_svc *s, int ip)
+{
+        return (is_node(m, ip) && !requests(s, ip)) || (p->has_reserved && in_range(&p->reserved, ip));
 }
 
 bool model_had(const struct model_svc *s, int ip)
@@ -202,10 +219,8 @@ static bool in_other_class_status(const struct model_svc *t, int ip)
  * explicitly, and only for different ports. */
 static bool is_external_of(const struct model_svc *t, const struct model_svc *s, int ip)
 {
-        bool is_requested = (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
-
         return t->exists && t != s && t->external == ip && !(model_is_managed(t) && model_has(t, ip)) &&
-                (!is_requested || (t->ports & s->ports) != 0);
+                (!requests(s, ip) || (t->ports & s->ports) != 0);
 }
 
 bool model_is_external(const struct model *m, int ip)
@@ -223,7 +238,7 @@ bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bo
         const struct model_pool *p = &m->pools[pool_index == MODEL_NONE ? 0 : pool_index];
 
         if (pool_index == MODEL_NONE || (p->noauto && !on_request) || !model_pool_allows(m, p, s) ||
-                (p->buggy && model_is_buggy(ip)) || is_reserved(m, p, ip))
+                (p->buggy && model_is_buggy(ip)) || is_reserved(m, p, s, ip))
                 return false;
         for (int i = 0; i < MODEL_SVCS; i++) {
                 const struct model_svc *t = &m->svcs[i];
@@ -267,6 +282,12 @@ bool model_satisfied(const struct model *m, const struct model_svc *s)
                 (!wants6(s) || has_family(m, s, true));
 }
 
+/* True if @s is a PreferDualStack Service that already has one of the addresses that it requests. */
+static bool prefers_second(const struct model *m, const struct model_svc *s)
+{
+        return s->policy == MODEL_PREFER && (has_family(m, s, false) || has_family(m, s, true));
+}
+
 static bool any_free(const struct model *m, const struct model_svc *s, bool v6)
 {
         for (int i = 0; i < MODEL_POOLS; i++) {
@@ -278,6 +299,8 @@ static bool any_free(const struct model *m, const struct model_svc *s, bool v6)
                         continue;
                 for (int j = 0; j < s->n_now; j++)
                         own |= model_pool_of(m, s->now[j]) == i;
+                if (!own && prefers_second(m, s))
+                        continue;
                 for (int k = 0; k < p->n; k++)
                         for (int ip = p->r[k].first; ip <= p->r[k].last; ip++)
                                 if ((ip >= MODEL_V6) == v6 && model_can_have(m, s, ip, own || s->pool == i))

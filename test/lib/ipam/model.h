@@ -54,6 +54,7 @@ struct model_svc {
         /* The Service had an address at some earlier time, so it may be served before older Services that
          * never had one. */
         bool ever_had_ip;
+        bool ever_had_family[2]; /* The same for IPv4 and for IPv6. */
 };
 
 struct model {

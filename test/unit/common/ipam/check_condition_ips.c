@@ -38,12 +38,35 @@ START_TEST(parses_stored_messages)
 }
 END_TEST
 
+static const struct {
+        const char *message;
+        bool want;
+} refusals[] = {
+        /* Messages that version 1.0.0 stored in clusters. Never reword these. */
+        { "keeps IP [\"10.0.0.1\"], but 10.0.0.5 belongs to a node", true },
+        { "keeps IP [\"10.0.0.1\"], but fd00::1 is in no pool; 10.0.0.5 belongs to a node", true },
+        { "keeps IP [\"10.0.0.1\"], but 110.0.0.5 belongs to a node", false },
+        { "keeps IP [\"10.0.0.1\"], but no available IPs: pool \"a\" has no free IPv4 address; 10.0.0.5 belongs to a node",
+                false },
+        { "fd00::1 is in no pool; 10.0.0.5 belongs to a node", false },
+};
+
+START_TEST(recognizes_a_refused_node_ip)
+{
+        struct ip ip;
+
+        ck_assert_int_eq(ip_parse(&ip, "10.0.0.5"), 0);
+        ck_assert_int_eq(condition_ips_refused_node_ip(refusals[_i].message, &ip), refusals[_i].want);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("condition_ips");
         TCase *tc = tcase_create("condition_ips");
 
         tcase_add_loop_test(tc, parses_stored_messages, 0, (int)ARRAY_LEN(rows));
+        tcase_add_loop_test(tc, recognizes_a_refused_node_ip, 0, (int)ARRAY_LEN(refusals));
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

@@ -5,6 +5,8 @@
 #include "test/lib/unit.h"
 
 /* clang-format off */
+#define NOT_FIRST_POOL "adds an IP to one from another pool only with ipFamilyPolicy RequireDualStack"
+
 static const struct script choosing[] = {
         { "lowest first, in the order of the ranges",
           "pool a 10.0.0.8/31 10.0.0.0-10.0.0.1\nsvc x\nsvc y\nsvc z\nsvc u\nsvc v\n"
@@ -54,13 +56,26 @@ static const struct script choosing[] = {
           "alloc team/x\nalloc dev/x\nalloc x\nalloc new/x\nns new env:prod\nalloc new/x",
           "team/x 10.0.0.0@t\ndev/x - rejected: pool \"t\" does not allow the namespace\nx 10.0.0.1@t\n"
           "new/x - rejected: pool \"t\" does not allow the namespace\nnew/x 10.0.0.2@t\n" },
-        { "namespace selectors that match nothing allow no Service, even on request",
+        { "namespace selectors that match nothing allow no new address, even on request, but an existing one stays",
           "ns team env:prod\npool t 10.0.0.0/29 nssel=env:none\nsvc team/x\nsvc team/y pool=t\nsvc team/z ip=10.0.0.1\n"
           "alloc team/x\nalloc team/y\nalloc team/z\nclaim team/x 10.0.0.2",
           "team/x - rejected: pool \"t\" does not allow the namespace\n"
           "team/y - rejected: pool \"t\" does not allow the namespace\n"
           "team/z - rejected: 10.0.0.1 is in pool \"t\", which does not allow the namespace\n"
-          "team/x - lost: 10.0.0.2 is in pool \"t\", which does not allow the namespace\n" },
+          "team/x 10.0.0.2@t\n" },
+        { "an address that stays because the selectors match nothing is lost when another namespace matches",
+          "ns team env:dev\npool t 10.0.0.0/29 nssel=env:prod\npool u 10.1.0.0/29\nsvc team/x pool=t\nsvc o\nhold o\nclaim team/x 10.0.0.2\n"
+          "alloc team/x\nns web env:dev\nwoken\nns web env:prod\ndrain\nsvc web/y\nhold web/y\nns db env:prod\nwoken",
+          "team/x 10.0.0.2@t\nteam/x 10.0.0.2@t\nwoken\n"
+          "team/x - lost: 10.0.0.2 is in pool \"t\", which does not allow the namespace rejected: pool \"t\" does not allow the namespace\nwoken\n" },
+        { "namespace names and service selectors still count if the namespace selectors match nothing",
+          "pool t 10.0.0.0/29 ns=team nssel=env:none\npool u 10.1.0.0/29 nssel=env:none svcsel=app:web\nsvc x\nsvc y label=app:web\n"
+          "claim x 10.0.0.1\nclaim x 10.1.0.1\nclaim y 10.1.0.1",
+          "x - lost: 10.0.0.1 is in pool \"t\", which does not allow the namespace\n"
+          "x - lost: 10.1.0.1 is in pool \"u\", which has serviceSelectors that do not match\ny 10.1.0.1@u\n" },
+        { "a pool whose selectors match nothing adds no second address, and wakes no Service for one",
+          "pool t 10.0.0.0/29 fd00::/127 nssel=env:none\nsvc x 46 prefer\nsvc y 6\nclaim y fd00::\nclaim x 10.0.0.1\nalloc x\nfree y\nwoken",
+          "y fd00::@t\nx 10.0.0.1@t\nx 10.0.0.1@t without: pool \"t\" does not allow the namespace\nwoken\n" },
         { "by labels of the Service, and of both kinds at once",
           "pool t 10.0.0.0/29 ns=d svcsel=app:web\nsvc x label=app:web\nsvc y label=app:db\nsvc z\nsvc team/x label=app:web\n"
           "alloc x\nalloc y\nalloc z\nalloc team/x",
@@ -152,6 +167,14 @@ static const struct script dual[] = {
         { "extended from another pool when its own has nothing",
           "pool a 10.0.0.0/30\npool b fd01::/126\nsvc x 6\nhold x\nsvc x 46 require\nalloc x",
           "x 10.0.0.0@a,fd01::@b\n" },
+        { "PreferDualStack is extended only from its own pool",
+          "pool a 10.0.0.0/30\npool b fd01::/126\npool c 10.2.0.0/30\npool d fd03::/126 noauto\nsvc x 46 prefer\nclaim x 10.0.0.1\nalloc x\n"
+          "pool a 10.0.0.0/30 fd00::/126\ndrain",
+          "x 10.0.0.1@a\nx 10.0.0.1@a without: pool \"a\" has no IPv6 range; pool \"b\" " NOT_FIRST_POOL "; pool \"c\" has no IPv6 range; "
+          "pool \"d\" assigns addresses only on request (autoAssign is false)\nx 10.0.0.1@a,fd00::@a\n" },
+        { "PreferDualStack replaces a lost address from any pool",
+          "pool a 10.0.0.0/30\npool b fd01::/126\nsvc x 46 prefer\nhold x\nnopool b\ndrain\npool c fd02::/126\ndrain",
+          "x 10.0.0.0@a without: pool \"a\" has no IPv6 range\nx 10.0.0.0@a,fd02::@c\n" },
         { "the primary family first, also where only its address is replaced",
           "pool a 10.0.0.0/30 fd00::/126\nsvc x 46 require\nsvc y 64 require\nhold x\nhold y\npool a 10.0.0.2/31 fd00::/126\nalloc x\nalloc y",
           "x 10.0.0.2@a,fd00::@a\ny fd00::1@a,10.0.0.3@a\n" },
@@ -183,7 +206,7 @@ static const struct script sharing[] = {
         { "a Service does not join an address in a pool that it may not use",
           "pool a 10.0.0.0/30\npool b 10.1.0.0/30 noauto\npool c 10.2.0.0/30 ns=team\nsvc x key=k ports=80 pool=b\nsvc y key=k ports=81\n"
           "svc team/x key=k ports=82\nalloc x\nalloc y\nalloc team/x\nsvc z key=k ports=83 pool=b\nalloc z",
-          "x 10.1.0.0@b\ny 10.0.0.0@a\nteam/x 10.0.0.0@a\nz 10.1.0.0@b\n" },
+          "x 10.1.0.0@b\ny 10.0.0.0@a\nteam/x 10.2.0.0@c\nz 10.1.0.0@b\n" },
         { "a Service without a key, or with another key, cannot share",
           "pool a 10.0.0.0/32\nsvc x key=k ports=80\nhold x\nsvc y ports=81 ip=10.0.0.0\nalloc y\nsvc z key=kk ports=82 ip=10.0.0.0\nalloc z\n"
           "svc u key=k ports=80 ip=10.0.0.0\nalloc u\nsvc v key=k ports=83 local sel=a:b ip=10.0.0.0\nalloc v\n"
@@ -213,23 +236,30 @@ static const struct script sharing[] = {
         { "no ports at all",
           "pool a 10.0.0.0/31\nsvc x key=k\nsvc y key=k\nalloc x\nalloc y\nfree x\nshow y\npools",
           "x 10.0.0.0@a\ny 10.0.0.0@a\ny 10.0.0.0@a\na 1/1\n" },
-        { "both families are shared with the same Service, over two pools",
-          "pool a 10.0.0.0/30\npool b fd00::/126\nsvc x 46 require key=k ports=80\nhold x\npool c 10.2.0.0/30 fd02::/126\n"
-          "svc y 46 require key=k ports=81\nalloc y\nsvc z 46 require\nalloc z",
+        { "both families are shared over two pools, unless one pool has both",
+          "pool a 10.0.0.0/30\npool b fd00::/126\nsvc x 46 require key=k ports=80\nhold x\nsvc y 46 require key=k ports=81\nalloc y\npool c 10.2.0.0/30 fd02::/126\n"
+          "svc z 46 require key=k ports=82\nalloc z",
           "y 10.0.0.0@a,fd00::@b\nz 10.2.0.0@c,fd02::@c\n" },
-        { "sharing one family is preferred to a pool of higher priority",
+        { "a pool of higher priority is preferred to sharing, with two families",
           "pool p 10.0.0.0/30 fd00::/126 pin\npool u 10.1.0.0/30 fd01::/126\nsvc x key=k ports=80 pool=u\nsvc y 46 prefer key=k ports=81\n"
           "alloc x\nalloc y",
-          "x 10.1.0.0@u\ny 10.1.0.0@u,fd01::@u\n" },
+          "x 10.1.0.0@u\ny 10.0.0.0@p,fd00::@p\n" },
+        { "a pool of higher priority is preferred to sharing, until it is full",
+          "pool p 10.0.0.0/32 prio=1\npool q 10.1.0.0/30 prio=2\npool r 10.2.0.0/30 prio=2\nsvc x key=k ports=80 pool=r\nhold x\n"
+          "svc y key=k ports=81\nalloc y\nsvc y ports=81\nhold y\nsvc z key=k ports=82\nalloc z",
+          "y 10.0.0.0@p\nz 10.2.0.0@r\n" },
+        { "of equal pools with both families, the one with an address to share",
+          "pool a 10.0.0.0/30 fd00::/126\npool b 10.1.0.0/30 fd01::/126\nsvc x key=k ports=80 pool=b\nhold x\nsvc y 46 require key=k ports=81\nalloc y",
+          "y 10.1.0.0@b,fd01::@b\n" },
         { "one family shared, the other fresh from the same pool",
           "pool a 10.0.0.0/30 fd00::/126\nsvc x key=k ports=80 ip=10.0.0.2\nsvc y 46 require key=k ports=81\nalloc x\nalloc y",
           "x 10.0.0.2@a\ny 10.0.0.2@a,fd00::@a\n" },
         { "leaving a shared address leaves it to the others",
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nsvc y key=k ports=81\nhold x\nhold y\nfree x\nshow y\npools\nfree y\npools",
           "y 10.0.0.0@a\na 1/3\na 0/4\n" },
-        { "no new Service joins a shared address that has become reserved",
+        { "a new Service joins the shared address of a node only on request",
           "pool a 10.0.0.0/30\nsvc x key=k ports=80\nhold x\nnodes 10.0.0.0\nsvc y key=k ports=81\nalloc y\nsvc z key=k ports=82 ip=10.0.0.0\nalloc z",
-          "y 10.0.0.1@a\nz - full: 10.0.0.0 belongs to a node\n" },
+          "y 10.0.0.1@a\nz 10.0.0.0@a\n" },
 };
 
 static const struct script claims[] = {
@@ -282,9 +312,9 @@ static const struct script waiting[] = {
           "svc z ip=10.1.0.1\nsvc u ip=10.9.0.0\nhold-not y\nalloc z\nalloc u\nfree x\nfree team/v\nwoken\npool t 10.1.0.0/30\nwoken",
           "z - rejected: 10.1.0.1 is in pool \"t\", which does not allow the namespace\nu - missing: 10.9.0.0 is in no pool, the nearest is pool \"t\"\n"
           "woken\nwoken d/u d/y d/z\n" },
-        { "PreferDualStack waits for the half that it lacks",
-          "pool a 10.0.0.0/30\npool b fd00::/128\nsvc y 6\nhold y\nsvc p 46 prefer\nalloc p\nfree y\ndrain\nwoken",
-          "p 10.0.0.0@a without: pool \"b\" has no free IPv6 address; pool \"a\" has no IPv6 range\np 10.0.0.0@a,fd00::@b\nwoken\n" },
+        { "PreferDualStack waits for the half that it lacks, in its own pool only",
+          "pool a 10.0.0.0/30 fd00::/128\npool b fd01::/128\nsvc y 6\nsvc z 6\nhold y\nhold z\nsvc p 46 prefer\nalloc p\nfree z\nwoken\nfree y\ndrain\nwoken",
+          "p 10.0.0.0@a without: pool \"a\" has no free IPv6 address; pool \"b\" " NOT_FIRST_POOL "\nwoken\np 10.0.0.0@a,fd00::@a\nwoken\n" },
         { "an address, freed by delete, by moving, by sharing",
           "pool a 10.0.0.0/29\nsvc x ip=10.0.0.3\nhold x\nsvc w ip=10.0.0.3 key=k ports=80\nalloc w\nsvc x ip=10.0.0.4\nalloc x\ndrain\n"
           "svc v ip=10.0.0.3 key=k ports=80 age=1\nalloc v\nsvc w ip=10.0.0.3 key=k ports=81\nalloc w\ndrain",
@@ -320,9 +350,20 @@ static const struct script waiting[] = {
           "pool a 10.0.0.0/32\nsvc x\nhold x\nsvc w1 age=1\nsvc w2 age=2\nhold-not w1\nhold-not w2\npool b fd00::/126\nstep\nfree x\ndrain\nwoken",
           "w1 - full: pool \"a\" has no free IPv4 address; pool \"b\" has no IPv4 range\n"
           "w1 10.0.0.0@a | w2 - full: pool \"a\" has no free IPv4 address; pool \"b\" has no IPv4 range\nwoken\n" },
-        { "a request for a node's address is not woken by other releases",
-          "nodes 10.0.0.1\npool a 10.0.0.0/30\nsvc x\nhold x\nsvc y ip=10.0.0.1\nalloc y\nfree x\nwoken\nnodes\ndrain",
-          "y - full: 10.0.0.1 belongs to a node\nwoken\ny 10.0.0.1@a\n" },
+        { "a request for a node's address waits like any other, and is not woken by other releases",
+          "nodes 10.0.0.1\npool a 10.0.0.0/30\nsvc x\nhold x\nsvc o ip=10.0.0.1\nhold o\nsvc y ip=10.0.0.1\nsvc z ip=10.0.0.1\nalloc y\nalloc z\n"
+          "free x\nwoken\nfree o\ndrain",
+          "y - conflict: 10.0.0.1 is used by Service d/o without a common sharing key\n"
+          "z - conflict: 10.0.0.1 is used by Service d/o without a common sharing key\nwoken\n"
+          "y 10.0.0.1@a | z - conflict: 10.0.0.1 is used by Service d/y without a common sharing key\n" },
+        { "a node's address can be swapped, and cannot be requested if the pool reserves it",
+          "nodes 10.0.0.1 10.0.0.2\npool a 10.0.0.0/30 reserve=10.0.0.2\nsvc x\nsvc y ip=10.0.0.1\nhold x\nhold y\nsvc x ip=10.0.0.1\nalloc x\n"
+          "svc y ip=10.0.0.0\nalloc y\nshow x\nsvc z ip=10.0.0.2\nalloc z",
+          "x 10.0.0.0@a conflict: 10.0.0.1 is used by Service d/y without a common sharing key\ny 10.0.0.0@a\nx 10.0.0.1@a\n"
+          "z - full: 10.0.0.2 is reserved in pool \"a\"\n" },
+        { "a Service that lost a node's address gets it back only on request",
+          "nodes 10.0.0.1\npool a 10.0.0.0/30\nsvc x ip=10.0.0.1\nhold x\nnopool a\npool a 10.0.0.0/30\nsvc x\nalloc x",
+          "x 10.0.0.0@a\n" },
         { "no Service is woken without need, or twice for one release",
           "pool a 10.0.0.0/31\nsvc x\nsvc y\nhold x\nhold y\nsvc w ip=10.0.0.1\nsvc n ip=10.9.9.9\nalloc w\nalloc n\nfree x\nwoken\nfree y\nwoken\nwoken",
           "w - conflict: 10.0.0.1 is used by Service d/y without a common sharing key\nn - missing: 10.9.9.9 is in no pool, the nearest is pool \"a\"\n"

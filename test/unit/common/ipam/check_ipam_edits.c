@@ -158,10 +158,10 @@ static const struct script reserved[] = {
           "pool a 10.0.0.0/31\nsvc x key=k ports=80\nsvc y key=k ports=81\nhold x\nhold y\nsvc x key=k ports=80 ip=10.0.0.1\nhold x\nshown x 10.0.0.0\n"
           "alloc y\nsvc z key=k ports=80\nalloc z\nshown x\ndrain",
           "y 10.0.0.0@a\nz 10.0.0.0@a\n" },
-        { "addresses of nodes are not assigned, even on request; an existing owner keeps one",
+        { "addresses of nodes are assigned only on request; an existing owner keeps one",
           "pool a 10.0.0.0/30\nsvc x\nhold x\nnodes 10.0.0.0 10.0.0.1 10.0.0.1 192.0.2.1 fd00::1\npools\nsvc y\nalloc y\nsvc z ip=10.0.0.1\nalloc z\nalloc x\n"
-          "free x\npools\nnodes 192.0.2.1\npools\ndrain",
-          "a 1/2-1\ny 10.0.0.2@a\nz - full: 10.0.0.1 belongs to a node\nx 10.0.0.0@a\na 1/1-2\na 1/3\nz 10.0.0.1@a\n" },
+          "free x\nfree z\npools\nnodes 192.0.2.1\npools",
+          "a 1/2-1\ny 10.0.0.2@a\nz 10.0.0.1@a\nx 10.0.0.0@a\na 1/1-2\na 1/3\n" },
         { "nodes known before pools",
           "nodes 10.0.0.0\npool a 10.0.0.0/31\nsvc x\nsvc y\nalloc x\nalloc y\npools", "x 10.0.0.1@a\ny - full: pool \"a\" has no free IPv4 address, the rest is reserved; 10.0.0.0 belongs to a node\na 1/0-1\n" },
         { "after a restart, the annotated owner keeps a node's address, and other Services are rejected",

@@ -6,6 +6,7 @@
  * - No Service loses a valid address unless it requested a change.
  * - A Service is written only if it was edited, was affected by a pool change, or was not satisfied.
  * - No Service lacks an address that is available to it, and of equal Services the oldest is served first.
+ * - A PreferDualStack Service with one address gains a family that it never had only from the same pool.
  * - The pool counters are exact.
  * - A new Service without special requests gets exactly the first free address.
  *
@@ -196,8 +197,10 @@ static void snapshot(struct run *r)
                 s->was_satisfied = s->exists && model_satisfied(&r->m, s);
                 s->was_edited = false;
                 s->ever_had_ip |= s->n_now > 0;
-                for (int j = 0; j < s->n_now; j++)
+                for (int j = 0; j < s->n_now; j++) {
                         s->was_pool[j] = model_pool_of(&r->m, s->now[j]);
+                        s->ever_had_family[s->now[j] >= MODEL_V6] = true;
+                }
                 r->injected_ip[i] = MODEL_NONE;
                 r->written[i] = 0;
                 r->may_collide[i] = false;
@@ -735,6 +738,17 @@ static void check_kept(struct run *r, int i)
         }
 }
 
+static void check_second_family(struct run *r, int i)
+{
+        const struct model_svc *s = &r->m.svcs[i];
+        bool is_automatic = s->policy == MODEL_PREFER && s->n_ips == 0 && r->injected_ip[i] == MODEL_NONE;
+        bool gained = s->n_was == 1 && s->n_now == 2 && model_has(s, s->was[0]);
+
+        if (is_automatic && gained && !s->ever_had_family[s->was[0] < MODEL_V6] &&
+                model_pool_of(&r->m, s->now[0]) != model_pool_of(&r->m, s->now[1]))
+                fail_run(r, "s%02d gained an address from a second pool", i);
+}
+
 static void check_write_justified(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
@@ -841,6 +855,7 @@ static void check_all(struct run *r)
                 check_unique(r, i);
                 check_valid(r, i);
                 check_kept(r, i);
+                check_second_family(r, i);
                 check_not_starved(r, i);
                 r->n_assigned += s->n_was == 0 && s->n_now > 0;
         }

@@ -8,6 +8,7 @@
  *   status KEY JSON   another client writes the ingress list
  *   wipe KEY          another client clears the status and the pool annotation
  *   replace KEY       another client replaces the object, which drops the pool annotation
+ *   refused KEY TEXT  store a False condition with the message TEXT, as an earlier version did
  *   stale, fresh      stop or resume storing writes in the cache
  *   logs              also print log entries
  *   class C           set --lb-class
@@ -107,6 +108,19 @@ static void do_replace(struct ipam_fixture *w, const char *key)
         s->o = object_free(s->o);
 }
 
+static void do_refused(struct ipam_fixture *w, char *args)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        char key[128];
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, full_key(key, strsep(&args, " ")));
+
+        buf_addf(&b, "[{'type':'%s','status':'False','reason':'AllocationFailed','message':'%s'}]",
+                PLAN_CONDITION, args);
+        free(s->condition);
+        s->condition = buf_take(&b);
+        s->o = object_free(s->o);
+}
+
 static void run_command(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
@@ -126,6 +140,8 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_wipe(w, full_key(key, args));
         else if (strcmp(verb, "replace") == 0)
                 do_replace(w, full_key(key, args));
+        else if (strcmp(verb, "refused") == 0)
+                do_refused(w, args);
         else if (strcmp(verb, "stale") == 0)
                 w->stale = true;
         else if (strcmp(verb, "fresh") == 0)
@@ -189,6 +205,12 @@ static void check_script(const struct script *s)
 #define NO_IP(s, reason, why) \
         s " pending(" reason ") False AllocationFailed: no available IPs: pool \"a\" " why "." \
         " W:AllocationFailed: Failed to allocate IP for \"d/" s "\": no available IPs: pool \"a\" " why "."
+#define NODE_IP_EVENT(ip) \
+        " W:NodeIPAssigned: the requested IP " ip " is an address of a Node. If the node really has it, the Service's ports hide the " \
+        "node's own, and the IP cannot fail over. Request another IP unless you intend that."
+#define KEEPS_FIRST_IP "refused x keeps IP [\\\"10.0.0.0\\\"], but "
+#define NOT_FIRST_POOL \
+        "pool \"a\" has no IPv6 range; pool \"b\" adds an IP to one from another pool only with ipFamilyPolicy RequireDualStack"
 #define NEW(s, ip)   s " assigned [" ip "] pool=a " ASSIGNED(ip) EVENT(ip) "\n"
 
 static const struct script scripts[] = {
@@ -366,15 +388,27 @@ static const struct script scripts[] = {
           "x assigned [10.1.0.0] pool=b True IPAllocated: Assigned IP [\"10.1.0.0\"] from pool \"b\"." EVENT("10.1.0.0") "\n"
           "x assigned quiet\n" },
         { "a reserved IP and a missing family each have their own message",
-          "pool a 10.0.0.0/29 reserve=10.0.0.1\nnodes 10.0.0.5\nsvc x ip=10.0.0.1\nsvc y ip=10.0.0.5\nsvc z 6\nsvc s 46\nplan x y z s",
+          "pool a 10.0.0.0/29 reserve=10.0.0.1\nsvc x ip=10.0.0.1\nsvc z 6\nsvc s 46\nplan x z s",
           "x pending(withheld) False AllocationFailed: 10.0.0.1 is reserved in pool \"a\"."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": 10.0.0.1 is reserved in pool \"a\".\n"
-          "y pending(withheld) False AllocationFailed: 10.0.0.5 belongs to a node."
-          " W:AllocationFailed: Failed to allocate IP for \"d/y\": 10.0.0.5 belongs to a node.\n"
           "z pending(noFamily) False AllocationFailed: no available IPs: pool \"a\" has no IPv6 range."
           " W:AllocationFailed: Failed to allocate IP for \"d/z\": no available IPs: pool \"a\" has no IPv6 range.\n"
           "s pending(invalid) False AllocationFailed: no available IPs: the Service has cluster IPs of both families, but ipFamilyPolicy is SingleStack."
           " W:AllocationFailed: Failed to allocate IP for \"d/s\": no available IPs: the Service has cluster IPs of both families, but ipFamilyPolicy is SingleStack.\n" },
+        { "a request for a node's IP is met, with one warning",
+          "pool a 10.0.0.0/29\nnodes 10.0.0.5\nsvc x ip=10.0.0.5\nplan x x\nrestart",
+          "x assigned [10.0.0.5] pool=a " ASSIGNED("10.0.0.5") EVENT("10.0.0.5") NODE_IP_EVENT("10.0.0.5") "\nx assigned quiet\nrestart quiet\n" },
+        { "a requested node IP that is already in the status is claimed without an annotation",
+          "pool a 10.0.0.0/29\nnodes 10.0.0.5\nsvc x ip=10.0.0.5\nstatus x [{'ip':'10.0.0.5'}]\nrestart",
+          "restart\nx assigned pool=a " ASSIGNED("10.0.0.5") "\n" },
+        { "the upgrade does not move a Service to the node's IP that 1.0.0 refused, but a repeated request does",
+          "pool a 10.0.0.0/29\nnodes 10.0.0.5\nsvc x\nplan x\nsvc x ip=10.0.0.5\n" KEEPS_FIRST_IP "10.0.0.5 belongs to a node\nrestart\n"
+          "nodes 10.0.0.5 10.0.0.6\ndrain\nsvc x\nplan x\nsvc x ip=10.0.0.5\nplan x",
+          NEW("x", "10.0.0.0") "restart quiet\nnobody\nx assigned " ASSIGNED("10.0.0.0") "\n"
+          "x assigned [10.0.0.5] " ASSIGNED("10.0.0.5") EVENT("10.0.0.5") NODE_IP_EVENT("10.0.0.5") "\n" },
+        { "the refusal of 1.0.0 ends when the node gives up the IP",
+          "pool a 10.0.0.0/29\nnodes 10.0.0.5\nsvc x\nplan x\nsvc x ip=10.0.0.5\n" KEEPS_FIRST_IP "10.0.0.5 belongs to a node\nrestart\nnodes\ndrain",
+          NEW("x", "10.0.0.0") "restart quiet\nx assigned [10.0.0.5] " ASSIGNED("10.0.0.5") EVENT("10.0.0.5") "\n" },
         { "the requested IPs must match the families of the Service",
           "pool a 10.0.0.0/31 fd00::/127\nsvc x 46 prefer ip=10.0.0.1\nplan x x",
           "x pending(invalid) False AllocationFailed: the request is for an IPv4 address, but the Service is dual-stack."
@@ -505,12 +539,23 @@ static const struct script scripts[] = {
           " W:AllocationFailed: Failed to allocate IP for \"d/w3\": no available IPs: pool \"a\" has no free IPv4 address; pool \"a\" has no IPv6 range.\n" },
         /* IP families. */
         { "PreferDualStack with one available family: one IP and one event, also after a restart",
-          "pool a 10.0.0.0/30\nsvc x 46 prefer\nplan x x x\nrestart\npool b fd00::/126\ndrain\nrestart",
+          "pool a 10.0.0.0/30\nsvc x 46 prefer\nplan x x x\nrestart\npool a 10.0.0.0/30 fd00::/126\ndrain\nrestart",
           "x assigned [10.0.0.0] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"a\", without the second family: pool \"a\" has no IPv6 range."
           EVENT("10.0.0.0") " N:AdditionalAssignFailed: cannot assign additional IP in PreferDualStack: pool \"a\" has no IPv6 range.\n"
           "x assigned quiet\nx assigned quiet\nrestart quiet\n"
-          "x assigned [10.0.0.0 fd00::] True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pools \"a\" and \"b\"."
+          "x assigned [10.0.0.0 fd00::] True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pool \"a\"."
           " N:IPAllocated: Assigned additional IP \"fd00::\".\nrestart quiet\n" },
+        { "PreferDualStack with one IP from MetalLB gains none from another pool",
+          "pool a 10.0.0.0/30\npool b fd00::/126\nsvc x 46 prefer\nstatus x [{'ip':'10.0.0.1'}]\nrestart\nrestart",
+          "restart\nx assigned pool=a True IPAllocated: Assigned IP [\"10.0.0.1\"] from pool \"a\", without the second family: " NOT_FIRST_POOL "."
+          " N:AdditionalAssignFailed: cannot assign additional IP in PreferDualStack: " NOT_FIRST_POOL ".\nrestart quiet\n" },
+        { "PreferDualStack with IPs from two pools keeps both, and replaces one that is in no pool after a restart",
+          "pool a 10.0.0.0/30\npool b fd00::/126\nsvc x 46 prefer\nplan x\nrestart\npool b fd01::/126\nrestart",
+          "x assigned [10.0.0.0 fd00::] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pools \"a\" and \"b\"."
+          " N:IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"].\nrestart quiet\nrestart\n"
+          "x assigned [10.0.0.0 fd01::] True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd01::\"] from pools \"a\" and \"b\"."
+          " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: fd00:: is in no pool, the nearest is pool \"b\"."
+          " N:IPAllocated: Assigned IP [\"10.0.0.0\" \"fd01::\"].\n" },
         { "a pair is ordered by primary family or as requested, and is never reordered",
           "pool a 10.0.0.0/29 fd00::/125\nsvc x 64 require\nplan x x\nrestart\nsvc y 46 ip=fd00::3,10.0.0.3\nplan y y\nrestart\nsvc y 46\nplan y\nsvc y 46 ip=10.0.0.3,fd00::3\nplan y y",
           "x assigned [fd00:: 10.0.0.0] pool=a True IPAllocated: Assigned IP [\"fd00::\" \"10.0.0.0\"] from pool \"a\". N:IPAllocated: Assigned IP [\"fd00::\" \"10.0.0.0\"].\n"
@@ -574,11 +619,14 @@ static const struct script scripts[] = {
           NEW("x", "10.0.0.0") "x assigned [10.0.0.1] " ASSIGNED("10.0.0.1")
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is excluded by avoidBuggyIPs of pool \"a\"." EVENT("10.0.0.1") "\n" },
         { "the labels of the namespace change",
-          "ns d env:prod\npool a 10.0.0.0/31 nssel=env:prod\nsvc x\nplan x\nns d env:dev\nplan x\nns d env:prod\nplan x",
+          "ns d env:prod\nns other env:prod\npool a 10.0.0.0/31 nssel=env:prod\nsvc x\nplan x\nns d env:dev\nplan x\nns d env:prod\nplan x",
           NEW("x", "10.0.0.0")
           "x pending(notAllowed) [] pool=- False AllocationFailed: no available IPs: pool \"a\" does not allow the namespace."
           " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: 10.0.0.0 is in pool \"a\", which does not allow the namespace."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": no available IPs: pool \"a\" does not allow the namespace.\n" NEW("x", "10.0.0.0") },
+        { "an IP from MetalLB stays in a pool whose namespace selectors match nothing",
+          "ns d env:dev\npool a 10.0.0.0/31 nssel=env:prod\nsvc x pool=a\nstatus x [{'ip':'10.0.0.1'}]\nrestart\nrestart",
+          "restart\nx assigned pool=a " ASSIGNED("10.0.0.1") "\nrestart quiet\n" },
         /* Sharing. */
         { "a port that is removed from a shared IP is offered to the Service that waits for it",
           "pool a 10.0.0.0/32\nsvc x key=k ports=80,81\nsvc y key=k ports=81\nplan x y\nsvc x key=k ports=80\nplan x\ndrain",
