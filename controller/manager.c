@@ -124,12 +124,17 @@ static int apply_pools(struct manager *mgr)
         const struct informer *inf = mgr->resources[POOLS].inf;
         CLEANUP(freep) const struct pool **v = calloc(informer_count(inf) + 1, sizeof(const struct pool *));
         struct collected_pools g = { .v = v };
+        size_t n_namespaces;
+        CLEANUP(freep)
+        const struct object **namespaces = informer_list(mgr->resources[NAMESPACES].inf, &n_namespaces);
+        bool has_memory = v && namespaces;
         int code;
 
-        if (!v)
+        if (!has_memory)
                 return -ENOMEM;
         (void)informer_each(inf, collect_pool, &g); /* collect_pool() always returns 0. */
         code = ipam_set_pools(mgr->ipam, v, g.n, now(mgr));
+        ipam_set_namespaces(mgr->ipam, namespaces, n_namespaces);
         if (code >= 0)
                 mgr->pools_dirty = false;
         return code;
@@ -382,6 +387,7 @@ static void on_namespace(struct manager *mgr, const struct object *old, const st
 {
         if (old && o && kv_list_equal(&old->labels, &o->labels))
                 return;
+        mgr->pools_dirty |= ipam_uses_namespace_selectors(mgr->ipam);
         reconciler_enqueue_namespace(mgr->reconciler, (o ? o : old)->name);
         schedule_selector_check(mgr);
 }

@@ -9,6 +9,7 @@
 static int fill_ipam(struct model *m)
 {
         const struct snapshot_list *l = &m->snap->lists[SNAP_POOL];
+        const struct snapshot_list *namespaces = &m->snap->lists[SNAP_NAMESPACE];
         const struct pool **pools = arena_calloc(m->arena, l->n + 1, sizeof(const struct pool *));
         size_t n = 0, capacity = 1;
         struct ip *ips;
@@ -25,6 +26,7 @@ static int fill_ipam(struct model *m)
         for (size_t i = 0; i < node_of(o)->n_addresses; i++)
                 ips[n++] = node_of(o)->addresses[i];
         r = ipam_set_pools(m->ipam, pools, l->n, 0);
+        ipam_set_namespaces(m->ipam, namespaces->v, namespaces->n);
         if (r >= 0)
                 r = ipam_set_nodes(m->ipam, ips, n);
         return MIN(r, 0);

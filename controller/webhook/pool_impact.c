@@ -166,12 +166,24 @@ static void add_warning(struct webhook_review *review, const struct buf *names, 
                         n > 1 ? "each gets" : "it gets");
 }
 
+/* Like overlap_build_ipam(), with the pools and namespaces of @snapshot. */
+static int build_allocator(struct ipam **ret, const struct webhook_snapshot *snapshot,
+        const struct pool *removed, const struct pool *added)
+{
+        const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS];
+        const struct webhook_object_list *namespaces = &snapshot->lists[WEBHOOK_NAMESPACES];
+        int r = overlap_build_ipam(ret, pools->v, pools->known ? pools->n : 0, removed, added);
+
+        if (r >= 0)
+                ipam_set_namespaces(*ret, namespaces->v, namespaces->n);
+        return r;
+}
+
 int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated)
 {
         CLEANUP(pool_impact_fini) struct pool_impact impact = { .snapshot = snapshot };
         CLEANUP(buf_fini) struct buf names = BUF_INIT;
-        const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS];
         bool by_namespace = old->ns_selectors.n > 0 || (updated && updated->ns_selectors.n > 0);
         size_t n = 0;
         int r;
@@ -185,9 +197,9 @@ int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook
                 r = collect_services(&impact);
         if (r < 0 || impact.n_services == 0)
                 return r;
-        r = overlap_build_ipam(&impact.before, pools->v, pools->known ? pools->n : 0, NULL, old);
+        r = build_allocator(&impact.before, snapshot, NULL, old);
         if (r >= 0)
-                r = overlap_build_ipam(&impact.after, pools->v, pools->known ? pools->n : 0, old, updated);
+                r = build_allocator(&impact.after, snapshot, old, updated);
         for (size_t i = 0; i < impact.n_services && r >= 0; i++) {
                 r = would_lose_address(&impact, impact.services[i]);
                 if (r > 0 && n++ < NAMES_MAX)

@@ -100,7 +100,7 @@ static const struct {
                 "shop/late   assigned   192.168.1.250 (lan)\n1 assigned\n" },
         { "a second IP is assigned",
                 SERVICE("two", INGRESS_IP("192.168.1.241"),
-                        ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: PreferDualStack"),
+                        ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: RequireDualStack"),
                 POOL("six", "addresses: ['fd00::/127']"), false, 2,
                 NO_IPV6_NOTE("six", "fd00::/127") "IPAddressPool six is new\n"
                                                   "shop/two   assigned   fd00:: (six)\n1 assigned\n" },
