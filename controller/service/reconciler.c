@@ -169,6 +169,12 @@ static void remember_plan(struct reconciler_item *item, const struct service *se
         item->owns_ingress = item->is_assigned && !p->ingress_differs;
 }
 
+/* True if @p is the first plan to report why the Service does not get its IPs. */
+static bool reports_new_failure(const struct plan *p)
+{
+        return *p->pending_reason && p->condition_differs && !p->is_clearing;
+}
+
 /* Sends the status update that @p needs, or postpones it, or finishes the item if none is needed. */
 static int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
@@ -199,6 +205,7 @@ static int apply_plan(struct reconciler_item *item, const struct service *servic
         if (code < 0)
                 return code;
         item->write = write;
+        series_add(s->metrics.plan_errors, reports_new_failure(p));
         return 0;
 }
 

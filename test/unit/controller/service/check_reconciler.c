@@ -42,6 +42,24 @@ START_TEST(service_waits_for_its_namespace)
 }
 END_TEST
 
+START_TEST(ip_stays_until_the_selectors_match_another_namespace)
+{
+        struct controller_fixture s;
+
+        controller_fixture_init(&s);
+        fake_cluster_put(s.api, "ipaddresspools", FOR_TEAM_Y);
+        controller_fixture_put_service(
+                &s, "s0", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.5.0\"}]}}");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.5.0");
+        fake_cluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"e\",\"labels\":{\"team\":\"y\"}}}");
+        fake_run_for(&s.loop, 1000);
+        ck_assert_str_eq(service_ip(&s, "s0"), "");
+        controller_fixture_fini(&s);
+}
+END_TEST
+
 /* The write of an address is rejected. The Service is then deleted, or changed to another type. */
 START_TEST(no_event_for_unwritten_address)
 {
@@ -362,6 +380,23 @@ START_TEST(exports_controller_runtime_metrics)
         metrics_print(s.m, &text);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
                 ck_assert_msg(strstr(buf_str(&text), lines[i]) != NULL, "%s", lines[i]);
+        controller_fixture_fini(&s);
+}
+END_TEST
+
+/* One Service gets the only IP, and the other stays pending. */
+START_TEST(failed_allocation_counts_as_one_update_error)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        struct controller_fixture s;
+
+        controller_fixture_init_with_pool(&s, "10.0.0.0/32");
+        controller_fixture_put_services(&s, 2);
+        controller_fixture_start(&s);
+        fake_run_for(&s.loop, 1500);
+        metrics_print(s.m, &text);
+        ck_assert_ptr_nonnull(strstr(buf_str(&text), "\nmetallb_k8s_client_update_errors_total 1\n"));
+        ck_assert_ptr_nonnull(strstr(buf_str(&text), "reconcile_errors_total{controller=\"service\"} 0\n"));
         controller_fixture_fini(&s);
 }
 END_TEST
@@ -809,6 +844,7 @@ static Suite *suite(void)
 
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, service_waits_for_its_namespace, 0, 3);
+        tcase_add_test(tc, ip_stays_until_the_selectors_match_another_namespace);
         tcase_add_loop_test(tc, persistent_rejection_records_event, 0, (int)ARRAY_LEN(rejection_cases));
         tcase_add_loop_test(tc, no_event_for_unwritten_address, 0, 2);
         tcase_add_test(tc, service_recreated_during_write_gets_ip_immediately);
@@ -825,6 +861,7 @@ static Suite *suite(void)
         tcase_add_test(tc, pending_service_precedes_service_with_foreign_ip);
         tcase_add_test(tc, ip_of_other_class_is_not_allocated);
         tcase_add_test(tc, exports_controller_runtime_metrics);
+        tcase_add_test(tc, failed_allocation_counts_as_one_update_error);
         tcase_add_test(tc, write_undone_by_policy_releases_nothing);
         tcase_add_test(tc, partly_undone_write_releases_nothing);
         tcase_add_test(tc, status_changed_twice_is_restored);
