@@ -54,13 +54,12 @@ bool condition_ips_has(const struct condition_ips *l, const struct ip *ip)
 
 bool condition_ips_refused_node_ip(const char *message, const struct ip *ip)
 {
-        static const char keeps[] = "keeps IP [";
+        /* In these two messages, the Service requested no IP and the node's IP is only a hint. */
+        bool is_hint = strstr(message, "no available IPs") || strstr(message, "without the second family");
         char text[IP_TEXT_MAX], refusal[IP_TEXT_MAX + 32];
 
-        if (strncmp(message, keeps, strlen(keeps)) != 0)
+        if (is_hint)
                 return false;
-        if (strstr(message, "no available IPs"))
-                return false; /* The Service requested no IP, and the node's IP is only a hint. */
         (void)snprintf(refusal, sizeof(refusal), " %s belongs to a node", ip_format(ip, text));
-        return strstr(message, refusal) != NULL;
+        return strstr(message, refusal) || strstr(message, refusal + 1) == message;
 }

@@ -26,5 +26,5 @@ const char *condition_ips_format(const struct ip *ips, size_t n, char out[static
 /* Returns the IPs of the well-formed lists in @message. IPs beyond the fourth are ignored. */
 struct condition_ips condition_ips_parse(const char *message);
 bool condition_ips_has(const struct condition_ips *l, const struct ip *ip);
-/* True if @message says that the Service keeps its IPs because the requested @ip belongs to a node. */
+/* True if @message refuses the request for @ip because it belongs to a node. */
 bool condition_ips_refused_node_ip(const char *message, const struct ip *ip);

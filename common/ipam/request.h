@@ -49,8 +49,8 @@ struct request {
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
         bool current_is_confirmed;
-        /* Version 1.0.0 refused the request for a node's address, and the Service kept another address. The
-         * refusal lasts until the request changes, so that an upgrade moves no Service. */
+        /* Version 1.0.0 refused the request for a node's address. The refusal lasts until the request changes, so
+         * that an upgrade neither moves a Service nor makes another node answer for that address. */
         bool node_ip_is_refused;
         enum request_error error;
         const char *error_message; /* At most 256 bytes, without a final period; "" for REQUEST_OK. */

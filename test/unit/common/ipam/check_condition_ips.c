@@ -48,7 +48,10 @@ static const struct {
         { "keeps IP [\"10.0.0.1\"], but 110.0.0.5 belongs to a node", false },
         { "keeps IP [\"10.0.0.1\"], but no available IPs: pool \"a\" has no free IPv4 address; 10.0.0.5 belongs to a node",
                 false },
-        { "fd00::1 is in no pool; 10.0.0.5 belongs to a node", false },
+        { "10.0.0.5 belongs to a node", true },
+        { "110.0.0.5 belongs to a node", false },
+        { "Assigned IP [\"fd00::1\"] from pool \"a\", without the second family: 10.0.0.5 belongs to a node",
+                false },
 };
 
 START_TEST(recognizes_a_refused_node_ip)

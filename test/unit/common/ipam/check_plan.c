@@ -406,6 +406,8 @@ static const struct script scripts[] = {
           "nodes 10.0.0.5 10.0.0.6\ndrain\nsvc x\nplan x\nsvc x ip=10.0.0.5\nplan x",
           NEW("x", "10.0.0.0") "restart quiet\nnobody\nx assigned " ASSIGNED("10.0.0.0") "\n"
           "x assigned [10.0.0.5] " ASSIGNED("10.0.0.5") EVENT("10.0.0.5") NODE_IP_EVENT("10.0.0.5") "\n" },
+        { "the upgrade does not give a pending Service the node's IP that 1.0.0 refused",
+          "pool a 10.0.0.0/29\nnodes 10.0.0.5\nsvc x ip=10.0.0.5\nrefused x 10.0.0.5 belongs to a node\nrestart", "restart quiet\n" },
         { "the refusal of 1.0.0 ends when the node gives up the IP",
           "pool a 10.0.0.0/29\nnodes 10.0.0.5\nsvc x\nplan x\nsvc x ip=10.0.0.5\n" KEEPS_FIRST_IP "10.0.0.5 belongs to a node\nrestart\nnodes\ndrain",
           NEW("x", "10.0.0.0") "restart quiet\nx assigned [10.0.0.5] " ASSIGNED("10.0.0.5") EVENT("10.0.0.5") "\n" },
