@@ -2,7 +2,16 @@
 """Runs the controller and the speakers as the kubelet would, from the Deployment and DaemonSet that manifests/metallb.yaml installed: the
 same arguments, environment, service account files, ConfigMaps, Secrets, user and capabilities. The lab therefore tests what users install.
 
-The Pods have no kubelet, so `kubectl logs` does not work. Use Process.log() instead."""
+The speakers decide by what Kubernetes says about their Pods, so a test must choose the right way to stop one:
+
+    replace_pod()  a rolling update: the Pod is deleted before SIGTERM, and a new Pod takes its place
+    crash()        SIGKILL, after which the Pod's status shows the container as terminated
+    stop()         a reboot: SIGTERM, and no report
+    kill()         a power loss: SIGKILL, and no report
+    pause()        a hang: no report
+
+start() reports a speaker's container as running, with a higher restartCount if it has run in that Pod before.
+`kubectl logs` does not work. Use Process.log() instead."""
 from __future__ import annotations
 
 import base64
@@ -14,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from test.lab import network
-from test.lab.api import Api
+from test.lab.api import STRATEGIC, Api
 from test.lab.process import Process
 from test.lab.sandbox import Sandbox
 
@@ -41,6 +50,10 @@ place() {
 """
 
 
+def timestamp() -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+
+
 class Program(Process):
     """One container of a workload, running on one lab host."""
 
@@ -56,6 +69,7 @@ class Program(Process):
         self._pod_spec = self._template["spec"]
         self._container = self._pod_spec["containers"][0]
         self._pod_dir = sandbox.dir / "pods" / pod_name
+        self._starts = 0  # of the container, in the current Pod
         self.extra_args: list[str] = []  # used by every start() that passes no args
         self.keep_restart_count = False  # False: each start simulates a new Pod, without a restart history
         self.launcher: list[str] = []  # optional wrapper command; runs with the program's user and capabilities
@@ -74,8 +88,18 @@ class Program(Process):
         self._pod_spec = self._template["spec"]
         self._container = self._pod_spec["containers"][0]
 
+    # ---- the Pod object ----
+
+    @property
+    def pod_path(self) -> str:
+        return f"{CORE}/{self.namespace}/pods/{self.pod_name}"
+
     def create_pod(self) -> None:
         """Creates the Pod object with the fields that the scheduler and the kubelet would set."""
+        self._create_pod("Running", "True")
+
+    def _create_pod(self, phase: str, ready: str) -> None:
+        self._starts = 0
         ips = [{"ip": ip} for ip in self.ips]
         self.api.create(f"{CORE}/{self.namespace}/pods", {
             "metadata": {"name": self.pod_name, "labels": self._template["metadata"].get("labels", {})},
@@ -83,25 +107,54 @@ class Program(Process):
                      "serviceAccountName": self._pod_spec.get("serviceAccountName", "default"),
                      "automountServiceAccountToken": False,
                      "containers": [{"name": self._container["name"], "image": self._container["image"]}]}})
-        self.api.patch(f"{CORE}/{self.namespace}/pods/{self.pod_name}/status", {"status": {
-            "phase": "Running", "podIP": self.ips[0], "podIPs": ips, "hostIP": self.ips[0],
-            "conditions": [{"type": t, "status": "True"} for t in ("PodScheduled", "Ready", "ContainersReady")]}})
+        self.api.patch(f"{self.pod_path}/status", {"status": {
+            "phase": phase, "podIP": self.ips[0], "podIPs": ips, "hostIP": self.ips[0],
+            "conditions": [{"type": "PodScheduled", "status": "True"},
+                           *({"type": t, "status": ready} for t in ("Ready", "ContainersReady"))]}})
 
     def delete_pod(self) -> None:
-        self.api.call("DELETE", f"{CORE}/{self.namespace}/pods/{self.pod_name}", {"gracePeriodSeconds": 0})
+        self.api.call("DELETE", self.pod_path, {"gracePeriodSeconds": 0})
+
+    def _report(self, phase: str, state: str, **details: Any) -> None:
+        """Writes the container's state to the Pod's status. The report is lost if the API server is down or the Pod is gone."""
+        running = state == "running"
+        container = {"name": self._container["name"], "image": self._container["image"], "imageID": "", "state": {state: details},
+                     "ready": running, "started": running, "restartCount": max(self._starts - 1, 0)}
+        status = {"phase": phase, "containerStatuses": [container],
+                  "conditions": [{"type": t, "status": str(running)} for t in ("Ready", "ContainersReady")]}
+        with contextlib.suppress(OSError):
+            self.api.exchange("PATCH", f"{self.pod_path}/status", {"status": status}, STRATEGIC, timeout=5)
 
     def clear_state(self) -> None:
         """Empties the state directory, as in a new Pod."""
         shutil.rmtree(self._pod_dir / "state", ignore_errors=True)
 
-    def replace_pod(self, gap: float) -> None:
-        """Replaces the Pod as a rolling update does. The program is down for `gap` seconds, and starts with a new Pod name and no state."""
-        self.api.delete(f"{CORE}/{self.namespace}/pods/{self.pod_name}")
-        self.stop()
+    # ---- stopping ----
+
+    def crash(self) -> None:
+        """Kills the program, and reports that as a kubelet does."""
+        self.kill()
+        self._report("Running", "terminated", exitCode=137, reason="Error", finishedAt=timestamp())
+
+    def terminate_pod(self) -> int:
+        """Does what `kubectl delete pod` causes: marks the Pod as being deleted, sends SIGTERM, and removes the Pod when the program has
+        exited. Returns the exit code."""
+        self.api.delete(self.pod_path)
+        code = self.stop()
         self.delete_pod()
         self.clear_state()
+        return code
+
+    def begin_replacement(self) -> None:
+        """Terminates the Pod and creates one with a new name, as a rolling update does. The new Pod is pending until start()."""
+        self.terminate_pod()
         self.pod_name = f"{self._workload}-{secrets.token_hex(3)}"
-        self.create_pod()
+        self._create_pod("Pending", "False")
+        self._report("Pending", "waiting", reason="ContainerCreating")
+
+    def replace_pod(self, gap: float) -> None:
+        """Replaces the Pod as a rolling update does. The program is down for `gap` seconds, and starts with a new Pod name and no state."""
+        self.begin_replacement()
         time.sleep(gap)
         self.start()
 
@@ -193,6 +246,9 @@ class Program(Process):
                      *self._container.get("args", []), *(self.extra_args if args is None else args)]
         self.env = {**self._environment(), **(env or {})}
         super().start()
+        self._starts += 1
+        if self._container["name"] == "speaker":
+            self._report("Running", "running", startedAt=timestamp())
 
     def restart(self, **kw: Any) -> None:
         self.stop()
