@@ -117,7 +117,7 @@ def at_rest(labs: Labs) -> Iterator[Row]:
     used = [(p.cpu_seconds() - b) / (time.monotonic() - started) * 100 for p, b in zip(speakers, before)]
     memory = [p.memory_kib() / 1024 for p in speakers]
     what = f"at rest, {NODES} nodes and {NODES * 10} IPs"
-    yield Row(f"{what}: CPU of the busiest speaker", max(used), 2, " %", f"mean {statistics.mean(used):.2f} %")
+    yield Row(f"{what}: CPU of the busiest speaker", max(used), 1, " %", f"mean {statistics.mean(used):.2f} %")
     yield Row(f"{what}: resident memory of the largest speaker", max(memory), None, " MiB", f"mean {statistics.mean(memory):.1f} MiB")
 
 

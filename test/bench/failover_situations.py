@@ -9,6 +9,7 @@ from functools import partial
 
 from test.bench.row import Row
 from test.lab import lan, situations
+from test.lab.programs import Program
 from test.lab.scenario import CONNECTIONS, NEVER, Labs, Outcome
 
 
@@ -90,8 +91,8 @@ def failback(labs: Labs) -> Outcome:
 
 SITUATIONS = [
     Situation("rolling update, 3 nodes", situations.rolling_update),
-    Situation("speaker killed and restarted", situations.speaker_restart),
-    *(Situation(f"speaker paused for {s:g} s", partial(situations.speaker_pause, seconds=s)) for s in (0.6, 10)),
+    *(Situation(f"speaker crashes and is down for {s} s", partial(situations.speaker_restart, down=s)) for s in (2, 10)),
+    *(Situation(f"speaker paused for {s:g} s", partial(situations.speaker_pause, seconds=s)) for s in (0.6, 4)),
     Situation("owner's link drops everything for 0.5 s", situations.short_link_loss, None),
     Situation("standby cut off repeatedly", situations.standby_cut_off),
     *(SlowLink(f"owner's link delayed by {ms} ms", partial(situations.slow_link, delay=ms / 1000), None) for ms in (150, 300)),
@@ -99,7 +100,8 @@ SITUATIONS = [
     Move("failback once kube-proxy runs", failback),
     Move("shutdown, cordoned", partial(situations.shutdown, notice="cordoned")),
     Move("shutdown, reported by the kubelet", partial(situations.shutdown, notice="not-ready")),
-    Move("shutdown without notice", situations.shutdown, 1000),
+    Move("shutdown without notice", situations.shutdown),
+    Move("speaker hangs", partial(situations.speaker_stays_down, stop=Program.pause, seconds=8)),
     Move("exclude label", situations.exclude_label),
     Move("power loss behind proxy ARP", situations.power_loss_behind_proxy, 2000),
     Move("uplink fails for 2 s in every 4", situations.flapping_uplink, 1000),
@@ -113,8 +115,9 @@ SITUATIONS = [
     OneOwner("power loss, gossip port closed, probes dropped", partial(situations.power_loss_without_gossip, drop_probes=True), 5000),
     Move("power loss, API server down", situations.power_loss_without_api, 1000),
     Move("owner loses the cluster link", partial(situations.cluster_link_loss, carrier=False), 3000),
-    Move("carrier loss", situations.carrier_loss, 250),
-    Move("carrier loss, 24 more interfaces", partial(situations.carrier_loss, more_interfaces=24), 250),
+    Move("owner is cut off, but forwards", partial(situations.cut_off_but_forwarding, seconds=10)),
+    Move("carrier loss", situations.carrier_loss, 1000),
+    Move("carrier loss, 24 more interfaces", partial(situations.carrier_loss, more_interfaces=24), 1000),
     OneOwner("handover on isolated ports", situations.handover_on_isolated_ports, 1000),
     *(Move(what, partial(situations.forwarding_fault, fault=fault), 3000) for what, fault in (
         ("kube-proxy's rules flushed", situations.flush_rules), ("ip_forward=0", situations.disable_ipv4_forwarding),

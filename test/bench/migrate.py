@@ -16,7 +16,15 @@ from test.lab.failover import Observer
 from test.lab.lab import Lab, Node
 from test.lab.migration import Migration
 from test.lab.scenario import CONNECTIONS
-from test.lab.upstream_speakers import SERVICE_NAMES, UpstreamSpeakers, create_services, elected_node, start_c_speaker, wait_elected_owners
+from test.lab.upstream_speakers import (
+    SERVICE_NAMES,
+    UpstreamSpeakers,
+    create_services,
+    elected_node,
+    start_c_speaker,
+    stop_c_speaker,
+    wait_elected_owners,
+)
 
 ROUNDS = int(os.environ.get("MIGRATE_ROUNDS", "3"))
 
@@ -73,7 +81,7 @@ def bench() -> Iterator[Row]:
             start_c_speaker(lab, node)
 
         def roll_back(node: Node) -> None:
-            lab.speakers[node.name].stop()
+            stop_c_speaker(lab, node)
             go_speakers[node.name] = upstream.speaker(node, [n for n in lab.nodes if n is not node])
 
         for _ in range(ROUNDS):

@@ -100,12 +100,12 @@ def test_speaker_fault_without_restart_grace(lab: Lab, service: tuple[Node, list
 
 @pytest.mark.gate
 def test_graceful_restart_moves_no_ip(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """While the owner's speaker is down, the standby replies with the owner's MAC."""
+    """While the owner's speaker Pod is being replaced, the standby replies with the owner's MAC."""
     primary, ips = service
     speaker = lab.speakers[primary.name]
 
     def restart(_: Any) -> None:
-        speaker.stop()
+        speaker.begin_replacement()
         time.sleep(1)  # longer than the failover time
         for ip in ips:
             assert responders(lab, ip) == [primary.mac]
@@ -310,7 +310,7 @@ def test_dampened_link_is_used_when_no_other_is_left(lab: Lab, service: tuple[No
     primary, ips = service
     for _ in range(4):
         for restore in [failover.link_pulled(lab, n) for n in lab.nodes if n is not primary]:
-            time.sleep(0.3)
+            time.sleep(1)  # a loss that is shorter than the failover time is no fault
             restore()
         time.sleep(0.3)
     observation = observe(lab, ips, lambda _: (primary.unplug(), [wait_moved(lab, ip, primary) for ip in ips]))

@@ -5,15 +5,22 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 
 from test.lab import failover, situations
-from test.lab.scenario import Labs
+from test.lab.programs import Program
+from test.lab.scenario import Labs, Outcome
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
 ROUNDS = int(os.environ.get("FAILOVER_ROUNDS", "20"))
+
+
+def assert_moved_between(outcome: Outcome, earliest: float, latest: float) -> None:
+    assert all(earliest < m.responders[m.final[0]].first < latest for m in outcome.ips.values()), outcome
 
 
 @pytest.mark.parametrize(("args", "limit"), [([], 1.0), (["--failover-time-ms=100"], 0.15)], ids=["default", "100ms"])
@@ -27,11 +34,11 @@ def test_power_loss(labs: Labs, args: list[str], limit: float) -> None:
     print(f"worst outage of {ROUNDS}: {max(outages):.3f} s")
 
 
-@pytest.mark.parametrize(("notice", "limit"), [("cordoned", 0), ("not-ready", 0), ("none", 1.0)])
-def test_shutdown(labs: Labs, notice: str, limit: float) -> None:
+@pytest.mark.parametrize("notice", ["cordoned", "not-ready", "none"])
+def test_shutdown(labs: Labs, notice: str) -> None:
     outcome = situations.shutdown(labs, notice)
-    assert_moved_once(outcome, limit)
-    assert_move_reported(outcome, "nodeDown" if notice == "none" else "shutdown")
+    assert_moved_once(outcome, 0)
+    assert_move_reported(outcome, "shutdown")
 
 
 def test_exclude_label(labs: Labs) -> None:
@@ -70,16 +77,33 @@ def test_flapping_uplink(labs: Labs) -> None:
     assert_move_reported(outcome, "nodeDown")
 
 
-@pytest.mark.parametrize("graceful", [True, False], ids=["SIGTERM", "SIGKILL"])
-@pytest.mark.parametrize("grace", [0, 3])
-def test_restart_grace_expires(labs: Labs, grace: int, graceful: bool) -> None:
+@pytest.mark.parametrize("stop", [Program.begin_replacement, Program.crash])
+@pytest.mark.parametrize("grace", [0, 3, 8])
+def test_restart_grace_expires(labs: Labs, grace: int, stop: Callable[[Program], Any]) -> None:
     """The node forwards throughout, so the client has no outage."""
-    outcome = situations.speaker_stays_down(labs, grace, graceful)
+    outcome = situations.speaker_stays_down(labs, stop, grace + 3, f"--restart-grace={grace}")
+    handover = stop is Program.begin_replacement and not grace
     assert_moved_once(outcome, 0)
-    for m in outcome.ips.values():
-        assert grace - 0.2 < m.responders[m.final[0]].first < grace + 1.5, outcome
-        assert m.silence < (0.05 if graceful and not grace else 1), outcome
-    assert_move_reported(outcome, "shutdown" if graceful and not grace else "speakerDown")
+    assert_moved_between(outcome, grace - 0.2, grace + 1.5)
+    assert outcome.worst("silence") < (0.05 if handover else 1), outcome
+    assert_move_reported(outcome, "shutdown" if handover else "speakerDown")
+
+
+@pytest.mark.parametrize("stop", [Program.pause, Program.kill])
+def test_silent_speaker_loses_its_ips_as_with_metallb(labs: Labs, stop: Callable[[Program], Any]) -> None:
+    """The kubelet reports nothing, so nothing shows that the node's other processes run."""
+    outcome = situations.speaker_stays_down(labs, stop, 8)
+    assert_moved_once(outcome, 0)
+    assert_moved_between(outcome, situations.METALLB_DETECTION_S - 0.3, 7)
+    assert outcome.worst("silence") < 1, outcome
+    assert_move_reported(outcome, "speakerDown")
+
+
+def test_speaker_hands_over_unless_its_pod_is_deleted(labs: Labs) -> None:
+    outcome = situations.speaker_stays_down(labs, Program.stop, 2)
+    assert_moved_once(outcome, 0)
+    assert_moved_between(outcome, 0, 0.5)
+    assert_move_reported(outcome, "shutdown")
 
 
 def test_failback_delay_never(labs: Labs) -> None:
@@ -109,11 +133,19 @@ def test_owner_loses_the_cluster_link(labs: Labs, carrier: bool) -> None:
     assert_move_reported(outcome, "cutOff", "notForwarding")
 
 
+def test_cut_off_owner_that_forwards_keeps_its_ips_as_with_metallb(labs: Labs) -> None:
+    outcome = situations.cut_off_but_forwarding(labs, 10)
+    assert_moved_once(outcome, 0)
+    assert_moved_between(outcome, situations.METALLB_DETECTION_S - 0.3, 8)
+    assert_move_reported(outcome, "cutOff")
+
+
 @pytest.mark.parametrize("more_interfaces", [0, 24])
 def test_carrier_loss(labs: Labs, more_interfaces: int) -> None:
-    """The owner tells the standby, so the outage is far shorter than the failover time."""
+    """The owner waits for the failover time, because the carrier may return."""
     outcome = situations.carrier_loss(labs, more_interfaces)
-    assert_moved_once(outcome, 0.25)
+    assert_moved_once(outcome, 1.0)
+    assert_moved_between(outcome, 0.7, 1.1)
     assert_move_reported(outcome, "linkDown")
 
 

@@ -4,25 +4,30 @@ between speakers at rest. test/lab/situations.py describes each fault."""
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 
 from test.lab import failover, situations
+from test.lab.programs import Program
 from test.lab.scenario import Labs
 from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
 
 
-@pytest.mark.parametrize("graceful", [True, False], ids=["SIGTERM", "SIGKILL"])
-def test_restarted_speaker(labs: Labs, graceful: bool) -> None:
-    outcome = situations.speaker_restart(labs, graceful)
+@pytest.mark.parametrize(("stop", "down"), [(Program.begin_replacement, 2), (Program.begin_replacement, 10), (Program.crash, 2),
+                                            (Program.crash, 10), (Program.kill, 2)])
+def test_restarted_speaker(labs: Labs, stop: Callable[[Program], Any], down: float) -> None:
+    """Without a report of the kubelet, the IP stays only as long as with MetalLB."""
+    outcome = situations.speaker_restart(labs, stop, down)
     assert_stayed(outcome)
     assert outcome.worst("silence") < 1 and outcome.worst("failed") == 0, outcome
     assert_no_move_reported(outcome)
 
 
-@pytest.mark.parametrize("seconds", [0.6, 10])
+@pytest.mark.parametrize("seconds", [0.6, 4])
 def test_paused_speaker(labs: Labs, seconds: float) -> None:
     outcome = situations.speaker_pause(labs, seconds)
     assert_stayed(outcome)

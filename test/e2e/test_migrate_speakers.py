@@ -27,6 +27,7 @@ from test.lab.upstream_speakers import (
     elected_node,
     legacy_key_of,
     start_c_speaker,
+    stop_c_speaker,
     wait_elected_owners,
 )
 
@@ -79,7 +80,7 @@ def test_rolling_migration_and_rollback_keep_ips_reachable(lab_and_ips: tuple[La
                 assert_no_outage(f"in: {node.name}", observer)
             for node in lab.nodes:
                 observer = Observer(lab, *ips)
-                assert lab.speakers[node.name].stop() == 0
+                assert stop_c_speaker(lab, node) == 0
                 go_speakers[node.name] = upstream.speaker(node, [n for n in lab.nodes if n != node])
                 wait_elected_owners(lab, ips)
                 assert_no_outage(f"back: {node.name}", observer)

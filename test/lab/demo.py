@@ -252,12 +252,15 @@ def step_link_down(narrator: Narrator, lab: Lab, ips: list[str], node: Node) -> 
     successor = wait_takeover(lab, ips[0], None, other_than=node)
     narrator.show(f"arping -c 2 -I eth0 {ips[0]}        (on the client)", lab.client.arping(ips[0], 2))
     narrator.report(
-        f"{successor.name} has taken over: {node.name} reported the failure over its second interface.\n{clients.impact()}")
+        f"{successor.name} has taken over. {node.name} waited for --failover-time-ms, because a link often returns at once, and then\n"
+        f"reported the failure over its second interface.\n{clients.impact()}")
+    started = time.monotonic()
     node.plug()
     wait_takeover(lab, ips[0], node)
+    waited = took(started)
     impact = clients.assert_no_loss()
     narrator.report(
-        f"The link has been up again for {FAILBACK_S} s, so the node took both IPs back, without an outage:\n{impact}")
+        f"The link has stayed up, so the node took both IPs back after {waited}, without an outage:\n{impact}")
     clients.stop()
 
 

@@ -33,6 +33,34 @@ def interrupt(s: Scenario, node: Node, *periods: tuple[float, float]) -> None:
                                       for down, up in periods))
 
 
+def drop_carrier(s: Scenario, node: Node, seconds: float) -> None:
+    s.shell(network.SWITCH, f"ip link set {node.name} down; sleep {seconds}; ip link set {node.name} up")
+
+
+def drop_addresses(s: Scenario, node: Node, seconds: float) -> None:
+    """Removes the node's addresses on the LAN and its routes, and configures them again after `seconds`."""
+    configure = [c.removeprefix(f"ip -n {node.name} ").removeprefix("-6 ").replace(" add ", " replace ")
+                 for c in network.lan_link(node.host, s.lab.hosts) if " addr add " in c or " route add " in c]
+    s.shell(node.name, "\n".join([f"ip addr flush dev eth0 scope global; sleep {seconds}; ip -batch - <<EOF", *configure, "EOF"]))
+
+
+def put_on_hypervisor(s: Scenario, *nodes: Node) -> str:
+    """Connects the nodes to a bridge of their own. Returns the switch port of that bridge's uplink."""
+    s.shell(network.SWITCH, "\n".join([
+        "ip link add hypervisor type bridge stp_state 0 mcast_snooping 0 forward_delay 0", "ip link set hypervisor up",
+        "ip link add uplink type veth peer name uplink-nic", "ip link set uplink master br0 up",
+        "ip link set uplink-nic master hypervisor up", *(f"ip link set {n.name} master hypervisor" for n in nodes)]),
+        undo="\n".join([*(f"ip link set {n.name} master br0" for n in nodes), "ip link delete uplink", "ip link delete hypervisor"]))
+    return "uplink"
+
+
+def block_ports(s: Scenario, ports: list[str], seconds: float) -> None:
+    """Drops all frames on these switch ports for `seconds`. The carriers stay up."""
+    def batch(forwarding: bool) -> str:
+        return "\n".join(["bridge -batch - <<EOF", *(port_state(port, forwarding).removeprefix("bridge ") for port in ports), "EOF"])
+    s.shell(network.SWITCH, f"{batch(False)}\nsleep {seconds}\n{batch(True)}")
+
+
 def insert_relay(s: Scenario, node: Node, drop_probes: bool = False) -> Callable[[float], None]:
     """Puts relay.py between the node and the switch. Returns a function that sets the delay of each direction, in seconds."""
     port = node.name

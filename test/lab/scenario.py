@@ -6,7 +6,7 @@
         s.serve()
         print(s.measure(lambda: s.power_off(s.owner), seconds=2))
 
-In every scenario node1 is the owner and the last node runs the backend Pod, so that no measurement includes traffic to a dead Pod."""
+In every scenario node1 is the owner. By default the last node runs the only Pod, so that no measurement includes traffic to a dead Pod."""
 from __future__ import annotations
 
 import contextlib
@@ -20,7 +20,7 @@ from typing import Any
 from test.lab import failover, network
 from test.lab.client_traffic import EstablishedConnections, TcpProber
 from test.lab.election import ranking
-from test.lab.lab import Lab, Node
+from test.lab.lab import Lab, Node, Pod
 from test.lab.process import NotYet
 
 POOL4, POOL6 = ipaddress.ip_network("10.4.8.0/21"), ipaddress.ip_network("fd00:10:4:0:fa::/112")
@@ -85,6 +85,8 @@ class Scenario:
         self.lab, self.args = lab, [*METRICS_ARGS, *args]
         self.owner, self.standby, self.backend = lab.nodes[0], lab.nodes[1], lab.web[0].node
         self.services: dict[str, list[str]] = {}  # the IPs of each Service
+        self.pods = lab.web  # the endpoints of new Services
+        self.spec: dict[str, Any] = {}  # further fields for the spec of new Services
         self.undo = contextlib.ExitStack()
         self.reusable = True  # False: the next scenario needs a new lab
 
@@ -103,6 +105,24 @@ class Scenario:
         failover.restart_speakers(self.lab, self.args)
         failover.wait_members(self.lab)
 
+    def start_pod(self, node: Node) -> Pod:
+        """Starts a Pod that ends with the scenario."""
+        pod = self.lab.pod(f"web-{node.name}-{node.pods}", self.lab.nodes.index(node) + 1)
+        self.undo.callback(self.lab.processes.remove, pod.process)
+        self.undo.callback(pod.process.kill)
+        return pod
+
+    def use_local_pods(self, *nodes: Node) -> None:
+        """Gives new Services `externalTrafficPolicy: Local` and one Pod on each of the nodes."""
+        self.pods = [self.start_pod(node) for node in nodes]
+        self.spec["externalTrafficPolicy"] = "Local"
+
+    def set_endpoints(self, pods: list[Pod]) -> None:
+        for name in self.services:
+            for family in (4, 6):
+                self.lab.api.patch(f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/{name}-v{family}",
+                                   self.lab.endpoint_slice_object(name, pods, family=family))
+
     def reserve(self, owner: Node | None = None) -> str:
         """Chooses unused IPs for a dual-stack Service, for which `owner` is elected. Any other node ranks above the backend's node.
         Returns the name for create()."""
@@ -115,8 +135,8 @@ class Scenario:
                 return f"web{n}"
 
     def create(self, name: str) -> None:
-        self.lab.service(name, self.lab.web, annotations={"metallb.io/loadBalancerIPs": ",".join(self.services[name])},
-                         ipFamilyPolicy="RequireDualStack")
+        self.lab.service(name, self.pods, annotations={"metallb.io/loadBalancerIPs": ",".join(self.services[name])},
+                         ipFamilyPolicy="RequireDualStack", **self.spec)
         self.undo.callback(lambda: self.reusable and self.lab.delete_service(name))
 
     def serve(self, *owners: Node, settle: float = SETTLE_S) -> None:
@@ -133,7 +153,8 @@ class Scenario:
         for name, owner in zip(names, owners):
             self.wait_owner(owner, self.services[name])
         for node in self.lab.nodes:
-            self.wait_rules(node)
+            if node.kube_proxy and node.kube_proxy.alive:
+                self.wait_rules(node)
         for ip in self.ips:
             self.lab.wait_for(f"{ip} leads to the Pod", lambda ip=ip: self.lab.client.tcp(ip))
 
@@ -141,6 +162,10 @@ class Scenario:
         for ip in ips or self.ips:
             self.lab.wait_for(f"only {node.name} answers for {ip}",
                               lambda ip=ip: (m := self.lab.client.who_has(ip, 0.03)) and set(m) == {node.mac} or NotYet(m), timeout)
+
+    def wait_ready(self, node: Node) -> None:
+        speaker = self.lab.speakers[node.name]
+        self.lab.wait_for(f"{speaker.name} is ready", lambda: self.lab.program_ready(speaker), 30)
 
     def wait_rules(self, node: Node) -> None:
         """Waits until kube-proxy on the node has rules for all IPs."""

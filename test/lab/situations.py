@@ -15,9 +15,11 @@ from test.lab.api import METALLB, STRATEGIC
 from test.lab.capture import Capture
 from test.lab.lab import NAMESPACE, Node
 from test.lab.process import NotYet
+from test.lab.programs import Program
 from test.lab.scenario import SETTLE_S, Labs, Outcome, Scenario
 
-FORWARDING_SETTLE_S = 3  # the forwarding check only judges an owner that has answered before
+METALLB_DETECTION_S = 5  # MetalLB notices a silent speaker after 5 to 7 s
+FORWARDING_SETTLE_S = METALLB_DETECTION_S + 1  # the forwarding check only uses a Service whose endpoints have not changed recently
 GOSSIP_PORT = 7946
 
 # ---- the owner keeps serving ----
@@ -40,17 +42,17 @@ def size(nodes: int) -> dict[str, Any]:
     return {} if nodes == 3 else {"nodes": nodes}
 
 
-def speaker_restart(labs: Labs, graceful: bool = False, down: float = 2) -> Outcome:
-    """The owner's speaker gets SIGKILL, or SIGTERM if `graceful`. It starts again in the same Pod after `down` seconds."""
+def speaker_restart(labs: Labs, stop: Callable[[Program], Any] = Program.crash, down: float = 2) -> Outcome:
+    """The owner's speaker is stopped in one of the ways that programs.py lists, and starts again after `down` seconds."""
     s = labs.scenario()
     s.serve()
     speaker = s.lab.speakers[s.owner.name]
 
     def restart() -> None:
-        (speaker.stop if graceful else speaker.kill)()
+        stop(speaker)
         time.sleep(down)
         speaker.start()
-        s.lab.wait_for("the speaker is ready", lambda: s.lab.program_ready(speaker), 30)
+        s.wait_ready(s.owner)
     return s.measure(restart, 2.5, patience=3)
 
 
@@ -204,6 +206,13 @@ def cluster_link_loss(labs: Labs, carrier: bool) -> Outcome:
     return s.measure(lambda: s.shell(network.SWITCH, f"ip link set {port} down", undo=f"ip link set {port} up"), 6)
 
 
+def cut_off_but_forwarding(labs: Labs, seconds: float) -> Outcome:
+    """The owner loses gossip and the API server, and is measured for `seconds`. Client and Pod traffic use the other link."""
+    s = labs.scenario(gossip_on_mgmt=True)
+    s.serve()
+    return s.measure(lambda: lan.block_port(s, f"{s.owner.name}-m"), seconds)
+
+
 def carrier_loss(labs: Labs, more_interfaces: int = 0) -> Outcome:
     """The owner's cable to the Services' LAN is pulled. Gossip uses the management LAN."""
     s = labs.scenario(gossip_on_mgmt=True)
@@ -229,12 +238,11 @@ def exclude_label(labs: Labs) -> Outcome:
     return s.measure(lambda: s.label(s.owner, failover.EXCLUDE), 2)
 
 
-def speaker_stays_down(labs: Labs, grace: int, graceful: bool) -> Outcome:
-    """The owner's speaker gets SIGKILL, or SIGTERM if `graceful`, and does not return within --restart-grace."""
-    s = labs.scenario(f"--restart-grace={grace}")
+def speaker_stays_down(labs: Labs, stop: Callable[[Program], Any], seconds: float, *args: str) -> Outcome:
+    """The owner's speaker is stopped in one of the ways that programs.py lists, and does not return."""
+    s = labs.scenario(*args)
     s.serve()
-    speaker = s.lab.speakers[s.owner.name]
-    return s.measure(speaker.stop if graceful else speaker.kill, grace + 3)
+    return s.measure(lambda: stop(s.lab.speakers[s.owner.name]), seconds)
 
 
 def prefer(s: Scenario, node: Node) -> None:
@@ -283,6 +291,13 @@ def forwarding_fault(labs: Labs, fault: Callable[[Scenario], None], *args: str, 
         lan.put_on_bridge(s, s.owner)
     s.serve(settle=FORWARDING_SETTLE_S)
     return s.measure(lambda: fault(s), 5.5)
+
+
+def flushed_rules_with_policy_local(labs: Labs) -> Outcome:
+    s = labs.scenario(gossip_on_mgmt=True, proxy_mode="nftables", nodes=3)
+    s.use_local_pods(*s.lab.nodes)
+    s.serve(settle=FORWARDING_SETTLE_S)
+    return s.measure(lambda: flush_rules(s), 5.5)
 
 
 def all_pods_dead(labs: Labs, verdict: str, proxy_mode: str = "nftables") -> Outcome:
@@ -473,9 +488,9 @@ def flushed_rules_with_forged_replies(labs: Labs) -> Outcome:
     """The owner's rules are flushed, while another host sends SYN-ACKs from the owner's MAC: copies of earlier replies to the forwarding
     check, and copies with other acknowledgment numbers."""
     s = labs.scenario()
-    s.serve()
+    s.serve(settle=FORWARDING_SETTLE_S - 3)
     sources = " or ".join(f"src host {ip}" for ip in s.ips)
-    recorded = record(s, f"ether src {s.owner.mac} and tcp and ({sources})", lambda: time.sleep(FORWARDING_SETTLE_S))
+    recorded = record(s, f"ether src {s.owner.mac} and tcp and ({sources})", lambda: time.sleep(3))
     for at, frame in list(recorded):
         protocol, start = frames.transport(frame)
         assert protocol == socket.IPPROTO_TCP

@@ -92,3 +92,11 @@ def start_c_speaker(lab: Lab, node: Node) -> None:
     speaker = lab.speakers[node.name]
     speaker.start()
     lab.wait_for(f"the metallb-c speaker on {node.name} is ready", lambda: lab.program_ready(speaker), 30)
+
+
+def stop_c_speaker(lab: Lab, node: Node) -> int:
+    """Deletes the speaker's Pod as a rollback does, and creates the Pod for the upstream speaker. Returns the exit code."""
+    speaker = lab.speakers[node.name]
+    code = speaker.terminate_pod()
+    speaker.create_pod()
+    return code
