@@ -100,6 +100,7 @@ def test_handover_on_isolated_ports(labs: Labs) -> None:
 BLOCKS = itertools.count(1)  # a skipped address stays set aside after its test, so each test needs a new range
 SERVICES = "/api/v1/namespaces/default/services"
 REACTION_S = 3  # more than the controller needs to replace an IP once the speaker has recorded its event
+FINAL_S = 5  # an IP that has been in the status for this long is never replaced
 
 
 class Overlap:
@@ -123,7 +124,8 @@ class Overlap:
         return self.hosts[-1]
 
     def service(self, name: str, annotations: dict[str, str] | None = None, **spec: Any) -> None:
-        self.lab.service(name, self.lab.web, annotations={"metallb.io/address-pool": self.pool, **(annotations or {})}, **spec)
+        self.s.services[name] = []
+        self.lab.service(name, self.s.pods, annotations={"metallb.io/address-pool": self.pool, **(annotations or {})}, **spec)
         self.s.undo.callback(self.lab.delete_service, name)
 
     def wait_ips(self, name: str, *ips: str) -> None:
@@ -220,6 +222,57 @@ def test_dual_stack_service_keeps_its_other_ip(labs: Labs, family: int) -> None:
     o.host((o.v4, o.v6)[family][0])
     o.service(o.web, ipFamilyPolicy="RequireDualStack")
     o.wait_serves(o.web, o.v4[1 - family], o.v6[family])
+
+
+def test_ip_is_replaced_before_the_service_has_endpoints(labs: Labs) -> None:
+    """A script may read the IP long before the Pods are ready."""
+    o = Overlap(labs)
+    o.host(o.v4[0], o.v6[0])
+    o.s.pods = []
+    started = time.monotonic()
+    o.service(o.web, ipFamilyPolicy="RequireDualStack")
+    o.wait_ips(o.web, o.v4[1], o.v6[1])
+    assert time.monotonic() - started < FINAL_S
+    time.sleep(REACTION_S)
+    assert not o.lab.client.who_has(o.v4[1]) and not o.lab.client.who_has(o.v6[1]), "an IP without endpoints is announced"
+    o.s.set_endpoints(o.lab.web)
+    o.wait_serves(o.web, o.v4[1], o.v6[1])
+
+
+def test_ip_is_final_after_five_seconds(labs: Labs) -> None:
+    """The other host appears after that time, and before the first endpoint."""
+    o = Overlap(labs)
+    o.s.pods = []
+    o.service(o.web, ipFamilyPolicy="RequireDualStack")
+    o.wait_ips(o.web, o.v4[0], o.v6[0])
+    time.sleep(FINAL_S)
+    o.host(o.v4[0], o.v6[0])
+    o.s.set_endpoints(o.lab.web)
+    o.lab.wait_for("a speaker finds the conflict", lambda: o.messages(o.web, "addressConflict"))
+    time.sleep(REACTION_S)
+    assert o.lab.addresses(o.web) == [o.v4[0], o.v6[0]] and not o.messages(o.web, "AddressInUse")
+
+
+def test_node_without_a_speaker_is_no_foreign_host(labs: Labs) -> None:
+    """The node has every Service IP on a local interface and answers ARP for them, as with kube-proxy in IPVS mode without strictARP."""
+    o = Overlap(labs)
+    host = lan.add_host(o.s)
+    o.lab.api.create("/api/v1/nodes", {"metadata": {"name": "worker9"}, "status": {
+        "addresses": [{"type": "InternalIP", "address": host.ip}], "conditions": [{"type": "Ready", "status": "True"}]}})
+    o.s.undo.callback(o.lab.api.delete, "/api/v1/nodes/worker9")
+    o.s.shell(host.name, "\n".join(f"ip addr add {ip}/32 dev lo" for ip in o.v4))
+    o.service(o.web)
+    speakers = {n.mac for n in o.lab.nodes}
+    o.lab.wait_for("a speaker answers", lambda: speakers & set(macs := o.lab.client.who_has(o.v4[0])) or NotYet(macs), 10)
+    assert host.mac in o.lab.client.who_has(o.v4[0]), "the node does not answer"
+
+    def warned() -> bool | NotYet:
+        messages = [e["message"] for e in o.lab.events(o.web) if e["type"] == "Warning"]
+        return any("worker9" in m and "strictARP" in m for m in messages) or NotYet(messages)
+    o.lab.wait_for("a warning names the node and strictARP", warned)
+    time.sleep(REACTION_S)
+    assert o.lab.addresses(o.web) == [o.v4[0]] and len(speakers & set(o.lab.client.who_has(o.v4[0]))) == 1
+    assert not o.messages(o.web, "AddressInUse") and not o.messages(o.web, "addressConflict")
 
 
 def test_requested_ip_never_changes(labs: Labs) -> None:
