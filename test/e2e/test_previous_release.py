@@ -3,6 +3,7 @@
 from Git history, so these tests need a full clone."""
 from __future__ import annotations
 
+import functools
 import os
 import re
 import subprocess
@@ -17,8 +18,12 @@ from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program
 from test.lab.sandbox import ROOT
+from test.lab.scenario import Labs
+from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
 
-RELEASES = ["3e554c8", "d1bc387"]
+pytest_plugins = ["test.lab.scenario_checks"]
+RESTARTS_GRACEFULLY = ["9b647acd"]  # the earlier releases hand their IPs over when a speaker stops
+RELEASES = ["3e554c8", "d1bc387", *RESTARTS_GRACEFULLY]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
@@ -34,13 +39,19 @@ def run(*argv: str | Path, cwd: Path = ROOT) -> str:
     return r.stdout
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    tree = tmp_path_factory.mktemp("release")
-    run("git", "archive", "-o", tree / "all.tar", request.param)
+@functools.cache
+def build_release(commit: str, temporary: Path) -> Path:
+    tree = temporary / commit
+    tree.mkdir(exist_ok=True)
+    run("git", "archive", "-o", tree / "all.tar", commit)
     run("tar", "-xf", "all.tar", cwd=tree)
     run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # newer compilers add warnings
     return tree
+
+
+@pytest.fixture(scope="module", params=RELEASES)
+def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build_release(request.param, tmp_path_factory.getbasetemp())
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
@@ -138,3 +149,25 @@ def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> Non
     lab.wait_for("each Service has one status", lambda: (names := sorted(
         s.get("status", {}).get("serviceName", "") for s in lab.api.items(f"{METALLB}/servicel2statuses"))) == sorted([*SERVICES, "new"])
         or NotYet(names), 40)
+
+
+@pytest.mark.parametrize("gap", [1, 8], ids=["image-present", "image-pulled"])
+@pytest.mark.parametrize("commit", RESTARTS_GRACEFULLY)
+def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: pytest.TempPathFactory, commit: str, gap: float) -> None:
+    """Each node owns a Service, so both releases answer on behalf of each other."""
+    previous = build_release(commit, tmp_path_factory.getbasetemp()) / "build/speaker"
+    s = labs.scenario(default_failback=True)
+    for speaker in s.lab.speakers.values():
+        speaker.binary = previous
+    s.serve(*s.lab.nodes)
+
+    def roll_out(binary: Path) -> None:
+        for node in s.lab.nodes:
+            s.lab.speakers[node.name].binary = binary
+            s.lab.speakers[node.name].replace_pod(gap)
+            s.wait_ready(node)
+    for binary in (s.lab.build / "speaker", previous):
+        outcome = s.measure(lambda: roll_out(binary), 7, interval=0.05, patience=3)
+        assert_stayed(outcome)
+        assert outcome.worst("failed") == 0 and outcome.worst("silence") < 1, outcome
+        assert_no_move_reported(outcome)
