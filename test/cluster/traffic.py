@@ -24,6 +24,7 @@ class TrafficImpact:
     lost: int = 0
     refused: int = 0  # connections that failed
     cut: int = 0  # connections that were established during a failover and then reset
+    outage_ms: float = 0  # longest time in which no connection could be opened
     silent_ms: float = 0  # longest time without an ARP reply
     double_ms: float = 0
     owners: list[str] = field(default_factory=list)  # MACs of the successive owners
@@ -49,5 +50,6 @@ def traffic(cluster: Cluster, ip: str) -> Iterator[TrafficImpact]:
         hung = established.stop(Datagrams.TIMEOUT)
     impact.moves, impact.broken = result["moves"], established.resets + hung
     impact.sent, impact.lost, impact.refused, impact.cut = len(datagrams.sent), datagrams.lost, len(tcp_prober.failed), tcp_prober.cut
+    impact.outage_ms = tcp_prober.longest_failure() * 1000
     impact.silent_ms, impact.double_ms = result["longest_silence_ms"], result["longest_double_ms"]
     impact.owners = [e["mac"] for e in result["events"]]
