@@ -46,7 +46,9 @@ LONG: dict[str, Part] = {
     "rbac": e2e("rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
     "speaker": e2e("link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
-    "failover": e2e("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts"),
+    "failover": lambda: stages.files_stage(
+        *(f"test/e2e/test_{n}.py" for n in ("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts")),
+        *(f"test/failover/test_{n}.py" for n in ("restarts", "pods", "links"))),
     "faults": e2e("api_faults", "api_access", "etcd_restore"),
     "migration": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("previous_release"),
