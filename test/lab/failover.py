@@ -78,6 +78,8 @@ def restart_speakers(lab: Lab, args: list[str], nodes: list[Node] | None = None)
     speakers = [lab.speakers[n.name] for n in nodes or lab.nodes]
     for s in speakers:
         lab.wait_for(f"{s.name} can be mounted", s.secrets_exist, 30)
+        s.report_creating()
+    for s in speakers:
         s.start()
     for s in speakers:
         lab.wait_for(f"{s.name} is ready", lambda s=s: lab.program_ready(s), 30)
@@ -185,7 +187,7 @@ def drained(lab: Lab, node: Node) -> Restore:
 
 
 FAULTS = (power_off, power_off_without_api, link_pulled, split, killed, stopped, ended, drained)
-SPEAKER_FAULTS = (killed, stopped, ended)  # these move an IP at once only with --restart-grace=0
+SPEAKER_FAULTS = (killed, stopped, ended)  # the node keeps forwarding
 
 
 def cut_gossip(node: Node, *hooks: str) -> Restore:

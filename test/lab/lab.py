@@ -364,6 +364,7 @@ class Lab:
             self.prepare_programs()
         for s in self.speakers.values():
             s.extra_args = speaker_args or []
+            s.report_creating()
         for p in self.programs():
             self.wait_for(f"{p.name} can be mounted", p.secrets_exist, 30)
             p.start(**kw)

@@ -52,11 +52,7 @@ class Migration:
 
     def _replace(self, node: Node, delay: float = 0) -> None:
         self.upstream.stop(self.old[node.name])
-        speaker = self.lab.speakers[node.name]
-        self.lab.api.patch(f"/api/v1/namespaces/{speaker.namespace}/pods/{speaker.pod_name}/status", {"status": {
-            "startTime": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-            "containerStatuses": [{"name": "speaker", "image": "speaker", "imageID": "", "ready": False, "restartCount": 0,
-                                   "state": {"waiting": {"reason": "ContainerCreating"}}}]}})  # as the kubelet reports the new Pod
+        self.lab.speakers[node.name].report_creating()
         time.sleep(POD_START_S + delay)
         start_c_speaker(self.lab, node)
 

@@ -34,6 +34,10 @@ class Process:
         return self.child is not None and self.child.poll() is None
 
     @property
+    def paused(self) -> bool:
+        return self.alive and "\nState:\tT" in Path(f"/proc/{self.pid}/status").read_text()
+
+    @property
     def pid(self) -> int:
         assert self.child is not None, f"{self.name} was never started"
         return self.child.pid

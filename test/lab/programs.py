@@ -94,11 +94,8 @@ class Program(Process):
     def pod_path(self) -> str:
         return f"{CORE}/{self.namespace}/pods/{self.pod_name}"
 
-    def create_pod(self) -> None:
+    def create_pod(self, running: bool = True) -> None:
         """Creates the Pod object with the fields that the scheduler and the kubelet would set."""
-        self._create_pod("Running", "True")
-
-    def _create_pod(self, phase: str, ready: str) -> None:
         self._starts = 0
         ips = [{"ip": ip} for ip in self.ips]
         self.api.create(f"{CORE}/{self.namespace}/pods", {
@@ -107,10 +104,11 @@ class Program(Process):
                      "serviceAccountName": self._pod_spec.get("serviceAccountName", "default"),
                      "automountServiceAccountToken": False,
                      "containers": [{"name": self._container["name"], "image": self._container["image"]}]}})
-        self.api.patch(f"{self.pod_path}/status", {"status": {
-            "phase": phase, "podIP": self.ips[0], "podIPs": ips, "hostIP": self.ips[0],
-            "conditions": [{"type": "PodScheduled", "status": "True"},
-                           *({"type": t, "status": ready} for t in ("Ready", "ContainersReady"))]}})
+        status: dict[str, Any] = {"podIP": self.ips[0], "podIPs": ips, "hostIP": self.ips[0]}
+        if running:
+            status |= {"phase": "Running",
+                       "conditions": [{"type": t, "status": "True"} for t in ("PodScheduled", "Ready", "ContainersReady")]}
+        self.api.patch(f"{self.pod_path}/status", {"status": status})
 
     def delete_pod(self) -> None:
         self.api.call("DELETE", self.pod_path, {"gracePeriodSeconds": 0})
@@ -122,8 +120,15 @@ class Program(Process):
                      "ready": running, "started": running, "restartCount": max(self._starts - 1, 0)}
         status = {"phase": phase, "containerStatuses": [container],
                   "conditions": [{"type": t, "status": str(running)} for t in ("Ready", "ContainersReady")]}
+        if self._starts == 0:
+            status["startTime"] = timestamp()
         with contextlib.suppress(OSError):
             self.api.exchange("PATCH", f"{self.pod_path}/status", {"status": status}, STRATEGIC, timeout=5)
+
+    def report_creating(self) -> None:
+        """Reports the Pod as one that the kubelet has just accepted. Speakers that start together wait for such Pods."""
+        self._starts = 0
+        self._report("Pending", "waiting", reason="ContainerCreating")
 
     def clear_state(self) -> None:
         """Empties the state directory, as in a new Pod."""
@@ -149,8 +154,8 @@ class Program(Process):
         """Terminates the Pod and creates one with a new name, as a rolling update does. The new Pod is pending until start()."""
         self.terminate_pod()
         self.pod_name = f"{self._workload}-{secrets.token_hex(3)}"
-        self._create_pod("Pending", "False")
-        self._report("Pending", "waiting", reason="ContainerCreating")
+        self.create_pod(running=False)
+        self.report_creating()
 
     def replace_pod(self, gap: float) -> None:
         """Replaces the Pod as a rolling update does. The program is down for `gap` seconds, and starts with a new Pod name and no state."""

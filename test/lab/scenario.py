@@ -255,7 +255,7 @@ class Scenario:
         """Returns the running speakers' move counters that are not 0, by (the speaker's node, from, to, cause)."""
         counts: dict[tuple[str, ...], float] = {}
         for node, speaker in self.lab.speakers.items():
-            for series, value in self.lab.metrics(speaker).items() if speaker.alive else []:
+            for series, value in self.lab.metrics(speaker).items() if speaker.alive and not speaker.paused else []:
                 if series.startswith(MOVES_METRIC + "{") and value:
                     labels = dict(re.findall(r'(\w+)="([^"]*)"', series))
                     counts[node, labels["from"], labels["to"], labels["cause"]] = value
