@@ -23,9 +23,11 @@ from test.lab.election import winner
 from test.lab.failover import Observation, fail_and_return, members, observe, owner, responders, wait_moved, wait_owner
 from test.lab.lab import NAMESPACE, Lab, Node
 from test.lab.process import NotYet
+from test.lab.situations import METALLB_DETECTION_S
 
 ROUNDS = int(os.environ.get("RING_ROUNDS", "3"))
 WORST_MS = 3000  # a failover takes under a second on an idle machine
+SILENT_SPEAKER_MS = 7000  # MetalLB's longest time to notice a speaker that falls silent
 DOUBLE_MS = 1500
 RESET_MS = 10000  # TCP retransmits after 0.2, 0.4, 0.8 ... seconds
 LAB: dict[str, Any] = {"gossip_on_mgmt": True}
@@ -40,7 +42,7 @@ def speakers(shared_lab: Lab) -> None:
 
 @pytest.fixture
 def no_restart_grace(lab: Lab) -> Iterator[None]:
-    """Runs the speakers with --restart-grace=0, so that an IP moves as soon as its speaker is down."""
+    """Runs the speakers with --restart-grace=0, so that no standby answers on behalf of a speaker that is down."""
     def restart(*args: str) -> None:
         failover.restart_speakers(lab, [*failover.SPEAKER_ARGS, *args])
         failover.wait_members(lab)
@@ -71,8 +73,9 @@ def check_failover_and_failback(lab: Lab, service: tuple[Node, list[str]], fault
     """Runs one round of the fault and asserts what must hold for every fault."""
     failing, returning = fail_and_return(lab, service[1], service[0], fault)
     print(f"{fault.__name__} fails: {failing}\n{fault.__name__} returns: {returning}")
+    assert failing.worst("longest_silence_ms") < (SILENT_SPEAKER_MS if fault in (failover.killed, failover.stopped) else WORST_MS), failing
+    assert returning.worst("longest_silence_ms") < WORST_MS, returning
     for observation in (failing, returning):
-        assert observation.worst("longest_silence_ms") < WORST_MS, observation
         assert observation.worst("longest_double_ms") < DOUBLE_MS, observation
         assert observation.macs <= {n.mac for n in lab.nodes}, observation
         assert observation.worst_impact("outage") < WORST_MS and observation.worst_impact("stream_outage") < WORST_MS, observation
@@ -313,6 +316,7 @@ def test_dampened_link_is_used_when_no_other_is_left(lab: Lab, service: tuple[No
             time.sleep(1)  # a loss that is shorter than the failover time is no fault
             restore()
         time.sleep(0.3)
+    time.sleep(METALLB_DETECTION_S)  # until then, a node that has recovered does not displace a running owner
     observation = observe(lab, ips, lambda _: (primary.unplug(), [wait_moved(lab, ip, primary) for ip in ips]))
     primary.plug()
     assert observation.worst("longest_silence_ms") < WORST_MS, observation

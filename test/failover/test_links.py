@@ -2,13 +2,14 @@
 """Faults of links, switches and routers. Tests that need the same lab are adjacent, so that they share it."""
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 
 import pytest
 
 from test.lab import lan, network
 from test.lab.lab import Node
-from test.lab.scenario import Labs, Scenario
+from test.lab.scenario import Labs, Outcome, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
@@ -16,8 +17,10 @@ pytest_plugins = ["test.lab.scenario_checks"]
 
 @pytest.mark.parametrize("fault", [lan.drop_carrier, lan.drop_addresses], ids=["carrier", "addresses"])
 def test_owner_reconfigures_its_link(labs: Labs, fault: Callable[[Scenario, Node, float], None]) -> None:
-    """As in `netplan apply` or a NIC reset. Gossip uses another link, so the owner could hand over at once."""
+    """As in `netplan apply` or a NIC reset. Gossip uses another link, so the owner could hand over at once. The policy is Local, because
+    the kernel forgets masqueraded connections when it loses their address."""
     s = labs.scenario(gossip_on_mgmt=True)
+    s.use_local_pods(s.owner, s.standby)
     s.serve()
     outcome = s.measure(lambda: fault(s, s.owner, 0.3), 3, patience=3)
     assert_stayed(outcome)
@@ -25,29 +28,41 @@ def test_owner_reconfigures_its_link(labs: Labs, fault: Callable[[Scenario, Node
     assert_no_move_reported(outcome)
 
 
-@pytest.mark.parametrize("seconds", [4, 9])
-def test_hypervisor_with_both_standbys_loses_its_uplink(labs: Labs, seconds: float) -> None:
+def hypervisor_outage(labs: Labs, seconds: float) -> Outcome:
     """The standbys reach each other, but neither the owner nor the gateway. The owner runs the Pod, and serves throughout."""
     s = labs.scenario()
     uplink = lan.put_on_hypervisor(s, s.standby, s.backend)
     s.pods = [s.start_pod(s.owner)]
     s.serve(settle=3)
-    outcome = s.measure(lambda: lan.block_ports(s, [uplink], seconds), 8, interval=0.05, patience=3)
-    print(outcome)
-    for m in outcome.ips.values():
-        assert m.resets == m.hung == m.failed == m.moves == 0 and m.final == [s.owner.name], outcome
+    return s.measure(lambda: lan.block_ports(s, [uplink], seconds), 8, interval=0.05, patience=3)
+
+
+def test_hypervisor_with_both_standbys_loses_its_uplink(labs: Labs) -> None:
+    outcome = hypervisor_outage(labs, 4)
+    assert_stayed(outcome)
+    assert outcome.worst("failed") == 0, outcome
     assert_no_move_reported(outcome)
 
 
+def test_side_without_the_gateway_loses_after_a_long_partition(labs: Labs) -> None:
+    """By then that side answers too, as with MetalLB. A client that asks just as the uplink returns may follow it for a moment."""
+    outcome = hypervisor_outage(labs, 9)
+    print(outcome)
+    for m in outcome.ips.values():
+        assert m.moves == 0 and m.split_brain < 1.5 and m.final == [outcome.scenario.owner.name], outcome
+
+
 def test_takeover_that_no_client_saw_is_not_reported(labs: Labs) -> None:
-    """The switch forwards nothing while it reboots, so each standby takes the IPs over on its own."""
+    """The switch forwards nothing while it reboots, so each standby takes the IPs over on its own. The client asks only afterwards."""
     s = labs.scenario()
     s.serve(settle=3)
     s.reusable = False  # the connections to the API server take long to recover
-    outcome = s.measure(lambda: lan.block_ports(s, [h.name for h in s.lab.hosts], 36), 10, connect=False, interval=0.05)
-    print(outcome)
+    lan.block_ports(s, [h.name for h in s.lab.hosts], 36)
+    time.sleep(3)
+    outcome = s.measure(lambda: None, 7, interval=0.05, patience=3)
     assert s.lab.speakers[s.standby.name].lines(event="serviceAnnounced"), "the standby did not take over"
-    assert all(m.moves == 0 and m.final == [s.owner.name] for m in outcome.ips.values()), outcome
+    assert_stayed(outcome)
+    assert all(m.final == [s.owner.name] for m in outcome.ips.values()), outcome
     assert_no_move_reported(outcome)
 
 

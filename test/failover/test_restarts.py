@@ -13,7 +13,7 @@ import pytest
 from test.lab import situations
 from test.lab.lab import Node
 from test.lab.programs import Program
-from test.lab.scenario import Labs
+from test.lab.scenario import NEVER, Labs
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
@@ -62,21 +62,29 @@ def test_new_pod_object_does_not_keep_the_ips_of_a_hung_node(labs: Labs) -> None
 
 @pytest.mark.parametrize("stop", [Program.crash, Program.begin_replacement], ids=["crash", "rollout"])
 def test_only_running_speaker_restarts(labs: Labs, stop: Callable[[Program], Any]) -> None:
-    """The other nodes still have speaker Pods, so the new speaker has peers to wait for."""
+    """The other nodes still have speaker Pods, so the new speaker has peers to wait for. It is down for one second, and must answer
+    within another. The lab's own time to replace the Pod does not count."""
     s = labs.scenario()
     s.serve()
     for node in s.lab.nodes[1:]:
         s.lab.speakers[node.name].crash()
     time.sleep(situations.METALLB_DETECTION_S + 3)
     speaker = s.lab.speakers[s.owner.name]
+    took = NEVER
 
     def restart() -> None:
+        nonlocal took
         stop(speaker)
         time.sleep(1)
         speaker.start()
-    outcome = s.measure(restart, 5, patience=3)
+        started = time.monotonic()
+        for ip in s.ips:
+            s.lab.wait_for(f"the speaker answers for {ip}", lambda: s.lab.client.who_has(ip, 0.01), pause=0)
+        took = time.monotonic() - started
+    outcome = s.measure(restart, 2, patience=3)
+    print(f"the speaker answered {took:.2f} s after its start")
     assert_stayed(outcome)
-    assert 1 < outcome.worst("silence") < 2, outcome
+    assert outcome.worst("silence") > 1 and took < 1, outcome
 
 
 @pytest.mark.parametrize("gaps", [(2, 2, 2), (1, 4, 4), (7, 1, 7)], ids=["together", "first-is-quick", "second-is-quick"])
