@@ -24,7 +24,7 @@ from typing import Any
 
 from test.lab import network
 from test.lab.api import STRATEGIC, Api
-from test.lab.process import Process
+from test.lab.process import Process, wait_until
 from test.lab.sandbox import Sandbox
 
 SA_DIR = "/run/secrets/kubernetes.io/serviceaccount"
@@ -253,7 +253,12 @@ class Program(Process):
         super().start()
         self._starts += 1
         if self._container["name"] == "speaker":
+            wait_until(self._has_started, f"{self.name} is executed", 30, 0.005)
             self._report("Running", "running", startedAt=timestamp())
+
+    def _has_started(self) -> bool:
+        """Returns True once the shell that prepares the mounts has executed the program, or has exited."""
+        return not self.alive or Path(f"/proc/{self.pid}/comm").read_text() == f"{self.binary.name}\n"
 
     def restart(self, **kw: Any) -> None:
         self.stop()
