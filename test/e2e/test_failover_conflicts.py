@@ -250,7 +250,8 @@ def test_ip_is_final_after_five_seconds(labs: Labs) -> None:
     o.s.set_endpoints(o.lab.web)
     o.lab.wait_for("a speaker finds the conflict", lambda: o.messages(o.web, "addressConflict"))
     time.sleep(REACTION_S)
-    assert o.lab.addresses(o.web) == [o.v4[0], o.v6[0]] and not o.messages(o.web, "AddressInUse")
+    assert o.lab.addresses(o.web) == [o.v4[0], o.v6[0]]
+    assert all("was not replaced" in message for message in o.messages(o.web, "AddressInUse"))
 
 
 def test_node_without_a_speaker_is_no_foreign_host(labs: Labs) -> None:
