@@ -163,6 +163,10 @@ def test_nothing_is_announced_without_a_valid_state_file(lab: Lab, web: Web, own
 
 def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web: Web) -> None:
     """Simulates a power failure after which the control plane starts slowly. Each speaker resumes its own IPs and no others."""
+    proxy = web.node.kube_proxy
+    assert proxy
+    proxy.kill()  # It backs off after the earlier outages of the API server, and an IP does not fail back to a node with stale rules.
+    proxy.start()
     for s in lab.speakers.values():
         s.restart()  # with memberlist enabled
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)

@@ -118,6 +118,7 @@ def test_simultaneous_speaker_start_causes_no_split_brain(lab: Lab, web: Web) ->
     observer = Observer(lab, *web.both)
     for s in lab.speakers.values():
         s.kill()
+        s.report_creating()
     for s in lab.speakers.values():
         s.start(args=GRACE_ARGS)
     assert lab.client.wait_owner(web.ip4, timeout=40, tails=lab.tails) == web.node.mac
