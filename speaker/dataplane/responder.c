@@ -86,6 +86,9 @@ static unsigned drop_reason(struct engine_iface *iface, const struct frame_info 
         struct engine *e = iface->engine;
         const struct desired_vip *v = engine_find_vip(e, &info->target, ret);
         size_t vip = v ? (size_t)(v - e->desired->vips) : 0;
+        /* A Pod on an ipvlan receives a reply only from another ipvlan, which need not be the preferred
+         * interface. */
+        const bool is_local = frame_is_local_request(info, iface->mac);
 
         if (!v)
                 return DATAPLANE_DROP_UNOWNED;
@@ -105,7 +108,7 @@ static unsigned drop_reason(struct engine_iface *iface, const struct frame_info 
         }
         if (iface->has_vip && linktab_link_has_ip(iface->link, &info->target))
                 return DATAPLANE_DROP_KERNEL;
-        if (!engine_is_preferred_iface(e, v, iface)) {
+        if (!is_local && !engine_is_preferred_iface(e, v, iface)) {
                 if (engine_preferred_iface_hears(e, v, iface, info->eth_src) ||
                         linktab_by_mac(netlink_monitor_table(e->links), info->eth_src))
                         return DATAPLANE_DROP_SEGMENT;

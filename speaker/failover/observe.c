@@ -126,8 +126,9 @@ const uint8_t *failover_on_request(
         const bool replies_for_self = failover_should_reply(fo, vip, r->sender);
         const uint8_t *mac =
                 replies_for_self ? r->lan_mac : failover_get_proxied(fo, vip, r->lan, r->lan_address);
-        const bool replies = mac && !mac_equal(mac, r->sender);
-        const bool is_client = replies && replies_for_self && !r->is_probe;
+        /* A Pod on an ipvlan has this node's MAC address. A standby does not reply to the owner's. */
+        const bool replies = replies_for_self || (mac && !mac_equal(mac, r->sender));
+        const bool is_client = replies_for_self && !r->is_probe;
 
         if (is_client)
                 on_client(fo, &fo->vips[vip], r, now_ms);

@@ -48,7 +48,7 @@ enum frame_result arp_classify(
         struct frame_info info = { .target.family = IP_NONE };
         struct arp_msg m;
         struct ip from;
-        bool probe;
+        bool probe, is_own;
 
         if (arp_parse(&m, frame, len) < 0)
                 return FRAME_MALFORMED;
@@ -56,18 +56,19 @@ enum frame_result arp_classify(
         probe = eth_get_be32(m.spa) == 0;
         if (m.spa[0] == 127 || ip_is_multicast(&from))
                 return FRAME_MALFORMED;
-        if (!eth_mac_is_unicast(m.sha) || eth_mac_equal(m.sha, mac))
-                return FRAME_BAD_SENDER;
-        if (!eth_mac_is_broadcast(m.eth_dst) && !eth_mac_equal(m.eth_dst, mac))
-                return FRAME_OTHER_HOST;
         if (!probe)
                 info.claimed = info.sender = from;
         if (m.op == ARP_REQUEST)
                 info.target = from_bytes(m.tpa);
-        if (m.op != ARP_REQUEST && (probe || m.op != ARP_REPLY))
-                return FRAME_IRRELEVANT;
         memcpy(info.sender_mac, m.sha, 6);
         memcpy(info.eth_src, m.eth_src, 6);
+        is_own = eth_mac_equal(m.sha, mac) && !frame_is_local_request(&info, mac);
+        if (!eth_mac_is_unicast(m.sha) || is_own)
+                return FRAME_BAD_SENDER;
+        if (!eth_mac_is_broadcast(m.eth_dst) && !eth_mac_equal(m.eth_dst, mac))
+                return FRAME_OTHER_HOST;
+        if (m.op != ARP_REQUEST && (probe || m.op != ARP_REPLY))
+                return FRAME_IRRELEVANT;
         *ret = info;
         return FRAME_OK;
 }

@@ -135,24 +135,25 @@ enum frame_result ndp_classify(
 {
         struct frame_info info = { .target.family = IP_NONE };
         struct ndp_msg m;
-        bool probe;
+        bool probe, is_own;
 
         if (ndp_parse(&m, frame, len) < 0)
                 return FRAME_MALFORMED;
         probe = memcmp(m.src, unspecified, 16) == 0;
         memcpy(info.sender_mac, m.has_lladdr ? m.lladdr : m.eth_src, 6);
         memcpy(info.eth_src, m.eth_src, 6);
-        if (!eth_mac_is_unicast(info.sender_mac) || eth_mac_equal(info.sender_mac, mac) ||
-                eth_mac_equal(m.eth_src, mac))
-                return FRAME_BAD_SENDER;
-        if (!(m.eth_dst[0] & 1) && !eth_mac_equal(m.eth_dst, mac))
-                return FRAME_OTHER_HOST;
         if (m.type == NDP_SOLICIT)
                 info.target = from_bytes(m.target);
         if (m.type == NDP_ADVERT)
                 info.claimed = from_bytes(m.target);
         else if (!probe)
                 info.claimed = info.sender = from_bytes(m.src);
+        is_own = (eth_mac_equal(info.sender_mac, mac) || eth_mac_equal(m.eth_src, mac)) &&
+                !frame_is_local_request(&info, mac);
+        if (!eth_mac_is_unicast(info.sender_mac) || is_own)
+                return FRAME_BAD_SENDER;
+        if (!(m.eth_dst[0] & 1) && !eth_mac_equal(m.eth_dst, mac))
+                return FRAME_OTHER_HOST;
         *ret = info;
         return FRAME_OK;
 }

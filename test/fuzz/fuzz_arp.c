@@ -22,7 +22,8 @@ static void check_reply(const uint8_t *frame, size_t len)
                 return;
         require(info.target.family == IP_V4 ||
                 (info.target.family == IP_NONE && info.claimed.family == IP_V4));
-        require(eth_mac_is_unicast(info.sender_mac) && !eth_mac_equal(info.sender_mac, local_mac));
+        require(eth_mac_is_unicast(info.sender_mac));
+        require(!eth_mac_equal(info.sender_mac, local_mac) || frame_is_local_request(&info, local_mac));
         if (info.target.family == IP_NONE)
                 return;
         arp_build_reply(out, &info, local_mac);
@@ -30,6 +31,8 @@ static void check_reply(const uint8_t *frame, size_t len)
         require(eth_mac_equal(m.eth_dst, info.sender_mac) && eth_mac_equal(m.eth_src, local_mac) &&
                 eth_mac_equal(m.sha, local_mac));
         require(memcmp(m.spa, info.target.b, 4) == 0 && memcmp(m.tpa, info.sender.b, 4) == 0);
+        if (frame_is_local_request(&info, local_mac))
+                return; /* The reply comes from the requester's own MAC address. */
         /* On the requester's side, arp_classify() must accept the reply and report that its sender claims the
          * requested IP. Not checked for 0.0.0.0/8, 127.0.0.0/8, multicast and 255.255.255.255. */
         if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&info.target))

@@ -68,7 +68,8 @@ static void check_frame(const uint8_t *frame, size_t size)
                 memcmp(m.lladdr, again.lladdr, m.has_lladdr ? 6 : 0) == 0);
         if (ndp_classify(&info, frame, size, local_mac) != FRAME_OK)
                 return;
-        require(eth_mac_is_unicast(info.sender_mac) && !eth_mac_equal(info.sender_mac, local_mac));
+        require(eth_mac_is_unicast(info.sender_mac));
+        require(!eth_mac_equal(info.sender_mac, local_mac) || frame_is_local_request(&info, local_mac));
         require(info.target.family == IP_V6 || info.claimed.family == IP_V6);
         if (info.target.family == IP_V6 &&
                 info.target.b[0] != 0) /* Addresses such as :: are never announced. */

@@ -103,6 +103,25 @@ START_TEST(reply_from_zero_address_is_irrelevant)
 }
 END_TEST
 
+/* A Pod on an ipvlan has the interface's MAC address. */
+START_TEST(only_an_ordinary_request_may_come_from_own_mac)
+{
+        uint8_t frame[60];
+        struct frame_info h;
+
+        memcpy(frame, request, sizeof(frame));
+        memcpy(frame + 6, local_mac, 6);
+        memcpy(frame + 22, local_mac, 6);
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_OK);
+        ck_assert_mem_eq(h.target.b, frame + 38, 4);
+        frame[21] = ARP_REPLY;
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_BAD_SENDER);
+        frame[21] = ARP_REQUEST;
+        memset(frame + 28, 0, 4);
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_BAD_SENDER);
+}
+END_TEST
+
 START_TEST(truncated_frame_is_rejected)
 {
         for (size_t len = 0; len <= sizeof(request); len++) {
@@ -269,6 +288,7 @@ int main(void)
 
         tcase_add_loop_test(tc, classifies_frames, 0, (int)ARRAY_LEN(classify_cases));
         tcase_add_test(tc, reply_from_zero_address_is_irrelevant);
+        tcase_add_test(tc, only_an_ordinary_request_may_come_from_own_mac);
         tcase_add_test(tc, truncated_frame_is_rejected);
         tcase_add_test(tc, builds_reply);
         tcase_add_test(tc, reply_to_proxied_probe_uses_sender_mac);

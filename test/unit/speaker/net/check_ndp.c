@@ -192,6 +192,27 @@ START_TEST(classifies_advertisements)
 }
 END_TEST
 
+/* A Pod on an ipvlan has the interface's MAC address. */
+START_TEST(only_an_ordinary_solicitation_may_come_from_own_mac)
+{
+        const struct ip vip = { IP_V6, { 0xfd, [15] = 1 } };
+        uint8_t frame[ROOM];
+        struct frame_info h;
+        size_t len = build_probe(frame);
+
+        memcpy(frame + 6, local_mac, 6);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, local_mac), FRAME_BAD_SENDER);
+        ndp_build_announcement(frame, &vip, local_mac);
+        ck_assert_int_eq(ndp_classify(&h, frame, NDP_FRAME_LEN, local_mac), FRAME_BAD_SENDER);
+        memcpy(frame, solicit, sizeof(solicit));
+        memcpy(frame + 6, local_mac, 6);
+        memcpy(frame + 80, local_mac, 6);
+        fix_checksum(frame);
+        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(solicit), local_mac), FRAME_OK);
+        ck_assert_mem_eq(h.target.b, frame + 62, 16);
+}
+END_TEST
+
 START_TEST(truncated_frame_is_rejected)
 {
         uint8_t frame[sizeof(solicit)];
@@ -394,6 +415,7 @@ int main(void)
         tcase_add_loop_test(tc, computes_solicited_node_group, 0, (int)ARRAY_LEN(group_cases));
         tcase_add_test(tc, classifies_dad_probe);
         tcase_add_test(tc, sender_mac_defaults_to_ethernet_source);
+        tcase_add_test(tc, only_an_ordinary_solicitation_may_come_from_own_mac);
         tcase_add_test(tc, truncated_frame_is_rejected);
         tcase_add_test(tc, options_must_fill_payload_exactly);
         tcase_add_test(tc, padding_is_ignored);
