@@ -49,6 +49,7 @@ LONG: dict[str, Part] = {
     "failover": lambda: stages.files_stage(
         *(f"test/e2e/test_{n}.py" for n in ("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts")),
         *(f"test/failover/test_{n}.py" for n in ("restarts", "pods", "links"))),
+    "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py"),
     "faults": e2e("api_faults", "api_access", "etcd_restore"),
     "migration": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("previous_release"),
@@ -88,7 +89,7 @@ LONG_AT_ONCE = 2
 WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
 # The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
 # CPU-bound ones run after the labs.
-TIMING_SENSITIVE = ("failover", "controller", "speaker")
+TIMING_SENSITIVE = ("failover", "controller", "speaker", "kernel")
 CPU_BOUND = ("tsan", "release", "clang", "compilers", "sim", "model")
 
 

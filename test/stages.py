@@ -257,6 +257,18 @@ def templates_stage(*names: str) -> Iterator[Result]:
         yield from run_pytest(f"test/chart/test_{name}.py", as_root=False)
 
 
+def kernel_stage(*files: str) -> Iterator[Result]:
+    """Sets up User-Mode Linux and runs the files in one pytest process, so that they share one guest."""
+    if os.uname().machine != "x86_64":
+        yield Result("the tests on User-Mode Linux", SKIP, "User-Mode Linux runs only on x86-64")
+        return
+    if subprocess.run([ROOT / "test/deps", "--kernel"]).returncode != 0:
+        yield Result("test/deps --kernel", FAIL, "the setup failed; the lines above give the reason")
+        return
+    bad = list(built("the guest", "release"))
+    yield from bad or run_pytest(*files)
+
+
 def images_stage() -> Iterator[Result]:
     r = subprocess.run(["make", "-s", "images"], cwd=ROOT, capture_output=True, text=True, errors="replace")
     unavailable = r.returncode != 0 and NO_CONTAINER_TOOL in r.stderr
