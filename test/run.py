@@ -49,7 +49,7 @@ LONG: dict[str, Part] = {
     "failover": lambda: stages.files_stage(
         *(f"test/e2e/test_{n}.py" for n in ("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts")),
         *(f"test/failover/test_{n}.py" for n in ("restarts", "pods", "links"))),
-    "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py"),
+    "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py"),
     "faults": e2e("api_faults", "api_access", "etcd_restore"),
     "migration": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("previous_release"),
