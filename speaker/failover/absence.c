@@ -90,6 +90,8 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
                 .reached = ping_ms >= a->noticed_ms && now_ms - ping_ms < fo->ms.t,
                 .convicted = convicted };
         const bool covered = s.reached || s.proxy;
+        /* The owner may go on serving on an interface that cannot be pinged. */
+        const bool pings_miss_clients = s.owner->flags & OWNERSHIP_NO_PROXY;
 
         /* A speaker that replies to probes or to another peer is not away, but only cut off from this one. */
         if (is_unexplained(p))
@@ -97,6 +99,8 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
         if (covered)
                 a->covered_ms = now_ms;
         s.liveness = failover_owner_liveness(&p->node, s.silent_ms, &fo->ms, now_ms);
+        if (pings_miss_clients && s.liveness != LIVENESS_ALIVE)
+                s.liveness = LIVENESS_UNKNOWN;
         s.restart = judge_restart(fo, v, s.owner, now_ms);
         return s;
 }
@@ -157,9 +161,12 @@ static enum failover_move due_move(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
 {
         const struct failover_absence *a = &v->in.absence;
+        /* The first standby may read the Pod up to one interval later than this one. */
+        const bool lets_first_read = s->restart == RESTART_PROVEN && s->order->ahead > 0;
         /* A speaker that is about to resume gets the time to do so. */
         const uint64_t stay_ms = failover_stay_ms(s->restart, fo->conf.restart_grace_ms, &fo->ms) +
-                (s->owner->role == OWNERSHIP_RECHECKING ? fo->ms.t : 0);
+                (s->owner->role == OWNERSHIP_RECHECKING ? fo->ms.t : 0) +
+                (lets_first_read ? FAILOVER_RETRY_MS : 0);
         /* A node that has only just become a standby first gathers its own evidence. */
         const uint64_t stay_until_ms = MAX(a->since_ms + stay_ms, a->noticed_ms + MIN(stay_ms, fo->ms.t));
         const bool may_be_down = s->liveness == LIVENESS_SILENT && s->restart != RESTART_STOPPED;
@@ -192,8 +199,11 @@ static enum failover_witness witness_for(const struct failover *fo, const struct
 }
 
 /* Returns when MetalLB would take the VIP over. */
-static uint64_t metallb_takeover_ms(const struct failover *fo, const struct failover_vip *v)
+static uint64_t metallb_takeover_ms(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_situation *s)
 {
+        if (s->restart == RESTART_REFUSED)
+                return v->in.absence.since_ms;
         return MAX(v->in.absence.since_ms, v->owner->node.ping_ms) + fo->ms.m;
 }
 
@@ -201,11 +211,12 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         enum failover_move move, enum failover_witness witness, uint64_t now_ms)
 {
         const struct failover_peer *p = v->owner;
-        const uint64_t noticed_ms = v->in.absence.noticed_ms, quiet_until_ms = metallb_takeover_ms(fo, v);
+        const uint64_t noticed_ms = v->in.absence.noticed_ms, quiet_until_ms = metallb_takeover_ms(fo, v, s);
         const bool off_subnet = v->fitness == FITNESS_OFF_SUBNET && s->owner->fitness == FITNESS_FIT;
         const bool left = p->flags & OWNERSHIP_RESTARTING || s->restart == RESTART_STOPPED;
-        /* For example because this node has no address there. Then it cannot learn more than it knows now. */
-        const bool lan_never_answered = failover_lan_evidence(fo, v->link.lan)->any_host.last_ms == 0;
+        const bool has_heard_lan = failover_lan_evidence(fo, v->link.lan)->any_host.last_ms != 0;
+        /* Without an address on the LAN, this node cannot learn more than it knows now. */
+        const bool cannot_ask = v->fitness == FITNESS_OFF_SUBNET && !has_heard_lan;
         const struct failover_event ev = { .move = move,
                 .cause = left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED,
                 .detected_ms = (uint32_t)(now_ms - (p->silent_ms ? p->silent_ms : noticed_ms)),
@@ -214,10 +225,11 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         failover_acquire(fo, v, ev, witness != WITNESS_FINAL || off_subnet, now_ms);
         if (witness == WITNESS_PROVISIONAL)
                 v->tenure.quiet_until_ms = quiet_until_ms;
-        if (lan_never_answered) {
+        v->tenure.may_be_deaf = witness == WITNESS_NONE && has_heard_lan && !off_subnet;
+        if (off_subnet || cannot_ask) /* No witness can show that this node reaches the clients. */
                 v->tenure.provisional = false;
+        if (cannot_ask && !off_subnet)
                 failover_report_move(fo, v);
-        }
 }
 
 /* Rule "Witness": a standby without one lets the others go first, and waits for M. Returns true after a takeover. */
@@ -233,10 +245,13 @@ static bool try_takeover(
         track_since(&a->due_ms, move != FAILOVER_MOVE_NONE, now_ms);
         if (move == FAILOVER_MOVE_NONE)
                 return false;
-        start_ms = a->due_ms;
         if (witness == WITNESS_NONE) {
-                start_ms = MAX(start_ms, metallb_takeover_ms(fo, v)) + 2 * fo->ms.stagger;
+                a->unwitnessed_ms = now_ms;
                 fo->isolated |= now_ms - fo->connected_ms > fo->ms.witness;
+                start_ms = MAX(a->due_ms, metallb_takeover_ms(fo, v, s) + 2 * fo->ms.stagger);
+        } else {
+                /* All standbys may have found their witness at the same moment. */
+                start_ms = MAX(a->due_ms, a->unwitnessed_ms);
         }
         if (!failover_is_due(fo, v, start_ms + rank * fo->ms.stagger, now_ms))
                 return false;

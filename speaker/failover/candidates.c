@@ -178,6 +178,7 @@ static bool change_list(struct failover *fo, struct failover_vip *v, const struc
 
         if (!relist(fo, v, list))
                 return false;
+        v->list_is_newer = true;
         if (is_promotion(before, lead_of(fo, v))) {
                 v->held = false;
                 v->recovering_until_ms = 0;

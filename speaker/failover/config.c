@@ -41,9 +41,11 @@ static void forget_unused_peers(struct failover *fo, uint64_t now_ms)
 /* The failback delay of a starting speaker applies to the VIPs that existed before it started. */
 static struct failover_vip new_vip(const struct failover *fo, uint64_t now_ms)
 {
-        return (struct failover_vip){
-                .fitness = FITNESS_N, .since_ms = now_ms, .endpoints_ms = now_ms, .held = fo->starting
-        };
+        return (struct failover_vip){ .fitness = FITNESS_N,
+                .since_ms = now_ms,
+                .endpoints_ms = now_ms,
+                .held = fo->starting,
+                .list_is_newer = !fo->starting };
 }
 
 static void update_vip(struct failover *fo, struct failover_vip *v, uint64_t now_ms)

@@ -21,8 +21,10 @@ static void back_off(struct failover *fo, struct failover_vip *v, struct failove
         }
         failover_stand_down(fo, v, is_foreign ? FAILOVER_CAUSE_FOREIGN_HOST : FAILOVER_CAUSE_PEER_CONFLICT,
                 s ? by : NULL, now_ms);
-        if (will_state)
+        if (will_state) {
+                by->node.contested_ms = now_ms;
                 return;
+        }
         failover_enter(fo, v, FAILOVER_PROBING, now_ms);
         v->rival.blocked_ms = now_ms; /* What is known about the rival stays valid. */
         failover_first_use_on_claim(fo, v, by, mac, now_ms);
@@ -72,13 +74,17 @@ static void step_without_messages(
         const bool replied = v->in.active.replied;
         const bool is_foreign = !by && (replied || !failover_has_mute_peers(fo, now_ms));
         const bool loses = by && replied && (!by->speaks || strcmp(by->name, fo->self->name) < 0);
+        /* What looks like a reply may be an announcement of a peer that hears no probe. */
+        const bool asks_again = loses && by->speaks && !v->in.active.replied_before;
 
         v->in.active.decide_ms = 0;
         if (is_foreign) {
                 on_foreign_host(fo, v, now_ms);
-        } else if (!v->in.active.probed) {
+        } else if (!v->in.active.probed || asks_again) {
                 (void)failover_send_probe(fo, v, NULL, now_ms);
                 v->in.active.probed = true;
+                v->in.active.replied_before = replied;
+                v->in.active.replied = false;
                 v->in.active.decide_ms = now_ms + FAILOVER_REPLY_MS;
                 failover_wake_vip(fo, v, v->in.active.decide_ms);
         } else if (loses) {
@@ -118,6 +124,12 @@ static void set_rival(struct failover_vip *v, const uint8_t mac[static 6])
         memcpy(v->rival.mac, mac, 6);
 }
 
+/* True if the peer is heard but hears nothing. It takes all others for dead, and cannot serve the clients that follow it. */
+static bool is_deaf(const struct failover_peer *by, uint64_t now_ms)
+{
+        return by && by->contact == CONTACT_LOST && is_within(by->deaf_ms, FAILOVER_SKEW_MS, now_ms);
+}
+
 static void on_claim_while_active(struct failover *fo, struct failover_vip *v, const struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
@@ -131,7 +143,9 @@ static void on_claim_while_active(struct failover *fo, struct failover_vip *v, c
         }
         if (!by)
                 failover_send_hello(fo, v, now_ms);
-        v->in.active.probed = v->in.active.replied = false;
+        if (is_deaf(by, now_ms))
+                correct_caches(fo, v, now_ms);
+        v->in.active.probed = v->in.active.replied = v->in.active.replied_before = false;
         v->in.active.decide_ms = now_ms + patience_ms(fo, by, now_ms);
 }
 

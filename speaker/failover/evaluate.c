@@ -64,13 +64,15 @@ static void settle_as_owner(
         struct failover *fo, struct failover_vip *v, const struct failover_slot *claim, uint64_t now_ms)
 {
         const bool handed = v->state == FAILOVER_YIELDING || claim->offered;
+        /* A provisional epoch must stay below that of the old owner. */
+        const bool wins_final_tie = claim->epoch == v->epoch && v->epoch % 2 == 1;
 
         if (beats(claim, v->epoch, fo->self)) {
                 v->epoch = claim->epoch;
                 failover_stand_down(fo, v,
                         handed ? FAILOVER_CAUSE_PEER_ELECTED : FAILOVER_CAUSE_PEER_CONFLICT, claim->peer,
                         now_ms);
-        } else if (claim->epoch == v->epoch) {
+        } else if (wins_final_tie) {
                 v->epoch += 2; /* The winner of a tie also wins against the next newcomer. */
                 failover_mark_slots(fo, v);
         }

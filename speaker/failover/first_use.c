@@ -45,8 +45,7 @@ static bool is_busy(struct failover *fo, struct failover_vip *v, const struct fa
         uint64_t now_ms)
 {
         const bool starts = v->state == FAILOVER_BACKUP;
-        const bool goes_first =
-                ahead && s->role == OWNERSHIP_CLAIMING && (starts || v->rival.blocked_ms != 0);
+        const bool goes_first = ahead && s->role == OWNERSHIP_CLAIMING;
         const bool has_dropped_it = starts && is_unaware(s) && s->peer == v->last_owner;
 
         if (s->role > OWNERSHIP_CLAIMING)

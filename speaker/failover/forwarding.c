@@ -39,8 +39,9 @@ static struct failover_scope *scope_of(
 /* True if the node of @slot should be able to forward the VIP. */
 static bool can_test(const struct failover_vip *v, const struct failover_slot *slot)
 {
-        return failover_is_listed(v, slot) && mac_is_set(slot->mac) &&
-                (!slot->known || fitness_can_announce(slot->fitness));
+        const bool has_part = slot && (failover_is_listed(v, slot) || slot->peer == v->owner);
+
+        return has_part && mac_is_set(slot->mac) && (!slot->known || fitness_can_announce(slot->fitness));
 }
 
 enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4 }; /* What a VIP must have to be chosen. */
@@ -182,7 +183,7 @@ static void conclude(struct failover *fo, struct failover_peer *p, struct failov
         s->burst.round = 0;
         s->verdict = verdict;
         s->verdict_ms = s->burst.for_failback ? now_ms : 0;
-        if (failover_verdict_convicts(verdict))
+        if (verdict == VERDICT_NO_FORWARDING) /* The loss of a LAN does not follow the load. */
                 p->convicted_ms = now_ms;
         if (changed)
                 report_verdict(fo, p, s);
@@ -190,12 +191,11 @@ static void conclude(struct failover *fo, struct failover_peer *p, struct failov
                 failover_wake_all(fo);
 }
 
-/* True if the gateway, or any host on a LAN without one, has answered since the last call for this burst. */
+/* True if a witness has answered since the last call for this burst. */
 static bool take_witness(const struct failover *fo, struct failover_scope *s, uint64_t now_ms)
 {
-        const struct failover_lan_evidence *lan = failover_lan_evidence(fo, s->lan);
-        const uint64_t answered_ms = lan->gateway.last_ms != 0 ? lan->gateway.last_ms : lan->any_host.last_ms;
-        const bool answered = answered_ms > s->burst.witness_mark_ms;
+        const bool answered =
+                failover_best_witness_ms(failover_lan_evidence(fo, s->lan)) > s->burst.witness_mark_ms;
 
         s->burst.witness_mark_ms = now_ms;
         return answered;
@@ -205,11 +205,13 @@ static void end_burst(struct failover *fo, struct failover_peer *p, struct failo
 {
         struct failover_burst *b = &s->burst;
         struct failover_burst_evidence *e = &b->evidence;
-        struct failover_vip *v = find_vip(fo, p, s, &b->compared, HAS_PORT);
+        struct failover_vip *v = b->by_syn ? find_vip(fo, p, s, &b->compared, HAS_PORT) : NULL;
         const struct failover_slot *third = v ? find_third_node(v, b) : NULL;
         const bool passed_elsewhere = e->third_node.passed + e->this_node.passed > 0;
-        /* Nothing suggests that the next burst would have another result. */
-        const bool futile = !passed_elsewhere && !(v && v->answers);
+        /* Nothing suggests that the next burst would have another result. On a node that has just returned, kube-proxy
+         * or the Pods may still be starting. */
+        const bool futile =
+                !passed_elsewhere && !(v && v->answers) && !is_within(s->failback_ms, 2 * fo->ms.m, now_ms);
 
         e->comparable = v && failover_desired(fo, v)->comparable && v->endpoints_ms + fo->ms.m <= now_ms;
         e->convicted = failover_verdict_convicts(s->verdict);
@@ -223,6 +225,30 @@ static void end_burst(struct failover *fo, struct failover_peer *p, struct failo
         conclude(fo, p, s, failover_forwarding_verdict(e), now_ms);
         if (futile && s->verdict == VERDICT_INCONCLUSIVE)
                 s->next_ms = b->started_ms + FAILOVER_METALLB_MS;
+}
+
+/* Clients may be waiting for a failback. A wrong verdict on it does no more than MetalLB does, or lasts only until
+ * the burst ends, so it needs fewer SYNs than a conviction. */
+static void judge_failback_early(
+        struct failover *fo, const struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        const struct failover_burst *b = &s->burst;
+        const bool is_awaited = b->for_failback && !failover_verdict_convicts(s->verdict);
+        const bool has_evidence =
+                b->round > FIRST_WAIT && now_ms - b->started_ms >= 2 * FAILOVER_REPLY_MS + p->rtt_ms;
+        const bool judges = is_awaited && has_evidence;
+        struct failover_burst_evidence e = b->evidence;
+        enum failover_verdict verdict;
+
+        if (!judges)
+                return;
+        e.witnessed = failover_best_witness_ms(failover_lan_evidence(fo, s->lan)) > b->started_ms;
+        verdict = failover_forwarding_verdict(&e);
+        assert(!failover_verdict_convicts(verdict));
+        if (s->verdict_ms == 0 || verdict != s->verdict)
+                failover_wake_all(fo);
+        s->verdict = verdict;
+        s->verdict_ms = now_ms;
 }
 
 /* ---- Running a check ---- */
@@ -249,9 +275,13 @@ static void start_check(
         struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
         const bool was_healthy = s->pinged && s->verdict == VERDICT_PASSED;
+        const bool continues_failback = is_within(s->burst.started_ms, 2 * fo->ms.m, now_ms);
         struct failover_burst *b = &s->burst;
         struct failover_vip *v;
 
+        if (!continues_failback)
+                s->failback_ms = 0;
+        track_since(&s->failback_ms, s->decides_failback, now_ms);
         s->n_checks++;
         v = choose_first(fo, p, s);
         *b = (struct failover_burst){ .started_ms = now_ms,
@@ -293,8 +323,9 @@ static bool start_burst(
         v = b->by_syn ? choose_compared(fo, p, s) : NULL;
         b->by_syn = v != NULL;
         if (!v) {
-                const bool may_have_left_lan = s->pinged && !b->evidence.answers_pings;
+                const bool may_have_left_lan = (s->pinged || b->for_failback) && !b->evidence.answers_pings;
 
+                b->compared = b->first;
                 if (!may_have_left_lan)
                         conclude(fo, p, s, VERDICT_INCONCLUSIVE, now_ms);
                 return may_have_left_lan;
@@ -327,23 +358,25 @@ static void send_syns(
         (void)test_peer(fo, v, p, b, TOKEN_COMPARED + b->round);
         if (has_other)
                 (void)test_peer(fo, other, p, b, TOKEN_OTHER + b->round);
-        if (b->round <= REFERENCE_UNTIL)
-                send_references(fo, v, p, b);
 }
 
 static void send_round(
         struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
         struct failover_burst *b = &s->burst;
-        struct failover_vip *v = find_vip(fo, p, s, b->by_syn ? &b->compared : &b->first, 0);
+        struct failover_vip *v = find_vip(fo, p, s, &b->compared, 0);
 
         if (!v) { /* The VIP is gone, or is no longer the peer's business. */
                 conclude(fo, p, s, failover_verdict_convicts(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
                 return;
         }
-        s->verdict_ms = 0; /* The peer has missed a reply since the last verdict. */
+        if (b->round == 1) /* The peer has missed a reply since the last verdict. */
+                s->verdict_ms = 0;
+        judge_failback_early(fo, p, s, now_ms);
         if (b->by_syn)
                 send_syns(fo, v, p, s);
+        if (b->round <= REFERENCE_UNTIL)
+                send_references(fo, v, p, b);
         if (b->round == REFERENCE_UNTIL)
                 b->early_witness = take_witness(fo, s, now_ms);
         if (!b->evidence.answers_pings) {
@@ -445,6 +478,7 @@ enum failover_verdict failover_forwarding_compare(
         if (!s)
                 return VERDICT_INCONCLUSIVE;
         s->decides_failback = true;
+        s->burst.for_failback |= s->burst.round > 0 && s->burst.by_syn;
         is_valid = failover_verdict_convicts(s->verdict) ||
                 is_within(s->verdict_ms, FAILOVER_METALLB_MS, now_ms);
         if (is_valid)
@@ -471,14 +505,32 @@ static bool is_compared(const struct failover_scope *s, const struct ip *ip)
         return s && s->burst.round > 0 && ip_equal(&s->burst.compared, ip);
 }
 
-uint8_t failover_forwarding_flags(struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
+static uint16_t verdict_flags(const struct failover *fo, const struct failover_scope *s)
+{
+        if (!acts_on_conviction(fo, s))
+                return 0;
+        return OWNERSHIP_FAILED | (s->verdict == VERDICT_NO_PINGS ? OWNERSHIP_OFF_LAN : 0);
+}
+
+/* Returns who has answered this node since the peer's burst began. */
+static uint16_t witness_flags(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_test *t)
+{
+        const struct failover_lan_evidence *lan = failover_lan_evidence(fo, v->link.lan);
+
+        return (lan->any_host.last_ms >= t->started_ms ? OWNERSHIP_HEARS_HOST : 0) |
+                (lan->gateway.last_ms >= t->started_ms ? OWNERSHIP_HEARS_GATEWAY : 0);
+}
+
+uint16_t failover_forwarding_flags(struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
 {
         const struct ip *ip = &failover_desired(fo, v)->ip;
         struct failover_scope *s = scope_of(fo, v, p);
         struct failover_test *t = find_test(p, ip);
         const bool asks = is_compared(s, ip) && s->burst.round <= REFERENCE_UNTIL + 1;
         const bool reports = t && t->reported < t->passed;
-        uint8_t flags = acts_on_conviction(fo, s) ? OWNERSHIP_FAILED : 0;
+        const bool reports_witnesses = t && p->heard_ms < t->sent_ms + FIRST_WAIT * fo->ms.burst_gap;
+        uint16_t flags = verdict_flags(fo, s) | (reports_witnesses ? witness_flags(fo, v, t) : 0);
 
         if (asks) {
                 flags |= OWNERSHIP_TEST_ME;
@@ -506,7 +558,7 @@ static struct failover_test *get_test(
                         if (p->tests[i].sent_ms < t->sent_ms)
                                 t = &p->tests[i];
         }
-        *t = (struct failover_test){ .ip = *ip, .token = (uint32_t)rng_next(&fo->rng) };
+        *t = (struct failover_test){ .ip = *ip, .started_ms = now_ms, .token = (uint32_t)rng_next(&fo->rng) };
         return t;
 }
 
@@ -520,15 +572,25 @@ static void mark_answered(struct failover *fo, const struct ip *ip)
         v->answered = v->answers = true;
 }
 
+/* A node that has never heard the gateway takes any host for a witness, so this node's knowledge decides. */
+static bool states_witness(
+        const struct failover *fo, const struct failover_scope *s, const struct ownership_entry *e)
+{
+        const bool has_gateway = failover_lan_evidence(fo, s->lan)->gateway.last_ms != 0;
+
+        return e->flags & (has_gateway ? OWNERSHIP_HEARS_GATEWAY : OWNERSHIP_HEARS_HOST);
+}
+
 void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, struct failover_peer *p,
         const struct ownership_entry *e, uint64_t now_ms)
 {
         struct failover_scope *s = scope_of(fo, v, p);
-        const bool passed_here = e->flags & OWNERSHIP_PASSED && is_compared(s, &e->ip);
+        const bool is_burst_reply = is_compared(s, &e->ip);
+        const bool passed_here = e->flags & OWNERSHIP_PASSED && is_burst_reply && s->burst.by_syn;
         struct failover_test *t;
 
-        if (e->fitness == FITNESS_NOT_FORWARDING)
-                p->convicted_ms = now_ms;
+        if (is_burst_reply)
+                s->burst.evidence.peer_witnessed |= states_witness(fo, s, e);
         if (passed_here) {
                 s->burst.evidence.this_node.passed++;
                 mark_answered(fo, &e->ip);
@@ -538,6 +600,8 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
         t = get_test(fo, p, &e->ip, now_ms);
         t->sent_ms = now_ms;
         (void)failover_send_syn(fo, v, e->mac, t->token + t->sent++);
+        if (t->passed == 0) /* The peer may be unable to tell which of the two nodes has lost the LAN. */
+                failover_ask_witnesses(fo, v, FIRST_WAIT * fo->ms.burst_gap, now_ms);
         if (t->sent < REFERENCE_UNTIL)
                 return;
         /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to convict

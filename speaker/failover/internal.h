@@ -73,7 +73,7 @@ struct failover_burst { /* The current or last forwarding check of a scope. */
         uint64_t
                 witness_mark_ms; /* A witness counts for the current half of the burst if it answers later. */
         struct ip first; /* The VIP of the first round. */
-        struct ip compared; /* The VIP that is also tested through other nodes; family IP_NONE if none is. */
+        struct ip compared; /* The VIP of the later rounds, for which the peer is asked to test this node. */
         uint64_t third_node; /* failover_peer.id of the third node through which it is tested; 0 if none. */
         uint64_t
                 third_party; /* Bit i is set if the SYN with token + i was for a VIP that a third node owns. */
@@ -88,6 +88,7 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
         bool pinged; /* The peer has answered a ping at some time. */
         enum failover_verdict verdict;
         uint64_t verdict_ms; /* When a check that is valid for a failback last ended; 0 if none has. */
+        uint64_t failback_ms; /* Since when the checks decide a failback; 0 if they do not. */
         uint64_t next_ms; /* When the next round or check is due. */
         size_t first_cursor, compared_cursor, other_cursor; /* Where each search for a VIP goes on. */
         unsigned n_checks;
@@ -100,7 +101,7 @@ struct failover_test { /* The SYNs that a peer asks for with OWNERSHIP_TEST_ME, 
         uint32_t token; /* Of the first SYN. */
         unsigned sent, passed,
                 reported; /* Number of SYNs, of SYN-ACKs, and of those that the peer has been told of. */
-        uint64_t sent_ms; /* When the last SYN was sent. */
+        uint64_t started_ms, sent_ms; /* When the peer asked first, and last. */
 };
 
 struct failover_decoy { /* The probes for an owner's VIP. Every second one goes to a MAC address that nobody has. */
@@ -135,6 +136,9 @@ struct failover_peer {
         uint32_t rtt_ms; /* Round-trip time of the last answered request. */
         uint64_t heard_ms, udp_ms, lan_ms; /* When it arrived: by any carrier, by UDP, on the LAN. */
         enum failover_contact contact;
+        uint64_t
+                deaf_ms; /* When the peer last sent a request which showed that it does not hear this node. */
+        uint64_t returned_ms; /* When the peer last answered after it had been lost. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
         uint64_t sent_ms; /* When the last request was sent. */
         uint64_t missed_ms; /* When memberlist last reported a missed fast ping to the mute peer. */
@@ -168,7 +172,8 @@ struct failover_slot { /* One node's last statement about one VIP. */
         struct failover_peer *peer;
         uint32_t epoch;
         int32_t score;
-        uint8_t role, fitness, flags, mac[6];
+        uint16_t flags;
+        uint8_t role, fitness, mac[6];
         bool known; /* The node has made a statement since it started. */
         bool offered; /* The node may still accept an offer, because it has not confirmed the withdrawal. */
         bool dirty; /* The node has not confirmed this node's current statement. */
@@ -194,6 +199,7 @@ struct failover_tenure { /* What this node has learned since it became the owner
         uint8_t move; /* The cause of that move. */
         uint8_t link_fitness;
         bool provisional; /* No witness has shown yet that this node reaches the clients. */
+        bool may_be_deaf; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
         bool seen; /* A client has asked this node for the VIP. */
         bool outranked; /* This node accepted the VIP although it knew a better candidate. */
         bool client_on_link; /* A client has asked on the interface of failover_vip.link. */
@@ -205,6 +211,7 @@ struct failover_absence { /* The data of the states CHECKING_OWNER and PROXYING.
         uint64_t since_ms; /* Since when there is no sign of the owner's speaker. */
         uint64_t covered_ms; /* When a standby was last able to answer on the owner's behalf; 0 if never. */
         uint64_t due_ms; /* When the VIP became due to move; 0 if it is not. */
+        uint64_t unwitnessed_ms; /* When it was last due while this node had no witness. */
 };
 
 union failover_state_data { /* Zeroed when a state is entered. */
@@ -225,6 +232,7 @@ union failover_state_data { /* Zeroed when a state is entered. */
         struct {
                 uint64_t decide_ms; /* When the rival's claim is judged; 0 if there is no claim. */
                 bool probed, replied;
+                bool replied_before; /* An earlier probe was answered too. */
         } active;
         struct {
                 struct failover_peer *successor; /* The node that the VIP is offered to, if any. */
@@ -260,11 +268,12 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         struct failover_link link;
         unsigned link_gen; /* `link` is current if this equals failover.link_gen. */
         uint16_t endpoints_digest;
+        uint16_t demands; /* The flags that this node states only to the owner, such as OWNERSHIP_WANTED. */
         uint8_t fitness; /* This node's own fitness; FITNESS_N before the first evaluation. */
         uint8_t stated_flags; /* OWNERSHIP_HELD and OWNERSHIP_NO_PROXY, as last stated. */
         uint8_t syns; /* Number of forwarding checks that began with this VIP, up to UNCHECKED_SYNS. */
         bool held : 1; /* The failback delay applies to this VIP. */
-        bool wanted : 1; /* This node states OWNERSHIP_WANTED. */
+        bool list_is_newer : 1; /* The candidate list has changed since the VIP last moved. */
         bool probe_first : 1, probe_only : 1; /* As in the desired set when it was last applied. */
         bool probed : 1; /* The probes for a VIP with `probe_only` have ended. */
         bool next_in_line : 1; /* This node is the first standby. */
@@ -532,7 +541,8 @@ bool failover_forwarding_watch(struct failover *fo, struct failover_vip *v, stru
 enum failover_verdict failover_forwarding_compare(
         struct failover *fo, struct failover_vip *v, struct failover_peer *p, uint64_t now_ms);
 /* Returns the flags of a statement that is about to be sent to @p. */
-uint8_t failover_forwarding_flags(struct failover *fo, const struct failover_vip *v, struct failover_peer *p);
+uint16_t failover_forwarding_flags(
+        struct failover *fo, const struct failover_vip *v, struct failover_peer *p);
 void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, struct failover_peer *p,
         const struct ownership_entry *e, uint64_t now_ms);
 /* @by is the peer that sent the reply, or NULL. */

@@ -42,12 +42,14 @@ uint64_t failover_down_ms(
 }
 
 /* Rule "Node down": the node has been silent for T on every path on which it used to answer, and no peer reaches
- * it. An ARP or NDP reply does not count, because access points and fabrics answer for dead hosts. */
+ * it. An ARP or NDP reply does not show that the node is alive, because access points and fabrics answer for dead
+ * hosts. But a node that has won a conflict on the LAN is not down while it goes on replying. */
 enum failover_liveness failover_owner_liveness(const struct failover_node_evidence *e, uint64_t silent_ms,
         const struct failover_timing *ms, uint64_t now_ms)
 {
         const bool answered_since = MAX(e->ping_ms, e->vouched_ms) > silent_ms;
         const bool checked = e->rounds >= FAILOVER_ROUNDS_MIN;
+        const bool still_contests = e->contested_ms > silent_ms && now_ms - e->contested_ms < ms->t;
 
         if (silent_ms == 0)
                 return LIVENESS_ALIVE;
@@ -55,6 +57,8 @@ enum failover_liveness failover_owner_liveness(const struct failover_node_eviden
                 return LIVENESS_UNKNOWN;
         if (!checked)
                 return answered_since ? LIVENESS_ALIVE : LIVENESS_SILENT;
+        if (still_contests)
+                return LIVENESS_UNKNOWN;
         return now_ms >= failover_down_ms(e, silent_ms, ms) ? LIVENESS_DOWN : LIVENESS_SILENT;
 }
 
@@ -101,18 +105,20 @@ static bool testifies(const struct failover_reference *r)
 enum failover_verdict failover_forwarding_verdict(const struct failover_burst_evidence *e)
 {
         const bool left_lan = e->used_to_ping && !e->answers_pings;
-        /* Otherwise the tested node may be with the clients, and this node and the third one behind a partition. */
-        const bool same_side = e->witnessed || e->answers_pings || e->this_node.passed > 0;
+        /* Otherwise the switch may only keep the nodes apart, or this node may be the one behind a partition. */
+        const bool only_here_witnessed = e->witnessed && !e->peer_witnessed;
+        const bool has_path = e->answers_pings || e->this_node.passed > 0;
+        const bool is_meaningful = has_path || only_here_witnessed;
         const bool still_differs = e->convicted && e->third_node.passed + e->this_node.passed > 0;
         const bool differs = e->comparable && (testifies(&e->third_node) || testifies(&e->this_node));
 
         if (left_lan)
-                return e->witnessed ? VERDICT_NO_PINGS : VERDICT_INCONCLUSIVE;
-        if (!same_side)
+                return only_here_witnessed ? VERDICT_NO_PINGS : VERDICT_INCONCLUSIVE;
+        if (!is_meaningful)
                 return VERDICT_INCONCLUSIVE;
         if (differs)
                 return VERDICT_NO_FORWARDING;
         if (still_differs)
                 return VERDICT_NO_FORWARDING;
-        return most_passed(&e->this_node) ? VERDICT_WORSE : VERDICT_INCONCLUSIVE;
+        return most_passed(&e->this_node) || !has_path ? VERDICT_WORSE : VERDICT_INCONCLUSIVE;
 }

@@ -18,6 +18,12 @@ struct failover_lan_evidence { /* Who answers this node on one LAN. */
         struct failover_replies any_host, gateway;
 };
 
+/* Returns when the gateway last answered, or any host on a LAN without a known gateway. */
+static inline uint64_t failover_best_witness_ms(const struct failover_lan_evidence *lan)
+{
+        return lan->gateway.last_ms != 0 ? lan->gateway.last_ms : lan->any_host.last_ms;
+}
+
 enum failover_witness { /* Ordered from least to most. */
         WITNESS_NONE, /* This node's own link may be the fault. */
         WITNESS_PROVISIONAL, /* The link works, but the clients may be on the other side of a partition. */
@@ -34,13 +40,15 @@ enum failover_witness failover_witness(
 struct failover_node_evidence { /* The signs of life of a peer, apart from its own messages. */
         uint64_t ping_ms; /* When its node last answered a ping, on any LAN. */
         uint64_t claim_ms; /* When a probe was last answered with its MAC address. */
+        uint64_t
+                contested_ms; /* The same, but only since this node gave way to it in a conflict on the LAN. */
         uint64_t vouched_ms; /* When another peer last heard its speaker. */
         unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
 };
 
 enum failover_liveness {
         LIVENESS_ALIVE, /* The speaker or the node answers. */
-        LIVENESS_UNKNOWN, /* The node has never answered a ping, so its silence proves nothing. */
+        LIVENESS_UNKNOWN, /* Pings cannot test the node, so its silence proves nothing. */
         LIVENESS_SILENT, /* The node has stopped answering, but not for T yet. */
         LIVENESS_DOWN,
 };
@@ -84,6 +92,7 @@ struct failover_burst_evidence { /* A burst in which no SYN passed through the t
         bool convicted; /* The node has failed an earlier burst, and has not passed since. */
         bool used_to_ping, answers_pings;
         bool witnessed; /* This node reached the clients' side of the LAN, early and late in the burst. */
+        bool peer_witnessed; /* The tested node has stated that it reaches that side too. */
         struct failover_reference third_node, this_node;
 };
 
@@ -91,7 +100,8 @@ enum failover_verdict {
         VERDICT_NONE, /* No check has ended yet. */
         VERDICT_PASSED,
         VERDICT_INCONCLUSIVE,
-        VERDICT_WORSE, /* The SYNs pass only through this node. That decides a failback, but convicts nobody. */
+        /* Only this node passes the SYNs, or only it reaches the clients. That decides a failback, but convicts nobody. */
+        VERDICT_WORSE,
         VERDICT_NO_FORWARDING, /* Convicted: the SYNs pass through another node. */
         VERDICT_NO_PINGS, /* Convicted: the node has left the LAN. */
 };

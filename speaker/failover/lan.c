@@ -130,16 +130,28 @@ static bool is_gateway(struct failover *fo, const struct failover_lan *lan, cons
                 fo->conf.is_gateway(fo->conf.ctx, failover_index(fo, v), mac);
 }
 
+/* A partition may have healed, and then the peers behind it must be heard before this node announces again. */
+static void ask_lost_peers(struct failover *fo)
+{
+        for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                if (p->contact == CONTACT_LOST)
+                        failover_peer_ask_now(fo, p);
+}
+
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms)
 {
         for (struct failover_lan *lan = fo->lans; lan < fo->lans + LANS_MAX && lan->index != 0; lan++) {
                 const bool is_recent =
                         lan->token - token < WITNESS_TOKENS && now_ms - lan->asked_ms < fo->ms.t;
+                const bool was_witnessed =
+                        is_within(failover_best_witness_ms(&lan->evidence), fo->ms.witness, now_ms);
 
                 if (!is_recent)
                         continue;
                 failover_lan_on_host(fo, lan->index, now_ms);
                 if (is_gateway(fo, lan, mac))
                         failover_replies_add(&lan->evidence.gateway, &fo->ms, now_ms);
+                if (!was_witnessed && failover_best_witness_ms(&lan->evidence) == now_ms)
+                        ask_lost_peers(fo);
         }
 }

@@ -26,16 +26,26 @@ static void put_name(uint8_t **at, const char *name)
         *at = mempcpy(*at, name, strlen(name));
 }
 
+static bool has_high_flags(const struct ownership_message *m)
+{
+        for (size_t i = 0; i < m->n_entries; i++)
+                if (m->entries[i].flags > UINT8_MAX)
+                        return true;
+        return false;
+}
+
 static void put_trailer(uint8_t **at, const uint8_t *end, const struct ownership_message *m)
 {
-        size_t n = 0, len = 2;
+        const size_t room = (size_t)(end - *at);
+        const size_t n_flags = has_high_flags(m) && 2 + m->n_entries <= room ? m->n_entries : 0;
+        size_t n = 0, len = 2 + n_flags;
 
         for (; n < m->n_owners; n++) {
                 len += OWNER_FIXED_LEN + address_len(&m->owners[n].ip) + strlen(m->owners[n].node);
-                if (len > (size_t)(end - *at))
+                if (len > room)
                         break;
         }
-        if (n == 0)
+        if (n + n_flags == 0)
                 return;
         put(at, TRAILER_FORMAT, 1);
         put(at, n, 1);
@@ -48,6 +58,8 @@ static void put_trailer(uint8_t **at, const uint8_t *end, const struct ownership
                 put(at, o->port, 2);
                 put_name(at, o->node);
         }
+        for (size_t i = 0; i < n_flags; i++)
+                put(at, m->entries[i].flags >> 8, 1);
 }
 
 size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct ownership_message *m)
@@ -131,17 +143,17 @@ static void get_entry(struct ownership_reader *r, struct ownership_entry *e)
         r->bad |= e->ip.family == IP_NONE || e->role >= OWNERSHIP_N_ROLES || e->fitness >= FITNESS_N;
 }
 
-/* Returns the number of owners, which is 0 if the trailing bytes are not a whole trailer. */
-static size_t get_trailer(struct ownership_reader *r, struct ownership_owner *owners)
+/* Ignores trailing bytes that are not a whole trailer. */
+static void get_trailer(struct ownership_reader *r, struct ownership_message *m)
 {
         size_t n;
 
         if (get(r, 1) != TRAILER_FORMAT)
-                return 0;
+                return;
         n = (size_t)get(r, 1);
         if (n > OWNERSHIP_OWNERS_MAX)
-                return 0;
-        for (struct ownership_owner *o = owners; o < owners + n; o++) {
+                return;
+        for (struct ownership_owner *o = m->owners; o < m->owners + n; o++) {
                 o->entries = (uint32_t)get(r, 4);
                 o->flags = (uint8_t)get(r, 1);
                 get_bytes(r, o->mac, 6);
@@ -149,7 +161,13 @@ static size_t get_trailer(struct ownership_reader *r, struct ownership_owner *ow
                 o->port = (uint16_t)get(r, 2);
                 get_name(r, o->node);
         }
-        return r->bad ? 0 : n;
+        if (r->bad)
+                return;
+        m->n_owners = n;
+        if (r->left < m->n_entries)
+                return;
+        for (size_t i = 0; i < m->n_entries; i++)
+                m->entries[i].flags |= (uint16_t)(get(r, 1) << 8);
 }
 
 int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t n)
@@ -173,6 +191,6 @@ int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t
                 get_entry(&r, &ret->entries[i]);
         if (r.bad)
                 return -EBADMSG;
-        ret->n_owners = get_trailer(&r, ret->owners);
+        get_trailer(&r, ret);
         return 0;
 }

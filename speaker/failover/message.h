@@ -10,7 +10,7 @@
  *
  * Format 2 may add a trailer. The header keeps the version 1, so that speakers that know only format 1 accept the
  * message and ignore the trailer. They drop a message with an unknown role or fitness, so none may be added.
- *   trailer  format number 2, number of owners
+ *   trailer  format number 2, number of owners, the owners, and optionally the high byte of each entry's flags
  *   owner    entry mask 4, flags, MAC address 6, family (0, 4 or 6), address 0, 4 or 16, port 2, name length, name
  *
  * Unknown flags and other trailing bytes are ignored, so that later releases can add to the format. */
@@ -44,11 +44,23 @@ enum { /* The flags of an entry. */
         OWNERSHIP_FAILED = 64, /* The receiver fails the sender's forwarding check. */
         /* The sender owns the VIP, and may have clients on an interface where no standby can answer for it. */
         OWNERSHIP_NO_PROXY = 128,
+        /* The remaining flags travel in the trailer. */
+        /* Since the receiver began to send OWNERSHIP_TEST_ME, some host has answered the sender on the VIP's LAN. */
+        OWNERSHIP_HEARS_HOST = 0x100,
+        OWNERSHIP_HEARS_GATEWAY = 0x200, /* The same, for the gateway. */
+        OWNERSHIP_OFF_LAN = 0x400, /* With OWNERSHIP_FAILED: the receiver does not even answer pings. */
+        OWNERSHIP_BETTER =
+                0x800, /* A comparison has shown that the sender serves and the receiver does not. */
+        /* With OWNERSHIP_WANTED: the sender has seen the API make the receiver ineligible, since it became the owner. */
+        OWNERSHIP_REMOVED = 0x1000,
+        OWNERSHIP_STOOD_DOWN =
+                0x2000, /* The sender has just lost a conflict, and clients may have cached its address. */
 };
 
 struct ownership_entry {
         struct ip ip;
-        uint8_t role, fitness, flags;
+        uint8_t role, fitness;
+        uint16_t flags;
         uint32_t epoch; /* The epoch of the owner that the sender knows; 0 if it knows none. */
         uint8_t mac[6]; /* The MAC address with which the sender would answer; all zero if it has none. */
 };
@@ -92,7 +104,7 @@ struct ownership_message {
         struct ownership_owner owners[OWNERSHIP_OWNERS_MAX];
 };
 
-/* Returns the length. Owners for which the message has no room are left out. */
+/* Returns the length. Parts of the trailer for which the message has no room are left out. */
 size_t ownership_encode(uint8_t out[static OWNERSHIP_MESSAGE_MAX], const struct ownership_message *m);
 /* Returns 0, or -EBADMSG if the bytes are not a valid message of this version. */
 int ownership_decode(struct ownership_message *ret, const uint8_t *bytes, size_t n) MUST_CHECK;

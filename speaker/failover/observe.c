@@ -34,14 +34,22 @@ static bool is_hearsay(struct failover *fo, struct failover_vip *v, struct failo
         return on_owners_behalf || (by_proxy && !may_be_real);
 }
 
+static void note_claim(struct failover_peer *owner, uint64_t now_ms)
+{
+        if (failover_peer_is_impersonated(owner))
+                return;
+        owner->node.claim_ms = now_ms;
+        if (owner->node.contested_ms > owner->heard_ms)
+                owner->node.contested_ms = now_ms;
+}
+
 static void on_claim_as_standby(
         struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
 {
         if (!by)
                 return;
         if (by == v->owner) {
-                if (!failover_peer_is_impersonated(by))
-                        by->node.claim_ms = now_ms;
+                note_claim(by, now_ms);
                 return;
         }
         if (by->speaks) {
@@ -107,8 +115,8 @@ static void on_client(
 {
         struct failover_tenure *t = &v->tenure;
         const bool on_link = r->lan == v->link.lan, uncovered = !on_link && !r->lan_address;
-        const bool is_news = (on_link && !t->client_on_link) || (uncovered && !t->client_uncovered) ||
-                (t->replaced && !t->seen);
+        const bool is_news =
+                (on_link && !t->client_on_link) || (uncovered && !t->client_uncovered) || !t->seen;
 
         if (!is_news)
                 return;

@@ -48,6 +48,17 @@ static bool is_self_held(const struct failover *fo, const struct failover_vip *v
         return v->stated_flags & OWNERSHIP_HELD;
 }
 
+/* The VIP then goes where MetalLB would put it, and so moves no more often during a rolling update. */
+static bool owner_is_departing(const struct failover *fo, const struct failover_vip *v)
+{
+        const struct failover_slot *owner = failover_slot_find(v, v->owner);
+
+        if (v->owner == fo->self)
+                return v->fitness >= FITNESS_LEAVING;
+        return v->owner->flags & OWNERSHIP_RESTARTING ||
+                failover_slot_fitness(fo, v, owner) >= FITNESS_LEAVING;
+}
+
 static bool is_held(const struct failover *fo, const struct failover_vip *v, const struct failover_slot *s)
 {
         /* A delay that never ends keeps the VIP where it is, but does not choose the successor. */
@@ -57,6 +68,8 @@ static bool is_held(const struct failover *fo, const struct failover_vip *v, con
         if (!v->owner)
                 return false;
         if (ignores_delay)
+                return false;
+        if (owner_is_departing(fo, v))
                 return false;
         if (s->peer == fo->self)
                 return is_self_held(fo, v);

@@ -56,21 +56,24 @@ static bool keeps_through_restart(struct failover *fo, struct failover_vip *v, u
         return failover_find_proxy(fo, v) || !failover_is_due(fo, v, fo->leaving_ms + PROXY_WAIT_MS, now_ms);
 }
 
-static bool is_convicted(const struct failover_vip *v)
+/* True if the flags of some peer's statement, as far as they are in @mask, equal @flags. */
+static bool has_flags(const struct failover_vip *v, unsigned mask, unsigned flags)
 {
         for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++)
-                if (s->flags & OWNERSHIP_FAILED)
+                if ((s->flags & mask) == flags)
                         return true;
         return false;
 }
 
-/* True if a peer wants the VIP because of what the API says, and this node cannot check that. */
+/* True if a peer wants the VIP because of what the API says, and has newer knowledge, or this node cannot check it. */
 static bool misses_api_change(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const bool is_wanted = v->owner == fo->self && failover_find_claimant(fo, v);
+        const struct failover_slot *claimant = v->owner == fo->self ? failover_find_claimant(fo, v) : NULL;
 
-        if (!is_wanted)
+        if (!claimant)
                 return false;
+        if (claimant->flags & OWNERSHIP_REMOVED)
+                return true;
         failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
         return failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms);
 }
@@ -88,7 +91,7 @@ static enum fitness own_fitness(struct failover *fo, struct failover_vip *v, uin
                 return FITNESS_LEAVING;
         if (misses_api_change(fo, v, now_ms) || fo->cut_off)
                 fitness = MAX(fitness, FITNESS_CUT_OFF);
-        if (is_convicted(v))
+        if (has_flags(v, OWNERSHIP_FAILED, OWNERSHIP_FAILED))
                 fitness = MAX(fitness, FITNESS_NOT_FORWARDING);
         return fitness;
 }
@@ -127,7 +130,7 @@ void failover_update_fitness(struct failover *fo, struct failover_vip *v, uint64
         if (v->link_gen != fo->link_gen)
                 refresh_link(fo, v, now_ms);
         v->fitness = (uint8_t)own_fitness(fo, v, now_ms);
-        if (v->fitness == FITNESS_NOT_FORWARDING)
+        if (has_flags(v, OWNERSHIP_FAILED | OWNERSHIP_OFF_LAN, OWNERSHIP_FAILED))
                 fo->self->convicted_ms = now_ms;
         if (v->fitness != was)
                 on_fitness_changed(fo, v, was, now_ms);

@@ -8,6 +8,23 @@
 
 /* ---- RECHECKING ---- */
 
+/* True if this node has lost its address or carrier, and with it all peers. They will take the VIP over, and could not
+ * make this node stop answering. */
+static bool is_stranded(const struct failover *fo, const struct failover_vip *v)
+{
+        const bool lost_link = v->tenure.link_lost_ms != 0 && v->fitness >= v->link.fitness;
+
+        if (!lost_link)
+                return false;
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
+                const bool is_in_touch = s->peer != fo->self && failover_peer_is_reachable(fo, s->peer);
+
+                if (is_in_touch)
+                        return false;
+        }
+        return v->n_slots > 1 || v->state == FAILOVER_RECHECKING;
+}
+
 /* True if the candidates' statements will show whether another node has taken over. */
 static bool all_candidates_talk(const struct failover *fo, const struct failover_vip *v)
 {
@@ -63,21 +80,24 @@ static void step_rechecking(struct failover *fo, struct failover_vip *v, uint64_
 static void step_provisional(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         const struct failover_lan_evidence *lan = failover_lan_evidence(fo, v->link.lan);
-        const uint64_t answered_ms = lan->gateway.last_ms != 0 ? lan->gateway.last_ms : lan->any_host.last_ms;
-        const uint64_t interval_ms =
-                is_within(answered_ms, FAILOVER_SKEW_MS, now_ms) ? fo->ms.round : FAILOVER_RETRY_MS;
+        const uint64_t answered_ms = failover_best_witness_ms(lan);
+        /* While announcements are repeated, this node must notice at once that a partition has healed. */
+        const bool is_urgent = is_within(answered_ms, FAILOVER_SKEW_MS, now_ms) ||
+                is_within(v->tenure.began_ms, 2 * fo->ms.m, now_ms);
+        const uint64_t interval_ms = is_urgent ? fo->ms.round : FAILOVER_RETRY_MS;
         struct failover_tenure *t = &v->tenure;
         const bool reaches_clients = failover_witness(lan, &fo->ms, now_ms) == WITNESS_FINAL;
         const bool quiet_ends = t->quiet_until_ms != 0 && failover_is_due(fo, v, t->quiet_until_ms, now_ms);
         const bool announces = reaches_clients || quiet_ends;
+        const bool hears_lan = t->seen || failover_replies_are_steady(&lan->any_host, &fo->ms, now_ms);
 
+        t->may_be_deaf &= !hears_lan;
         if (announces) {
                 t->quiet_until_ms = 0;
                 failover_announce(fo, v);
         }
-        if (reaches_clients || t->seen)
-                failover_report_move(fo, v);
         if (reaches_clients) {
+                failover_report_move(fo, v);
                 t->provisional = false;
                 return;
         }
@@ -104,6 +124,42 @@ static bool is_detour(const struct failover *fo, const struct failover_order *o)
         return false;
 }
 
+/* True if the peer is away, or has come back too recently to have its place in the order. */
+static bool is_unsettled(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
+{
+        return !failover_peer_is_member(fo, p) || !failover_peer_is_reachable(fo, p) ||
+                is_within(MAX(p->returned_ms, p->status_ms), FAILOVER_RETRY_MS, now_ms);
+}
+
+/* Nodes that have failed together return together. So a node that has just returned waits for M, while one that may rank
+ * higher is still missing. */
+static bool awaits_better_node(
+        struct failover *fo, struct failover_vip *v, const struct failover_slot *best, uint64_t now_ms)
+{
+        if (!is_within(best->peer->returned_ms, fo->ms.m, now_ms))
+                return false;
+        for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
+                const struct failover_slot *s = failover_slot_find(v, p);
+                const bool may_rank_higher = p != fo->self && (!failover_is_listed(v, s) || s < best);
+                const bool is_awaited = may_rank_higher && is_unsettled(fo, p, now_ms);
+
+                if (is_awaited) {
+                        failover_wake_vip(fo, v, now_ms + FAILOVER_REPLY_MS);
+                        return true;
+                }
+        }
+        return false;
+}
+
+/* True unless a comparison is pending, or shows that the VIP works only here. */
+static bool serves_as_well(
+        struct failover *fo, struct failover_vip *v, struct failover_peer *p, uint64_t now_ms)
+{
+        const enum failover_verdict verdict = failover_forwarding_compare(fo, v, p, now_ms);
+
+        return verdict == VERDICT_PASSED || verdict == VERDICT_INCONCLUSIVE;
+}
+
 /* Rule "Failback": the VIP works where it is, so a node that merely ranks higher must serve it as well. */
 static bool may_move_by_rank(
         struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
@@ -112,12 +168,9 @@ static bool may_move_by_rank(
         const bool list_may_be_stale =
                 v->tenure.outranked && !failover_is_due(fo, v, v->tenure.began_ms + FAILOVER_SKEW_MS, now_ms);
         const bool waits = !o->v[0]->known || fo->leaving_ms != 0 || is_detour(fo, o) || list_may_be_stale;
-        enum failover_verdict verdict;
 
-        if (waits)
-                return false;
-        verdict = failover_forwarding_compare(fo, v, o->v[0]->peer, now_ms);
-        return verdict == VERDICT_PASSED || verdict == VERDICT_INCONCLUSIVE;
+        return !waits && !awaits_better_node(fo, v, o->v[0], now_ms) &&
+                serves_as_well(fo, v, o->v[0]->peer, now_ms);
 }
 
 /* Some faults follow the load. A convicted owner therefore prefers a node that has not been convicted too, or two
@@ -136,6 +189,20 @@ static const struct failover_slot *best_candidate(const struct failover *fo, con
         return o->v[0];
 }
 
+static bool may_move_to(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
+        const struct failover_slot *best, uint64_t now_ms)
+{
+        const bool is_decided =
+                !best->peer->speaks || best->peer == failover_successor(v) || best->flags & OWNERSHIP_BETTER;
+
+        if (is_decided)
+                return true;
+        if (failover_slot_fitness(fo, v, best) >= v->fitness)
+                return may_move_by_rank(fo, v, o, now_ms);
+        /* A node that is only cut off may still serve, and its Pods may be out of the other nodes' reach. */
+        return v->fitness != FITNESS_CUT_OFF || serves_as_well(fo, v, best->peer, now_ms);
+}
+
 /* Returns the node that should own the VIP instead of this one, or NULL. */
 static struct failover_peer *choose_successor(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
@@ -146,16 +213,13 @@ static struct failover_peer *choose_successor(struct failover *fo, struct failov
         const bool claimant_is_fitter = claimant && claimant->fitness < v->fitness;
         const bool has_better = o.n > 0 && o.self != 0;
         const struct failover_slot *best;
-        bool moves_at_once;
 
         if (claimant_is_fitter)
                 return claimant->peer;
         if (!has_better)
                 return NULL;
         best = best_candidate(fo, v, &o, now_ms);
-        moves_at_once = !best->peer->speaks || failover_slot_fitness(fo, v, best) < v->fitness ||
-                best->peer == failover_successor(v);
-        return moves_at_once || may_move_by_rank(fo, v, &o, now_ms) ? best->peer : NULL;
+        return may_move_to(fo, v, &o, best, now_ms) ? best->peer : NULL;
 }
 
 /* Only one offer is open at a time, because two nodes could both accept. */
@@ -260,10 +324,16 @@ void failover_step_owner(struct failover *fo, struct failover_vip *v, uint64_t n
 {
         struct failover_peer *successor;
 
+        if (is_stranded(fo, v)) {
+                failover_enter(fo, v, FAILOVER_RECHECKING, now_ms);
+                return;
+        }
         if (v->state == FAILOVER_RECHECKING) {
                 step_rechecking(fo, v, now_ms);
                 return;
         }
+        if (v->tenure.seen)
+                failover_report_move(fo, v);
         if (v->tenure.provisional)
                 step_provisional(fo, v, now_ms);
         successor = choose_successor(fo, v, now_ms);

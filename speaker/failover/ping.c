@@ -126,12 +126,30 @@ void failover_ping_on_reply(struct failover *fo, struct failover_peer *p, uint32
 }
 
 /* True if a reply to a probe could change a decision, because it would show that a silent speaker still runs. */
-static bool needs_probe(const struct failover_peer *p)
+static bool needs_probe(const struct failover_peer *p, const struct failover_vip *v)
 {
         const bool unexplained = p->speaks && p->contact != CONTACT_OK && !(p->flags & OWNERSHIP_RESTARTING);
         const bool node_answers = p->node.ping_ms > p->silent_ms && p->node.rounds < FAILOVER_ROUNDS_MIN;
+        const bool pings_may_miss =
+                p->node.ping_ms == 0 || v->link.ambiguous || p->node.contested_ms > p->silent_ms;
 
-        return unexplained && (node_answers || p->node.ping_ms == 0);
+        return unexplained && (node_answers || pings_may_miss);
+}
+
+/* Pings cannot be sent on an interface without an address, so the owner's interfaces of that kind are probed in turn. */
+static const uint8_t *next_probe_target(
+        const struct failover_peer *p, const struct failover_path *path, const struct failover_vip *v)
+{
+        const size_t n_links = v->link.ambiguous && p->meta ? p->meta->n_links : 0;
+
+        for (size_t i = 0; i < n_links; i++) {
+                const struct node_meta_link *link = &p->meta->links[(p->decoy.n_sent / 2 + i) % n_links];
+                const bool is_unaddressed = link->up && link->n_subnets == 0;
+
+                if (is_unaddressed)
+                        return link->mac;
+        }
+        return path->to.mac;
 }
 
 /* Probes the owner and a decoy in turn, in every second round, because many switches limit ARP. */
@@ -141,11 +159,12 @@ static void probe_owner(struct failover *fo, struct failover_peer *p, const stru
         struct failover_decoy *decoy = &p->decoy;
         const bool is_decoy = decoy->n_sent % 2;
 
-        if (!needs_probe(p))
+        if (!needs_probe(p, v))
                 return;
         if (now_ms - decoy->sent_ms < 2 * fo->ms.round)
                 return;
-        if (fo->conf.probe(fo->conf.ctx, failover_index(fo, v), is_decoy ? NOBODY_MAC : path->to.mac) == 0)
+        if (fo->conf.probe(fo->conf.ctx, failover_index(fo, v),
+                    is_decoy ? NOBODY_MAC : next_probe_target(p, path, v)) == 0)
                 return;
         decoy->n_sent++;
         decoy->sent_ms = now_ms;

@@ -9,12 +9,13 @@ enum failover_state failover_get_state(const struct failover *fo, size_t vip)
 }
 
 /* An announcement during a handover would suggest that this node keeps the VIP. step_provisional() in owner.c
- * explains the quiet time, which spares the first round. */
+ * explains the quiet time, which spares the first round. A node that hears nothing is quiet too, because it may
+ * only be taking clients from an owner that works. */
 bool failover_may_announce(const struct failover *fo, size_t vip, uint64_t now_ms)
 {
         const struct failover_vip *v = &fo->vips[vip];
-        const bool is_quiet =
-                now_ms < v->tenure.quiet_until_ms && now_ms - v->tenure.began_ms >= FAILOVER_RETRY_MS;
+        const bool is_quiet = (now_ms < v->tenure.quiet_until_ms || v->tenure.may_be_deaf) &&
+                now_ms - v->tenure.began_ms >= FAILOVER_RETRY_MS;
 
         return v->state == FAILOVER_ACTIVE && !is_quiet;
 }

@@ -29,7 +29,8 @@ static void forget_statements(struct failover *fo, const struct failover_peer *p
                 if (!s)
                         continue;
                 s->known = false;
-                s->role = s->flags = 0;
+                s->role = 0;
+                s->flags = 0;
                 failover_slot_mark(fo, v, s);
         }
 }
@@ -89,8 +90,10 @@ static void on_sign_of_life(
 {
         const uint32_t echo_age_ms = (uint32_t)(now_ms - MIN(now_ms, sent_at(fo, m->echo)));
 
-        if (p->contact == CONTACT_LOST)
+        if (p->contact == CONTACT_LOST) {
+                p->returned_ms = now_ms;
                 state_owned_vips(fo, p);
+        }
         p->echo = m->echo;
         p->heard_ms = now_ms;
         p->silent_ms = p->node.rounds = 0;
@@ -179,7 +182,8 @@ static void learn_about(
 /* Returns true if anything has changed. */
 static bool store_statement(struct failover_slot *s, const struct ownership_entry *e)
 {
-        const uint8_t flags = e->flags & ~(OWNERSHIP_TEST_ME | OWNERSHIP_PASSED);
+        const uint16_t flags = e->flags &
+                ~(OWNERSHIP_TEST_ME | OWNERSHIP_PASSED | OWNERSHIP_HEARS_HOST | OWNERSHIP_HEARS_GATEWAY);
         const bool has_new_mac = mac_is_set(e->mac) && !mac_equal(s->mac, e->mac);
         const bool changed = !s->known || s->role != e->role || s->fitness != e->fitness ||
                 s->flags != flags || s->epoch != e->epoch;
@@ -212,8 +216,10 @@ static void handle_statement(struct failover *fo, struct failover_vip *v, struct
 {
         const bool confirms = s->dirty && !(m->flags & OWNERSHIP_REQUEST) && m->echo > v->changed_stamp;
         /* The peer may have answered clients until it lost the conflict. */
-        const bool lost_conflict = v->state == FAILOVER_ACTIVE && s->role == OWNERSHIP_OWNER &&
-                e->role != OWNERSHIP_OWNER && !(s->flags & OWNERSHIP_OFFER);
+        const bool gave_up =
+                s->role == OWNERSHIP_OWNER && e->role != OWNERSHIP_OWNER && !(s->flags & OWNERSHIP_OFFER);
+        const bool lost_conflict =
+                v->state == FAILOVER_ACTIVE && (gave_up || e->flags & ~s->flags & OWNERSHIP_STOOD_DOWN);
         const bool changed = store_statement(s, e) || confirms;
 
         if (confirms)
@@ -324,9 +330,13 @@ static void handle_stale(struct failover *fo, const struct failover_route *from,
         const struct ownership_message *m, uint64_t now_ms)
 {
         struct ownership_message reply = { .echo = m->stamp, .about_age = OWNERSHIP_AGE_NONE };
+        struct failover_peer *p = failover_peer_find(fo, m->node);
 
-        if (m->flags & OWNERSHIP_REQUEST)
-                failover_send_to(fo, from, &reply, now_ms);
+        if (!(m->flags & OWNERSHIP_REQUEST))
+                return;
+        if (p)
+                p->deaf_ms = now_ms;
+        failover_send_to(fo, from, &reply, now_ms);
 }
 
 void failover_on_message(struct failover *fo, const struct failover_route *from, const uint8_t *bytes,

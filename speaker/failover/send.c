@@ -56,7 +56,7 @@ void failover_add_entry(struct failover *fo, struct ownership_message *m, const 
 
         memcpy(e.mac, v->link.mac, 6);
         if (v->owner == p)
-                e.flags |= OWNERSHIP_YOURS | (v->wanted ? OWNERSHIP_WANTED : 0);
+                e.flags |= OWNERSHIP_YOURS | v->demands;
         if (failover_successor(v) == p)
                 e.flags |= OWNERSHIP_OFFER;
         if (v->state == FAILOVER_PROXYING)

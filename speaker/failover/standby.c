@@ -27,7 +27,8 @@ static bool accepts_offer(struct failover *fo, struct failover_vip *v, const str
                 owner->peer->contact == CONTACT_OK;
         const bool is_better = o->self < o->owner && v->link.lan != 0;
         /* Rule "Fitness favors the owner": the owner may be about to recover from the same fault. */
-        const bool would_displace = v->recovering_until_ms != 0 && owner->fitness < FITNESS_LEAVING;
+        const bool would_displace = v->recovering_until_ms != 0 && owner->fitness < FITNESS_LEAVING &&
+                owner->fitness != FITNESS_NOT_FORWARDING;
 
         if (!is_offered)
                 return false;
@@ -37,6 +38,8 @@ static bool accepts_offer(struct failover *fo, struct failover_vip *v, const str
                 return false;
         if (owner->fitness != FITNESS_CUT_OFF)
                 return true;
+        if (o->self != 0) /* The owner's list is stale, and the best node will ask for the VIP. */
+                return false;
         /* If the API server is down for everyone, a move gains nothing. */
         failover_wake_vip(fo, v, now_ms + FAILOVER_SKEW_MS);
         return failover_api_is(fo, true, FAILOVER_REPLY_MS, now_ms);
@@ -52,41 +55,68 @@ static void accept_offer(
         v->tenure.outranked = o->self > 0;
 }
 
+/* True if the API, and not memberlist, has taken the owner off the list since it became the owner. The owner's own list
+ * is then the older one, even if it reaches the API server. */
+static bool was_removed(const struct failover_vip *v, const struct failover_slot *owner, uint64_t now_ms)
+{
+        const bool is_steady_member = owner->peer->status == FAILOVER_PEER_ALIVE &&
+                now_ms - owner->peer->status_ms >= FAILOVER_SKEW_MS;
+
+        return v->list_is_newer && !failover_is_listed(v, owner) && is_steady_member;
+}
+
 /* An owner that should have offered the VIP to this node may be missing updates from the API server, so it is told.
  * An owner that has only dropped out of memberlist is missing nothing. */
-static void update_wanted(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+static uint16_t demands_by_api(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
         const struct failover_order *o, uint64_t now_ms)
 {
         const bool outranks = o->self == 0 &&
                 (failover_peer_is_member(fo, owner->peer) || owner->fitness == FITNESS_CUT_OFF);
-        bool overdue, wanted = false;
+        bool is_overdue, insists;
 
         track_since(&v->best_ms, outranks, now_ms);
-        overdue = outranks && failover_is_due(fo, v, v->best_ms + FAILOVER_REPLY_MS, now_ms);
-        if (overdue) {
-                wanted = failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms);
-                failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
-        }
-        if (wanted != v->wanted)
-                failover_slot_mark(fo, v, failover_slot_find(v, v->owner));
-        v->wanted = wanted;
+        is_overdue = outranks && failover_is_due(fo, v, v->best_ms + FAILOVER_REPLY_MS, now_ms);
+        if (!is_overdue)
+                return 0;
+        failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
+        if (!failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms))
+                return 0;
+        insists = was_removed(v, owner, now_ms) &&
+                failover_is_due(fo, v, v->best_ms + 2 * FAILOVER_REPLY_MS, now_ms);
+        return OWNERSHIP_WANTED | (insists ? OWNERSHIP_REMOVED : 0);
 }
 
-/* Rule "Failback": the delay ends if a Service works only through the node that has returned. */
-static void shorten_failback_delay(struct failover *fo, struct failover_vip *v,
+/* Rule "Failback": every delay ends if a Service works only through the node that has returned. */
+static uint16_t demands_by_comparison(struct failover *fo, struct failover_vip *v,
         const struct failover_slot *owner, const struct failover_order *o, uint64_t now_ms)
 {
-        const bool waits_to_fail_back = v->held && fo->conf.failback_ms != FAILOVER_NO_FAILBACK &&
-                o->self != SIZE_MAX && o->v[o->self] < owner;
+        const bool ranks_higher =
+                o->self != SIZE_MAX && o->v[o->self] < owner && v->fitness <= owner->fitness;
+        /* A fault that has convicted this node may return with the load. */
+        const bool may_fail_back = ranks_higher && fo->conf.failback_ms != FAILOVER_NO_FAILBACK &&
+                !failover_peer_was_convicted(fo->self, now_ms);
 
-        if (!waits_to_fail_back)
-                return;
-        if (failover_peer_was_convicted(fo->self, now_ms)) /* Its fault may return with the load. */
-                return;
-        if (failover_forwarding_compare(fo, v, v->owner, now_ms) != VERDICT_WORSE)
-                return;
+        if (!may_fail_back)
+                return 0;
+        if (failover_forwarding_compare(fo, v, v->owner, now_ms) < VERDICT_WORSE)
+                return 0;
+        if (v->stated_flags & OWNERSHIP_HELD)
+                failover_wake_vip(fo, v, now_ms);
         v->held = false;
-        failover_wake_vip(fo, v, now_ms);
+        v->recovering_until_ms = 0;
+        return OWNERSHIP_BETTER;
+}
+
+static void update_demands(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const uint16_t unconfirmed = owner->dirty ? v->demands & OWNERSHIP_STOOD_DOWN : 0;
+        const uint16_t demands = unconfirmed | demands_by_api(fo, v, owner, o, now_ms) |
+                demands_by_comparison(fo, v, owner, o, now_ms);
+
+        if (demands != v->demands)
+                failover_slot_mark(fo, v, failover_slot_find(v, v->owner));
+        v->demands = demands;
 }
 
 static void report_gossip_cut(
@@ -136,8 +166,7 @@ static void follow_owner(struct failover *fo, struct failover_vip *v, const stru
                 return;
         }
         failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
-        update_wanted(fo, v, owner, o, now_ms);
-        shorten_failback_delay(fo, v, owner, o, now_ms);
+        update_demands(fo, v, owner, o, now_ms);
 }
 
 void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t now_ms)

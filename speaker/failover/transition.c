@@ -122,7 +122,8 @@ void failover_acquire(struct failover *fo, struct failover_vip *v, struct failov
         }
         v->owner = v->last_owner = fo->self;
         v->unowned_ms = 0;
-        v->wanted = v->held = false;
+        v->demands = 0;
+        v->held = false;
         failover_enter(fo, v, FAILOVER_ACTIVE, now_ms);
         failover_emit(fo, v, ev);
 }
@@ -173,6 +174,7 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
 {
         const struct failover_event ev = event_for_standing_down(fo, v, why, to, now_ms);
         const bool report = reports_standing_down(fo, v, to);
+        const bool has_moved = to && v->last_owner && to != v->last_owner;
         /* The other node took this one for dead, or the reverse. */
         const bool lost_conflict =
                 v->owner == fo->self && why == FAILOVER_CAUSE_PEER_CONFLICT && to && to->speaks;
@@ -180,11 +182,12 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
         if (lost_conflict)
                 failover_recover(fo, v, now_ms);
         fo->status_changed |= v->owner && v->owner->gossip_cut;
+        v->list_is_newer &= !has_moved;
         v->owner = to;
         if (to)
                 v->last_owner = to;
         v->unowned_ms = v->best_ms = 0;
-        v->wanted = false;
+        v->demands = lost_conflict ? OWNERSHIP_STOOD_DOWN : 0;
         v->tenure = (struct failover_tenure){ 0 };
         failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
         if (report)

@@ -92,11 +92,12 @@ static void plan_power_loss(struct schedule *r, struct event *e)
 /* All processes get SIGTERM, and the kernel stays up for a while. */
 static void plan_reboot(struct schedule *r, struct event *e)
 {
+        const uint64_t shutdown_ms = 500 + e->duration_ms;
         const struct event off = {
-                .nodes = e->nodes, .begin_ms = e->begin_ms + e->duration_ms, .duration_ms = 5000
+                .nodes = e->nodes, .begin_ms = e->begin_ms + shutdown_ms, .duration_ms = 5000
         };
 
-        e->duration_ms += off.duration_ms;
+        e->duration_ms = shutdown_ms + off.duration_ms;
         stop_processes(r, e, FAULT_SIGTERM);
         power_off(r, &off);
 }

@@ -60,6 +60,18 @@ static bool is_move(const struct failover_event *ev)
                 ev->move != FAILOVER_MOVE_NONE;
 }
 
+/* A handover is reported even if the client cannot follow it, because both speakers know that it has happened. So is a
+ * takeover by a node without an address on the LAN, which can ask no witness. */
+static bool is_reported_unseen(const struct sim_failover_member *m, const struct failover_event *ev)
+{
+        const struct sim_failover *d = m->cluster;
+
+        if (d->unaddressed && !sim_lan_connects(d, m->k, d->n))
+                return true;
+        return ev->cause == FAILOVER_CAUSE_HANDOVER &&
+                !(sim_lan_connects(d, m->k, d->n) && sim_lan_connects(d, sim_member_index(ev->node), d->n));
+}
+
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
@@ -67,7 +79,7 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
-        if (is_move(ev))
+        if (is_move(ev) && !is_reported_unseen(m, ev))
                 m->cluster->reported[sim_vip_of(&ev->ip)]++;
         if (m->cluster->s->trace)
                 printf("%8.3f n%u: VIP %u %s (%s, %s, %s)\n", (double)m->cluster->s->now_ms / 1000, m->k,
@@ -234,7 +246,7 @@ static void leave(struct sim_failover_member *m, uint64_t now_ms)
 
         m->own_pod_ms = 0;
         m->leave_ms = now_ms + HANDOVER_MS;
-        failover_leave(m->failover, d->nodes[m->k].host.pod_deleted && sim_api_reaches(d, m->k), now_ms);
+        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(d, m->k), now_ms);
 }
 
 static void on_tick(void *layer, uint64_t now_ms)
@@ -336,6 +348,7 @@ static void terminate(struct sim_failover_member *m)
 
         check_stall(m);
         m->leaving_ms = s->now_ms;
+        m->pod_deleted = m->cluster->nodes[m->k].host.pod_deleted;
         m->own_pod_ms = s->now_ms + (sim_api_reaches(m->cluster, m->k) ? 2 + 2 * s->delay_max : OWN_POD_MS);
 }
 

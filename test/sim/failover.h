@@ -75,6 +75,8 @@ struct sim_pod_status { /* What a kubelet reports. */
 struct sim_node_state { /* What outlasts a speaker process. */
         struct sim_host host;
         uint64_t start_ms; /* Since when a new speaker waits for its first desired set; 0 if none does. */
+        uint64_t connected_ms; /* When the node last began to reach the client on the LAN. */
+        bool disconnected;
         uint64_t saved; /* The VIPs in the state file. */
         struct failover_pod pod; /* The true state of the speaker's Pod. */
         struct sim_pod_status reported;
@@ -100,6 +102,7 @@ struct sim_failover_member { /* One speaker process. */
         bool tick_pending; /* Input has arrived, so tick at the end of this millisecond. */
         bool stalled; /* The process has just resumed after a stall. */
         uint64_t leaving_ms; /* When SIGTERM arrived; 0 if it has not. */
+        bool pod_deleted; /* Its Pod was being deleted at that time. */
         uint64_t own_pod_ms; /* When the read of its own Pod ends; 0 if none is pending. */
         uint64_t leave_ms; /* Latest time to send the memberlist leave; 0 if none is pending. */
         struct sim_member_vip {

@@ -109,6 +109,16 @@ static void apply_to_host(struct schedule *r, unsigned k)
         sim_failover_set_host(&r->d, k, &h);
 }
 
+static void note_connection(struct sim_failover *d, unsigned k)
+{
+        struct sim_node_state *node = &d->nodes[k];
+        const bool connected = sim_lan_connects(d, k, d->n);
+
+        if (connected && node->disconnected)
+                node->connected_ms = d->s->now_ms;
+        node->disconnected = !connected;
+}
+
 void faults_apply(struct schedule *r)
 {
         struct sim_failover *d = &r->d;
@@ -124,6 +134,8 @@ void faults_apply(struct schedule *r)
                         add_to_cluster(d, f);
         for (unsigned k = 0; k < d->n + 2; k++)
                 apply_to_host(r, k);
+        for (unsigned k = 0; k < d->n; k++)
+                note_connection(d, k);
         if (memcmp(&was, &d->api, sizeof(was)) != 0)
                 sim_api_changed(d);
         r->changed_ms = r->s->now_ms;

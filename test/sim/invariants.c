@@ -2,7 +2,7 @@
 /* Checks the invariants of docs/failover.md that hold in every episode, however its faults overlap:
  *
  *   single owner  Two nodes that reach each other do not both answer with their own MAC address.
- *   answered      If a fit node knows the VIP and MetalLB would reply to a client, the client gets a reply.
+ *   answered      If a fit node knows the VIP and MetalLB would serve a new client, the client gets a reply.
  *   no idle wait  If a fit node knows the VIP, some running speaker owns it.
  *   right owner   When all faults have ended, the first node in the election owns the VIP.
  *
@@ -85,6 +85,12 @@ static bool has_fit_node(const struct schedule *r, unsigned vip)
         return false;
 }
 
+/* Messages travel on the interface that a speaker takes for the VIP's. */
+static bool passes_messages(const struct sim_failover *d)
+{
+        return !d->drops_messages && !(d->unaddressed && !d->named_interface);
+}
+
 /* True if each of two speakers can tell that the other runs. An ARP reply shows that only if no proxy gives the same
  * reply, and no heavy loss hides it. */
 static bool reach_each_other(const struct sim_failover *d, unsigned a, unsigned b)
@@ -92,7 +98,7 @@ static bool reach_each_other(const struct sim_failover *d, unsigned a, unsigned 
         const bool by_gossip = sim_reaches(d->s, a, b, false) && sim_reaches(d->s, b, a, false);
         const bool by_arp = !d->proxy && d->s->loss <= 100;
 
-        return by_gossip || (sim_lan_connects(d, a, b) && (!d->drops_messages || by_arp));
+        return by_gossip || (sim_lan_connects(d, a, b) && (passes_messages(d) || by_arp));
 }
 
 static bool answers_on_lan(const struct sim_failover *d, unsigned k, unsigned vip)
@@ -121,8 +127,8 @@ static bool is_unanswered(const struct schedule *r, unsigned vip)
 {
         const struct sim_client *ours = &r->d.clients[vip], *theirs = &r->metallb.clients[vip];
 
-        return !ours->answered && !ours->new_served && theirs->answered && has_fit_node(r, vip) &&
-                !judge_is_departure(r, vip);
+        return !ours->answered && !ours->new_served && theirs->answered && theirs->new_served &&
+                has_fit_node(r, vip) && !judge_is_departure(r, vip);
 }
 
 /* ---- Bounds ---- */
@@ -141,8 +147,8 @@ static uint64_t bound_ms(const struct schedule *r, enum invariant which)
         if (which == ANSWERED)
                 return overlap_ms(r);
         if (r->judge.active)
-                return schedule_network_ms(r) + 1000 + (r->d.drops_messages ? SIM_T(r) : 0);
-        return overlap_ms(r) + (r->d.drops_messages ? REFRESH_MS : 0);
+                return schedule_network_ms(r) + 1000 + (passes_messages(&r->d) ? 0 : SIM_T(r));
+        return overlap_ms(r) + (passes_messages(&r->d) ? 0 : REFRESH_MS);
 }
 
 static void check_bound(struct schedule *r, unsigned vip, enum invariant which, bool violated)

@@ -13,6 +13,7 @@
 #include "test/sim/schedule.h"
 
 #define OUTAGE_SLACK_MS 1000
+#define CHECK_MS        1400 /* Interval between forwarding checks. */
 
 /* A speaker that asks at intervals cannot tell exactly when a silence began and ended. */
 static uint64_t resolution_ms(const struct schedule *r)
@@ -42,22 +43,43 @@ static bool can_be_compared(const struct sim_failover *d, unsigned k, unsigned o
         return false;
 }
 
-static bool is_in_failback_delay(const struct sim_failover *d, unsigned k)
+/* However short the delay is, a node that has recovered may have to wait for M. */
+static bool is_in_failback_delay(const struct schedule *r, unsigned k)
 {
-        return sim_is_running(d->s, k) && failover_failback_deadline(d->members[k]->failover) != 0;
+        const struct sim_failover *d = &r->d;
+
+        return failover_failback_deadline(d->members[k]->failover) != 0 ||
+                d->s->now_ms < r->changed_ms + SIM_M(r);
 }
 
-/* "If the new owner is broken in a way that cannot be tested, the outage lasts until the failback delay ends." */
+/* Each Service that does not answer at all uses up one check. */
+static bool is_being_compared(const struct schedule *r)
+{
+        const uint64_t checks_ms = (uint64_t)(r->d.n_vips + 1) * MAX(CHECK_MS, 2 * SIM_T(r));
+
+        return r->s->now_ms < MAX(r->changed_ms, r->d.started_ms) + checks_ms;
+}
+
+/* "If the new owner is broken, the outage lasts until a comparison shows that. If none can, it lasts until the failback
+ * delay ends." */
 static bool waits_for_failback(const struct schedule *r, unsigned vip)
 {
         const struct sim_failover *d = &r->d;
         const unsigned better = r->metallb.clients[vip].at;
 
-        if (better >= d->n || !is_in_failback_delay(d, better))
-                return false;
-        for (unsigned k = 0; k < d->n; k++)
-                if (k != better && sim_failover_answers(d, k, vip) && !can_be_compared(d, better, k))
+        for (unsigned k = 0; k < d->n && better < d->n; k++) {
+                const bool is_broken_owner =
+                        k != better && sim_failover_answers(d, k, vip) && !sim_serves(d, k, vip);
+
+                if (!is_broken_owner)
+                        continue;
+                if (k == r->broken_node && is_being_compared(r))
                         return true;
+                if (sim_failover_index(d, better, vip) < 0)
+                        return true;
+                if (is_in_failback_delay(r, better) && !can_be_compared(d, better, k))
+                        return true;
+        }
         return false;
 }
 
@@ -76,9 +98,25 @@ static bool is_probing(const struct sim_failover *d, unsigned vip)
         return false;
 }
 
+/* "On a LAN with no known gateway, the side of a partition that has no clients can win." */
+static bool wrong_side_may_win(const struct schedule *r)
+{
+        return r->d.no_gateway &&
+                (faults_include(r, FAULT_LAN_PARTITION) || r->events[0].kind == EVENT_SWITCH_REBOOT);
+}
+
+static bool wrong_side_has_won(const struct schedule *r, unsigned vip)
+{
+        const struct sim_failover *d = &r->d;
+        const unsigned metallb_at = r->metallb.clients[vip].at;
+        const bool keeps_serving = metallb_at == r->metallb.first[vip] && sim_carries_traffic(d, metallb_at);
+
+        return wrong_side_may_win(r) && keeps_serving && !sim_failover_answers(d, metallb_at, vip);
+}
+
 bool judge_is_departure(const struct schedule *r, unsigned vip)
 {
-        return waits_for_failback(r, vip);
+        return waits_for_failback(r, vip) || wrong_side_has_won(r, vip);
 }
 
 /* ---- Observation ---- */
@@ -101,6 +139,11 @@ static bool node_fails(const struct sim_failover *d, unsigned k)
         return false;
 }
 
+static bool has_lost_pods(const struct sim_failover *d, unsigned k, unsigned vip)
+{
+        return !sim_ip_reaches(d, k, d->n) && !sim_serves(d, k, vip);
+}
+
 /* True if the VIP exists and node @k may announce it, but its speaker has not learned that. */
 static bool is_unaware(const struct sim_failover *d, unsigned k, unsigned vip)
 {
@@ -115,8 +158,10 @@ static void count_failures(struct schedule *r, unsigned vip)
         const uint64_t now_ms = r->s->now_ms;
         const bool lasted = v->failing != SIM_NOBODY && v->failing_ms <= now_ms &&
                 now_ms - v->failing_ms + resolution_ms(r) >= SIM_T(r);
-        const bool fails = at < r->d.n && (node_fails(&r->d, at) || is_unaware(&r->d, at, vip));
+        const bool fails = at < r->d.n &&
+                (node_fails(&r->d, at) || has_lost_pods(&r->d, at, vip) || is_unaware(&r->d, at, vip));
 
+        v->met_broken_node |= at == r->broken_node;
         if (lasted) {
                 v->failures++;
                 v->failing_ms = UINT64_MAX;
@@ -127,6 +172,30 @@ static void count_failures(struct schedule *r, unsigned vip)
                 v->failing = at;
                 v->failing_ms = now_ms;
         }
+}
+
+/* "If a partition heals just as a node behind it announces an IP, clients follow that node for a moment. After a
+ * partition that has lasted for M, they may follow the owner of each side once." */
+static void count_crossings(struct schedule *r, unsigned vip)
+{
+        struct verdict *v = &r->judge.verdicts[vip];
+        const struct sim_client *c = &r->d.clients[vip];
+        const bool has_just_healed =
+                c->at < r->d.n && r->s->now_ms - r->d.nodes[c->at].connected_ms <= resolution_ms(r);
+        const bool left_first = c->moves != v->moves && c->at != r->metallb.first[vip];
+
+        for (unsigned k = 0; k < r->d.n; k++)
+                v->split_owners |= (uint64_t)(r->d.nodes[k].disconnected &&
+                                           sim_bit(r->judge.eager[0].speakers[k].owned, vip))
+                        << k;
+        v->moves = c->moves;
+        if (!left_first)
+                return;
+        if (has_just_healed)
+                v->exempt_moves += 2;
+        else if (sim_bit(v->split_owners, c->at))
+                v->exempt_moves++;
+        v->split_owners &= ~(UINT64_C(1) << c->at);
 }
 
 static bool is_avoidable(const struct schedule *r, unsigned vip)
@@ -178,6 +247,15 @@ void judge_add_time(struct schedule *r)
         j->observed_ms = r->s->now_ms;
 }
 
+/* A deleted Service has no connections that a move could reset. Nor has a new one, until it has an owner. */
+static void forget_moves(struct schedule *r, unsigned vip)
+{
+        struct verdict *v = &r->judge.verdicts[vip];
+
+        v->moves = r->d.clients[vip].moves = r->d.reported[vip] = 0;
+        v->exempt_moves = 1;
+}
+
 void judge_observe(struct schedule *r)
 {
         if (!r->judge.active)
@@ -189,9 +267,30 @@ void judge_observe(struct schedule *r)
 
                 r->judge.verdicts[vip].excused = !(c->served && c->new_served) &&
                         (judge_is_departure(r, vip) || is_probing(&r->d, vip));
+                if (sim_bit(r->d.api.deleted, vip))
+                        forget_moves(r, vip);
                 count_failures(r, vip);
+                count_crossings(r, vip);
                 check_promised_time(r, vip);
         }
+}
+
+/* "A restart grace below M also applies to a speaker whose crash the kubelet has reported." */
+static uint64_t eager_detection_ms(const struct schedule *r)
+{
+        const uint64_t grace_ms = MAX(r->d.restart_grace_ms, SIM_T(r));
+        const uint64_t ms = faults_include(r, FAULT_SIGKILL) ? MIN(grace_ms, SIM_M(r)) : SIM_M(r);
+
+        return ms - MIN(ms, resolution_ms(r));
+}
+
+/* "A speaker that answers only memberlist's TCP pings, and nothing on the LAN, counts as silent." */
+static bool has_lan_path(const struct schedule *r)
+{
+        const bool lacks_lan = r->broken_node != SIM_NOBODY && !r->broken_host.no_forwarding;
+
+        return !r->d.isolated_ports && !lacks_lan &&
+                !(r->d.proxy && (r->d.drops_messages || r->d.unaddressed));
 }
 
 void judge_begin(struct schedule *r)
@@ -200,7 +299,9 @@ void judge_begin(struct schedule *r)
 
         *j = (struct judge){ .active = true, .observed_ms = r->s->now_ms };
         for (size_t i = 0; i < ARRAY_LEN(j->eager); i++)
-                sim_metallb_init(&j->eager[i], &r->d, SIM_M(r) - resolution_ms(r), i == 1);
+                sim_metallb_init(&j->eager[i], &r->d, eager_detection_ms(r), i == 1);
+        j->eager[1].udp_only = !has_lan_path(r);
+        j->eager[1].skipped = r->broken_host.no_forwarding ? SIM_NOBODY : r->broken_node;
         for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
                 r->d.clients[vip].moves = r->d.reported[vip] = 0;
                 j->verdicts[vip] = (struct verdict){ .failing = SIM_NOBODY,
@@ -214,7 +315,11 @@ void judge_begin(struct schedule *r)
 static void check_outage(
         struct schedule *r, unsigned vip, const char *whom, uint64_t ours_ms, uint64_t metallb_ms)
 {
-        if (ours_ms > metallb_ms + OUTAGE_SLACK_MS)
+        /* "A node that has got its link back checks the owner for T before it takes an IP." */
+        const uint64_t slack_ms = MAX(
+                OUTAGE_SLACK_MS, r->events[0].kind == EVENT_SWITCH_REBOOT ? SIM_T(r) + resolution_ms(r) : 0);
+
+        if (ours_ms > metallb_ms + slack_ms)
                 schedule_fail(r, NO_LONGER_OUTAGE, vip,
                         "did not serve %s for %" PRIu64 " ms, and with MetalLB for %" PRIu64 " ms", whom,
                         ours_ms, metallb_ms);
@@ -230,19 +335,13 @@ static unsigned metallb_moves(const struct judge *j, unsigned vip)
         return moves;
 }
 
-/* "On a LAN with no known gateway, the smaller side of a partition can win when it heals." */
-static bool smaller_side_may_win(const struct schedule *r)
-{
-        return r->d.no_gateway && faults_include(r, FAULT_LAN_PARTITION);
-}
-
 static void check_moves(struct schedule *r, unsigned vip)
 {
         const struct verdict *v = &r->judge.verdicts[vip];
         const unsigned moves = r->d.clients[vip].moves, metallb = metallb_moves(&r->judge, vip);
-        const unsigned exempt = smaller_side_may_win(r) ? 2 : 0;
+        const unsigned exempt = (wrong_side_may_win(r) ? 2 : 0) + v->exempt_moves;
 
-        if (moves > MAX(metallb, 2 * v->failures) + exempt)
+        if (moves > MAX(metallb, 2 * v->failures) + exempt + v->met_broken_node)
                 schedule_fail(r, NO_NEEDLESS_MOVE, vip,
                         "moved %u times, with MetalLB %u times, and its owner failed %u times", moves,
                         metallb, v->failures);

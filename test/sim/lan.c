@@ -167,13 +167,14 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
         sim_client_follow(&d->clients[vip], m->k);
 }
 
-/* Stores the MAC address with which node @k replies on @link. Returns false if it does not reply. */
-static bool get_reply(
-        const struct sim_failover *d, enum sim_link link, unsigned k, unsigned vip, uint8_t mac[static 6])
+/* Stores the MAC address with which node @k replies on @link to host @asker. Returns false if it does not reply. */
+static bool get_reply(const struct sim_failover *d, enum sim_link link, unsigned k, unsigned asker,
+        unsigned vip, uint8_t mac[static 6])
 {
         const struct ip own = { IP_V4, { 10, link == SIM_LAN ? 255 : 0, 255, 1 } };
         const int index = sim_failover_index(d, k, vip);
         const uint8_t *proxied;
+        uint8_t asker_mac[6];
 
         if (index < 0)
                 return false;
@@ -183,7 +184,10 @@ static bool get_reply(
                 memcpy(mac, proxied, 6);
         else
                 sim_link_mac(mac, link, k);
-        return proxied || sim_failover_answers(d, k, vip);
+        sim_link_mac(asker_mac, link, asker);
+        return proxied ||
+                (sim_failover_answers(d, k, vip) &&
+                        failover_should_reply(d->members[k]->failover, (size_t)index, asker_mac));
 }
 
 /* An address that is not on the LAN serves as little as the gateway does. */
@@ -192,7 +196,7 @@ unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip)
         const struct sim_failover *d = cluster;
         uint8_t mac[6];
 
-        return get_reply(d, SIM_LAN, k, vip, mac) ? MIN(host_of(SIM_LAN, mac), d->n) : SIM_NOBODY;
+        return get_reply(d, SIM_LAN, k, d->n, vip, mac) ? MIN(host_of(SIM_LAN, mac), d->n) : SIM_NOBODY;
 }
 
 void sim_lan_request(struct sim_failover *d, unsigned vip)
@@ -263,7 +267,7 @@ static void on_arp(struct sim_failover_member *m, unsigned from, const struct fr
                         failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, d->s->now_ms);
                 return;
         }
-        if (get_reply(d, f->link, m->k, f->vip, reply.mac) && host_of(f->link, reply.mac) != from)
+        if (get_reply(d, f->link, m->k, from, f->vip, reply.mac) && host_of(f->link, reply.mac) != from)
                 deliver(d, m->k, from, reply, transit(d, f->link, m->k, from));
         else
                 failover_on_probe(m->failover, (size_t)index, eth_src, d->s->now_ms);

@@ -14,9 +14,11 @@ static bool is_running(const struct sim_failover *d, unsigned k)
 }
 
 /* Memberlist falls back to TCP if a ping over UDP goes unanswered. */
-static bool can_ping(const struct sim *s, unsigned a, unsigned b)
+static bool can_ping(const struct sim_metallb *m, unsigned a, unsigned b)
 {
-        return a == b || sim_reaches(s, a, b, true) ||
+        const struct sim *s = m->cluster->s;
+
+        return a == b || (!m->udp_only && sim_reaches(s, a, b, true)) ||
                 (sim_reaches(s, a, b, false) && sim_reaches(s, b, a, false));
 }
 
@@ -24,7 +26,7 @@ static bool can_ping(const struct sim *s, unsigned a, unsigned b)
 static uint64_t death_ms(const struct sim_metallb *m, unsigned a, unsigned b)
 {
         const struct sim_failover *d = m->cluster;
-        const bool connected = can_ping(d->s, a, b);
+        const bool connected = can_ping(m, a, b);
         const bool says_goodbye = connected && sim_is_running(d->s, b) && d->members[b]->leaving_ms;
 
         if (connected && is_running(d, b))
@@ -63,7 +65,8 @@ static void update_members(struct sim_metallb *m, unsigned a)
 
 static bool is_member(const struct sim_metallb *m, unsigned a, unsigned b)
 {
-        return b != SIM_NOBODY && m->dead_ms[a * m->cluster->n + b] > m->cluster->s->now_ms;
+        return b != SIM_NOBODY && b != m->skipped &&
+                m->dead_ms[a * m->cluster->n + b] > m->cluster->s->now_ms;
 }
 
 /* Returns the owner in the view of speaker @a, or SIM_NOBODY. */
@@ -84,6 +87,17 @@ static unsigned elect(const struct sim_metallb *m, unsigned a, unsigned vip)
         return SIM_NOBODY;
 }
 
+/* Two speakers that announce at the same moment do so in any order. The model takes the worse one. */
+static bool is_overtaken(const struct sim_metallb *m, unsigned vip)
+{
+        const struct sim_failover *d = m->cluster;
+        const unsigned at = m->clients[vip].at;
+
+        return at < d->n && sim_bit(m->speakers[at].owned, vip) &&
+                m->speakers[at].announce_ms == d->s->now_ms + ANNOUNCEMENT_MS &&
+                sim_link_reaches(d, SIM_LAN, at, d->n) && !sim_serves(d, at, vip);
+}
+
 static void announce(struct sim_metallb *m, unsigned k)
 {
         const struct sim_failover *d = m->cluster;
@@ -92,7 +106,7 @@ static void announce(struct sim_metallb *m, unsigned k)
         s->rounds--;
         s->announce_ms = d->s->now_ms + ANNOUNCEMENT_MS;
         for (unsigned vip = 0; vip < d->n_vips && sim_link_reaches(d, SIM_LAN, k, d->n); vip++)
-                if (sim_bit(s->owned, vip))
+                if (sim_bit(s->owned, vip) && !is_overtaken(m, vip))
                         sim_client_follow(&m->clients[vip], k);
 }
 
@@ -139,6 +153,7 @@ void sim_metallb_init(
         *m = (struct sim_metallb){ .cluster = cluster,
                 .detect_ms = detect_ms,
                 .prompt = prompt,
+                .skipped = SIM_NOBODY,
                 .speakers = sim_alloc(cluster->n, sizeof(*m->speakers)),
                 .dead_ms = sim_alloc((size_t)cluster->n * cluster->n, sizeof(*m->dead_ms)) };
         for (unsigned vip = 0; vip < cluster->n_vips; vip++)

@@ -26,6 +26,8 @@ struct sim_metallb {
         uint64_t *dead_ms;
         uint64_t next_death_ms,
                 n_changes; /* The members are up to date until either is reached or differs. */
+        bool udp_only; /* Pings do not fall back to TCP. */
+        unsigned skipped; /* A node that is left out of the election, or SIM_NOBODY. */
         unsigned first[SIM_FAILOVER_VIPS]; /* A node that precedes the hash order, or SIM_NOBODY. */
         struct sim_client clients[SIM_FAILOVER_VIPS];
 };

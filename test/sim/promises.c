@@ -24,12 +24,13 @@ static bool can_test(const struct schedule *r)
         return !r->d.unaddressed && !r->d.isolated_ports;
 }
 
+/* True if a takeover is final. */
 static bool has_witness(const struct schedule *r)
 {
         const struct sim_failover *d = &r->d;
-        const bool by_gateway = !d->no_gateway && !faults_include(r, FAULT_ROUTER_DOWN);
+        const bool by_host = d->has_neighbor || (!d->management && d->n > 2);
 
-        return can_test(r) && (by_gateway || d->has_neighbor || (!d->management && d->n > 2));
+        return can_test(r) && (d->no_gateway ? by_host : !faults_include(r, FAULT_ROUTER_DOWN));
 }
 
 static bool is_comparable(const struct schedule *r, unsigned vip)
@@ -84,6 +85,13 @@ static uint64_t link_drop_ms(const struct schedule *r)
         return both_ways ? takeover_ms(r) : NO_PROMISE;
 }
 
+static bool only_owner_is_late(const struct schedule *r)
+{
+        const struct fault *f = &r->faults[0];
+
+        return (f->kind == FAULT_NO_API || f->kind == FAULT_API_LAG) && f->nodes == r->events[0].nodes;
+}
+
 static uint64_t time_ms(const struct schedule *r, unsigned vip)
 {
         switch (r->events[0].kind) {
@@ -98,8 +106,7 @@ static uint64_t time_ms(const struct schedule *r, unsigned vip)
         case EVENT_DRAIN: return HANDOVER_MS;
         case EVENT_REPLACEMENT: return can_test(r) ? 0 : HANDOVER_MS;
         case EVENT_POD_MOVE:
-                return faults_include(r, FAULT_NO_API) && r->d.services[vip].local ? STALE_OWNER_MS
-                                                                                   : NO_PROMISE;
+                return only_owner_is_late(r) && r->d.services[vip].local ? STALE_OWNER_MS : NO_PROMISE;
         default: return NO_PROMISE;
         }
 }

@@ -131,6 +131,9 @@ struct verdict { /* What judge.c has seen of one VIP. */
         struct outage ours, metallb;
         bool excused; /* The current outage is a departure that the manual states. */
         unsigned failures; /* How often a node did not serve for T after the client had used it. */
+        bool met_broken_node; /* The VIP has had to move on from the node that is always broken. */
+        unsigned moves, exempt_moves; /* The moves so far, and those that a departure allows. */
+        uint64_t split_owners; /* The nodes on which MetalLB answers for the VIP behind a partition. */
         unsigned failing; /* The node that the client used, and that does not serve now; or SIM_NOBODY. */
         uint64_t failing_ms; /* Since when; UINT64_MAX once the failure has been counted. */
         uint64_t avoidable_ms; /* Since when clients are not served although a node could; 0 if they are. */
@@ -141,7 +144,7 @@ struct verdict { /* What judge.c has seen of one VIP. */
 
 struct judge {
         bool active;
-        /* Both detect a silent speaker after M. The second has no late watches, with which MetalLB may save a move by
+        /* Both detect a silent speaker after M. The second has no late watches and no node without the LAN, with which MetalLB may save a move by
          * leaving the VIP unanswered. */
         struct sim_metallb eager[2];
         uint64_t observed_ms;

@@ -278,7 +278,7 @@ START_TEST(ports_that_return_one_by_one_move_nothing)
 }
 END_TEST
 
-/* The only Pod of a Service with the policy Local is replaced on n1. */
+/* The only Pod of a Service with the policy Local is replaced on n1. The owner's watch lags, or it has no API server. */
 START_TEST(owner_without_the_api_server_yields_to_an_unlisted_node)
 {
         failover_fixture_init(&w, 3, A "=n0");
@@ -286,9 +286,11 @@ START_TEST(owner_without_the_api_server_yields_to_an_unlisted_node)
         w.nodes[0].no_api = _i;
         failover_fixture_set_candidates(&w, 1, A "=n1");
         failover_fixture_set_candidates(&w, 2, A "=n1");
-        failover_fixture_run(&w, 2000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i);
-        ck_assert_int_eq(w.nodes[1].moved[FAILOVER_MOVE_CUT_OFF], _i);
+        failover_fixture_run(&w, 900);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+        ck_assert_int_eq(w.nodes[1].moved[FAILOVER_MOVE_CUT_OFF], 1);
+        failover_fixture_run(&w, 60000); /* The node with the older list does not take the VIP back. */
+        ck_assert_int_eq(w.moves[0], 1);
 }
 END_TEST
 

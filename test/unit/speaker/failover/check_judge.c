@@ -66,6 +66,10 @@ static const struct {
                 LIVENESS_SILENT },
         { "silent for T", { .ping_ms = 1, .rounds = 6 }, NOW - 800, LIVENESS_DOWN },
         { "only ARP replies", { .ping_ms = 1, .claim_ms = NOW, .rounds = 6 }, NOW - 800, LIVENESS_DOWN },
+        { "it has won a conflict", { .ping_ms = 1, .contested_ms = NOW - 799, .rounds = 6 }, 2,
+                LIVENESS_UNKNOWN },
+        { "it has not replied for T since", { .ping_ms = 1, .contested_ms = NOW - 800, .rounds = 6 }, 2,
+                LIVENESS_DOWN },
 };
 
 START_TEST(owner_liveness)
@@ -132,7 +136,13 @@ static const struct {
         { "no pings, with a witness", { .used_to_ping = true, .witnessed = true }, VERDICT_NO_PINGS },
         { "no pings, without a witness", { .used_to_ping = true, .comparable = true, .third_node = MOST },
                 VERDICT_INCONCLUSIVE },
-        { "never pinged, nothing passes", { .witnessed = true, .comparable = true }, VERDICT_INCONCLUSIVE },
+        { "no pings, but the node has a witness too",
+                { .used_to_ping = true, .witnessed = true, .peer_witnessed = true }, VERDICT_INCONCLUSIVE },
+        { "never pinged, and only this node has a witness", { .witnessed = true, .comparable = true },
+                VERDICT_WORSE },
+        { "never pinged, and both have a witness",
+                { .witnessed = true, .peer_witnessed = true, .comparable = true, .third_node = MOST },
+                VERDICT_INCONCLUSIVE },
         { "never pinged, without a witness", { .comparable = true, .third_node = MOST },
                 VERDICT_INCONCLUSIVE },
         { "never pinged, with a witness", { .witnessed = true, .comparable = true, .third_node = MOST },
