@@ -202,7 +202,9 @@ static enum failover_witness witness_for(const struct failover *fo, const struct
 static uint64_t metallb_takeover_ms(
         const struct failover *fo, const struct failover_vip *v, const struct failover_situation *s)
 {
-        if (s->restart == RESTART_REFUSED)
+        const bool is_ineligible = s->restart == RESTART_REFUSED && !failover_is_listed(v, s->owner);
+
+        if (is_ineligible)
                 return v->in.absence.since_ms;
         return MAX(v->in.absence.since_ms, v->owner->node.ping_ms) + fo->ms.m;
 }

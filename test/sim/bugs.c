@@ -43,7 +43,7 @@ static const struct {
         [NO_HEALING] = { "no-healing", NULL },
         [KEEPS_ANSWERING] = { "failover-keeps-answering", "single owner" },
         [SLOW_TAKEOVER] = { "failover-slow-takeover", "answered" },
-        [ENDLESS_GRACE] = { "failover-endless-grace", "no idle wait" },
+        [ENDLESS_GRACE] = { "event-endless-grace", "no idle wait" },
         [NO_FAILBACK] = { "failover-no-failback", "right owner" },
         [LATE_TAKEOVER] = { "event-late-takeover", "no longer outage" },
         [IGNORE_PING_REPLIES] = { "event-ignores-ping-replies", "no needless move" },
