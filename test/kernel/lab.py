@@ -180,7 +180,7 @@ class KernelLab(Lab):
             speaker.create_pod()
         for speaker in speakers:
             self.wait(f"{speaker.name} can be mounted", speaker.secrets_exist)
-            speaker.extra_args = SPEAKER_ARGS
+            speaker.extra_args, speaker.in_guest = SPEAKER_ARGS, True
             speaker.start()
         self.wait_members(*nodes)
 

@@ -57,6 +57,8 @@ def timestamp() -> str:
 class Program(Process):
     """One container of a workload, running on one lab host."""
 
+    in_guest = False  # The process runs on another kernel, so this machine's /proc does not have it.
+
     def __init__(self, sandbox: Sandbox, api: Api, binary: Path, token: str, ca: Path, server: tuple[str, int],
                  workload: dict[str, Any], pod_name: str, host: network.Host, ips: list[str] | None = None) -> None:
         super().__init__(sandbox, f"{workload['metadata']['name']}-{host.name}" if host.is_node
@@ -258,7 +260,7 @@ class Program(Process):
 
     def _has_started(self) -> bool:
         """Returns True once the shell that prepares the mounts has executed the program, or has exited."""
-        return not self.alive or Path(f"/proc/{self.pid}/comm").read_text() == f"{self.binary.name}\n"
+        return self.in_guest or not self.alive or Path(f"/proc/{self.pid}/comm").read_text() == f"{self.binary.name}\n"
 
     def restart(self, **kw: Any) -> None:
         self.stop()
