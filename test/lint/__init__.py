@@ -12,6 +12,7 @@ CHECKS = [
     c_rules.check_timers,
     c_rules.check_pure,
     c_rules.check_function_length,
+    c_rules.check_failover_complexity,
     structure.check_includes,
     structure.check_folder_sizes,
     structure.check_file_headers,
