@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Builds the instrumented programs, and runs one test case with or without a mutant."""
+
+import os
+import re
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from test.lint.files import ROOT, rel
+from test.mutation import conditions
+
+OUT = ROOT / "build/mutation"
+SOURCES = ROOT / "speaker/failover"
+TESTS = ROOT / "test/unit/speaker/failover"
+CONDITIONS_PER_FILE = 512  # Each file has its own range of numbers, so that a change recompiles only that file.
+SIM_SEEDS = {"--event-seed": 300, "--duty-seed": 30}
+# A mutant hangs if a case needs this much more CPU time with it than without it.
+HANG_FACTOR, HANG_EXTRA_S = 10, 0.5
+# glibc overwrites freed memory, so that most uses after free crash without a sanitizer.
+ENV = {"CK_FORK": "no", "GLIBC_TUNABLES": "glibc.malloc.perturb=165:glibc.malloc.tcache_count=0"}
+
+
+class SetupError(Exception):
+    """The mutants cannot be judged."""
+
+
+@dataclass(frozen=True)
+class Mutant:
+    number: int  # as in mutant.h
+    file: str
+    condition: conditions.Condition
+
+    @property
+    def place(self) -> str:
+        return f"{self.file} {self.condition.function}"
+
+    @property
+    def name(self) -> str:
+        return f"{self.place}: {self.condition.text} -> {'false' if self.number % 2 else 'true'}"
+
+
+@dataclass
+class Case:
+    program: str
+    args: tuple[str, ...] = ()
+    test: str = ""
+    passes: bool = False  # without a mutant; otherwise the case is not used
+    cpu_s: float = 0
+    reached: frozenset[int] = frozenset()  # the mutants that would change the value of a condition
+
+    @property
+    def name(self) -> str:
+        return " ".join((self.program, *(self.args or (self.test,))))
+
+    def start(self, output: int, **env: str) -> subprocess.Popen:
+        return subprocess.Popen([OUT / self.program, *self.args], cwd=ROOT, env={**ENV, "CASE": self.test, **env}, stdout=output,
+                                stderr=subprocess.STDOUT)
+
+    def measure(self) -> None:
+        """Runs the case without a mutant."""
+        with self.start(subprocess.PIPE) as process:
+            output = process.stdout.read().decode(errors="replace")
+            _, process.returncode, usage = os.wait4(process.pid, 0)
+        self.cpu_s = usage.ru_utime + usage.ru_stime
+        self.passes = process.returncode == 0
+        self.reached = frozenset(map(int, output.partition("\nreached")[2].split() if self.passes else ()))
+
+    def catches(self, mutant: Mutant) -> bool:
+        limit_ms = round(1000 * (HANG_FACTOR * self.cpu_s + HANG_EXTRA_S))
+        return self.start(subprocess.DEVNULL, MUTANT=f"{mutant.number}:{limit_ms}").wait() != 0
+
+
+def state_machine_files() -> list[Path]:
+    return sorted(p for p in SOURCES.glob("*.[ch]")
+                  if p.name in ("internal.h", "judge.c", "message.c") or '#include "speaker/failover/internal.h"' in p.read_text())
+
+
+def instrument() -> list[Mutant]:
+    """Writes the instrumented sources. An unchanged file keeps its time, so that make skips it."""
+    files, copies = state_machine_files(), OUT / "src" / rel(SOURCES)
+    copies.mkdir(parents=True, exist_ok=True)
+    for stale in {p.name for p in copies.glob("*.[ch]")} - {p.name for p in files}:
+        (copies / stale).unlink()
+    mutants = []
+    for i, path in enumerate(files):
+        source, first, copy = path.read_bytes(), i * CONDITIONS_PER_FILE, copies / path.name
+        try:
+            found = conditions.find(source)
+        except SyntaxError as e:
+            raise SetupError(f"{rel(path)}: {e}") from e
+        assert len(found) <= CONDITIONS_PER_FILE
+        text = conditions.instrument(source, found, first)
+        if not copy.exists() or copy.read_bytes() != text:
+            copy.write_bytes(text)
+        mutants += [Mutant(2 * n + value, path.name, c) for n, c in enumerate(found, first) for value in (0, 1)]
+    return mutants
+
+
+def programs() -> list[str]:
+    return [*sorted(p.stem for p in TESTS.glob("check_*.c") if re.match(r"check_(failover|judge|message)", p.stem)), "sim"]
+
+
+def make_arguments(names: list[str]) -> list[str]:
+    return ["-f", "Makefile", "-f", "test/mutation/rules.mk", *(rel(OUT / name) for name in names)]
+
+
+def cases_of(program: str) -> list[Case]:
+    if program == "sim":
+        return [Case(program, (flag, str(seed))) for flag, n in SIM_SEEDS.items() for seed in range(n)]
+    listing = subprocess.run([OUT / program], env=ENV, capture_output=True, text=True, check=True).stdout
+    return [Case(program, test=name) for name in re.findall(r"^case (\S+)$", listing, re.M)]

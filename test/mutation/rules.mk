@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+# Read after the Makefile. Links the unit tests and the simulator with the instrumented sources in build/mutation/src, whose objects come
+# before speaker.a and so replace its members.
+M       := $(BUILD)/mutation
+MUTATED := $(patsubst %.c,%.o,$(wildcard $(M)/src/speaker/failover/*.c)) $(O)/test/mutation/mutant.o
+
+$(M)/src/%.o: $(M)/src/%.c $(O)/flags
+	$(Q)$(CCACHE) $(CC) -iquote $(M)/src $(CCALL) -O1 -g0 -w -include test/mutation/mutant.h -MMD -MP -c -o $@ $<
+$(M)/check_%: $$(call unit_object,check_$$*) $(MUTATED) $(O)/test/mutation/one_case.o $(HOOKS) $(O)/test.a $(O)/speaker.a $(O)/common.a
+	$(Q)$(CC) $(LDALL) -s $(WRAP) -Wl,--wrap=_tcase_add_test -o $@ $^ $(TLIBS) $(LIBS)
+$(M)/sim: $(SIMOBJ) $(MUTATED) $(O)/speaker.a $(O)/common.a
+	$(Q)$(CC) $(LDALL) -s $(SIMWRAP:%=-Wl$(comma)--wrap=%) -o $@ $^ $(LIBS)
+
+-include $(MUTATED:.o=.d)
