@@ -40,6 +40,7 @@ LONG: dict[str, Part] = {
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
     "sim": lambda: stages.sim_stage(1000, 20000),
+    "mutation": stages.mutation_stage,
     "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
     "controller": e2e("service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes", "invalid_config",
                       "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),
@@ -90,7 +91,7 @@ WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
 # The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
 # CPU-bound ones run after the labs.
 TIMING_SENSITIVE = ("failover", "controller", "speaker", "kernel")
-CPU_BOUND = ("tsan", "release", "clang", "compilers", "sim", "model")
+CPU_BOUND = ("tsan", "release", "clang", "compilers", "sim", "mutation", "model")
 
 
 class Totals:
