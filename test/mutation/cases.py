@@ -16,7 +16,7 @@ TESTS = ROOT / "test/unit/speaker/failover"
 CONDITIONS_PER_FILE = 512  # Each file has its own range of numbers, so that a change recompiles only that file.
 SIM_SEEDS = {"--event-seed": 300, "--duty-seed": 30}
 # A mutant hangs if a case needs this much more CPU time with it than without it.
-HANG_FACTOR, HANG_EXTRA_S = 10, 0.5
+HANG_FACTOR, HANG_EXTRA_S = 10, 0.2
 # glibc overwrites freed memory, so that most uses after free crash without a sanitizer.
 ENV = {"CK_FORK": "no", "GLIBC_TUNABLES": "glibc.malloc.perturb=165:glibc.malloc.tcache_count=0"}
 

@@ -5,6 +5,7 @@ import json
 import math
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from itertools import groupby
 from pathlib import Path
 
 from test.mutation.cases import OUT, Case, Mutant, SetupError
@@ -39,11 +40,9 @@ def hunt(mutants: list[Mutant], cases: list[Case], jobs: int, budget_s: float = 
         caught.pop(mutant.name, None)
 
     with ThreadPoolExecutor(jobs) as pool:
-        try:
-            list(pool.map(Case.measure, cases))
-            list(pool.map(try_cases, mutants))
-        finally:
-            pool.shutdown(cancel_futures=True)
+        list(pool.map(Case.measure, cases))
+        for _, of_file in groupby(mutants, key=lambda m: m.file):  # An interrupted run keeps the results of the finished files.
+            list(pool.map(try_cases, of_file))
             LAST_RUN.write_text(json.dumps(caught, indent=0))
 
 
