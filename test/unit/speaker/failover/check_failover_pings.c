@@ -1,0 +1,365 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the pings and probes with which a standby checks an owner's node, and how it finds witnesses. */
+#include "test/lib/speaker/failover_script.h"
+
+#define FIRST    "n0,n1,n2"
+#define SECOND   "n0,n2,n1"
+#define ROUND_MS (T_MS / 16)
+
+static struct failover_path *path(void)
+{
+        return peer(0)->paths;
+}
+
+static const struct failover_lan_evidence *evidence(unsigned lan)
+{
+        return failover_lan_evidence(t.fo, lan);
+}
+
+static void start_without_forwarding_check(const char *lists)
+{
+        t.conf.forwarding = FAILOVER_FORWARDING_OFF;
+        start_as_standby(lists);
+}
+
+static unsigned checks_of(int i)
+{
+        return t.seen.pings[i] + t.seen.syns[i];
+}
+
+/* ---- Pings ---- */
+
+START_TEST(running_owner_is_pinged_only_until_it_and_the_gateway_have_answered)
+{
+        t.hosts[0].no_pings = t.hosts[0].no_forwarding = _i % 2;
+        t.hosts[GATEWAY].no_pings = _i / 2;
+        start_without_forwarding_check(FIRST);
+        run(12000);
+        EXPECT_EQ(checks_of(0), _i % 2 ? 6 * PING_N_KINDS : 0);
+        EXPECT_EQ(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i / 2 ? 2 : 0);
+        EXPECT_EQ(t.seen.probes, 0);
+}
+END_TEST
+
+START_TEST(new_path_is_explored_at_once)
+{
+        t.n_vips = 2;
+        start_without_forwarding_check(FIRST);
+        t.links[1].lan = 2;
+        failover_on_links(t.fo);
+        run(1);
+        EXPECT_EQ(checks_of(0), PING_N_KINDS);
+        EXPECT_EQ(t.seen.check.to.lan, 2);
+        EXPECT_EQ(peer(0)->route.lan, LAN);
+        ck_assert(ip_equal(&path()->next->sample, &t.vips[0].ip));
+}
+END_TEST
+
+START_TEST(path_keeps_its_first_vip_and_goes_with_its_last)
+{
+        t.n_vips = 2;
+        start_without_forwarding_check(FIRST);
+        ck_assert(ip_equal(&path()->sample, &t.vips[0].ip));
+        ck_assert(!path()->next);
+        t.n_vips = 0;
+        set_lists("");
+        run(1);
+        ck_assert(!path());
+}
+END_TEST
+
+START_TEST(no_path_is_made_without_a_socket_or_a_mac_address)
+{
+        if (_i)
+                t.links[0].lan = 0;
+        else
+                memset(t.hosts[0].says.mac, 0, 6);
+        start_without_forwarding_check(FIRST);
+        ck_assert(!path());
+}
+END_TEST
+
+START_TEST(owner_without_a_path_does_not_wake_this_node)
+{
+        memset(t.hosts[0].says.mac, 0, 6);
+        start_without_forwarding_check(FIRST);
+        fall_silent(0);
+        run(1000);
+        EXPECT_EQ(peer(0)->pinged_ms, 0);
+}
+END_TEST
+
+START_TEST(silent_owner_is_pinged_faster_while_its_node_does_not_answer)
+{
+        start_without_forwarding_check(FIRST);
+        if (_i)
+                power_off(0);
+        else
+                fall_silent(0);
+        run(200);
+        forget();
+        run(10 * ROUND_MS);
+        EXPECT_NEAR(checks_of(0), _i ? 10 : 4, 1);
+        EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 10 : 0, 0);
+}
+END_TEST
+
+START_TEST(ping_that_cannot_be_sent_is_replaced_by_the_next_kind)
+{
+        t.no_source[FAILOVER_CHECK_ECHO] = _i == 0 || _i == 4;
+        t.no_source[FAILOVER_CHECK_SYN] = _i == 1;
+        t.vips[0].tcp_port = _i == 2 ? 0 : 80;
+        start_without_forwarding_check(FIRST);
+        if (_i >= 3)
+                peer(0)->route.ip.family = IP_NONE;
+        t.hosts[0].no_udp = _i >= 3;
+        power_off(0);
+        run(200);
+        forget();
+        run(8 * ROUND_MS);
+        EXPECT_EQ(checks_of(0), 8);
+        EXPECT_EQ(t.seen.syns[0], _i == 0 || _i == 3 ? 4 : _i == 4 ? 8 : 0);
+}
+END_TEST
+
+START_TEST(no_check_is_sent_without_a_lan_or_a_mac_address)
+{
+        static const uint8_t none[6];
+
+        start_without_forwarding_check(FIRST);
+        vip()->link.lan = _i ? LAN : 0;
+        ck_assert(!failover_send_syn(t.fo, vip(), _i ? none : t.hosts[0].mac, 1));
+        if (_i == 0)
+                failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        EXPECT_EQ(t.seen.checks[FAILOVER_CHECK_WITNESSES], 0);
+}
+END_TEST
+
+START_TEST(reply_to_a_ping_counts_once)
+{
+        uint64_t answered_ms;
+
+        start_without_forwarding_check(FIRST);
+        answered_ms = peer(0)->node.ping_ms;
+        reply(0, path()->acked);
+        reply(0, path()->sent + PING_N_KINDS);
+        EXPECT_EQ(peer(0)->node.ping_ms, answered_ms);
+}
+END_TEST
+
+START_TEST(only_the_first_reply_of_a_check_is_acted_on_at_once)
+{
+        start_without_forwarding_check(FIRST);
+        if (_i > 0)
+                peer(0)->watch = WATCH_CHECK;
+        if (_i == 2)
+                path()->replies.last_ms = t.now_ms - 10;
+        path()->sent += PING_N_KINDS;
+        reply(0, path()->sent);
+        EXPECT_EQ(t.fo->dirty, _i == 1);
+}
+END_TEST
+
+START_TEST(path_whose_vip_has_gone_or_moved_proves_nothing)
+{
+        start_without_forwarding_check(FIRST);
+        power_off(0);
+        run(300);
+        if (_i)
+                vip()->link.lan = 2;
+        else
+                path()->sample = t.vips[9].ip;
+        forget();
+        failover_ping_tick(t.fo, peer(0), t.now_ms + ROUND_MS);
+        EXPECT_EQ(checks_of(0), 0);
+        EXPECT_EQ(peer(0)->node.rounds, 0);
+}
+END_TEST
+
+/* ---- Probes ---- */
+
+START_TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs)
+{
+        static const struct {
+                bool never_pinged, down, restarts, resumes, mute;
+                unsigned probes;
+        } rows[] = {
+                { false, false, false, false, false, 4 },
+                { true, true, false, false, false, 5 },
+                { false, true, false, false, false, 0 },
+                { false, false, true, false, false, 0 },
+                { false, false, false, true, false, 0 },
+                { false, false, false, false, true, 0 },
+        };
+
+        t.hosts[0].no_pings = t.hosts[0].no_forwarding = rows[_i % 6].never_pinged;
+        start_without_forwarding_check(_i == 6 ? SECOND : FIRST);
+        if (rows[_i % 6].restarts)
+                restart_speaker(0);
+        else if (rows[_i % 6].resumes)
+                say(0, OWNERSHIP_RECHECKING, 3, 0);
+        else if (rows[_i % 6].down)
+                power_off(0);
+        else
+                fall_silent(0);
+        run(200);
+        if (_i == 6) { /* The node has answered during the silence, but has stopped too. */
+                t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
+                run(500);
+        }
+        END_TEST
+
+        forget();
+        if (rows[_i % 6].mute) {
+                peer(0)->speaks = false;
+                failover_ping_tick(t.fo, peer(0), t.now_ms + T_MS);
+        } else
+                run(_i == 6 ? 200 : 460);
+        EXPECT_NEAR(t.seen.probes, _i == 6 ? 0 : rows[_i].probes, _i == 1);
+        EXPECT_NEAR(t.seen.decoys, t.seen.probes / 2, t.seen.probes % 2);
+}
+
+START_TEST(owner_counts_as_impersonated_while_decoys_are_answered)
+{
+        start_without_forwarding_check(FIRST);
+        t.no_probes = _i == 2;
+        t.hosts[0].claims = _i == 1;
+        fall_silent(0);
+        for (int ms = 0; ms < 1500; ms += 10) {
+                run(10);
+                if (_i != 1)
+                        claim(0);
+        }
+        END_TEST
+
+        EXPECT_EQ(failover_peer_is_impersonated(peer(0)), _i == 0);
+        if (_i > 0) {
+                EXPECT_EQ(peer(0)->decoy.score, 0);
+                return;
+        }
+        forget();
+        peer(0)->decoy.score = 8;
+        while (t.seen.decoys < 2)
+                run(1);
+        EXPECT_EQ(peer(0)->decoy.score, 6);
+}
+
+/* ---- Witnesses ---- */
+
+START_TEST(request_to_the_witnesses_also_pings_one_candidate_that_answers)
+{
+        t.no_source[FAILOVER_CHECK_ECHO] = _i == 1;
+        start_without_forwarding_check(_i == 3 ? "n0,n2,n3" : "n0,n2");
+        if (_i == 2)
+                lose(2);
+        forget();
+        for (int i = 0; i < 12; i++)
+                failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        EXPECT_EQ(t.seen.pings[2] + t.seen.pings[3], _i == 2 ? 0 : 12);
+        EXPECT_EQ(t.seen.pings[0], 0);
+}
+END_TEST
+
+START_TEST(only_a_recent_reply_of_a_witness_counts_and_only_for_its_lan)
+{
+        uint32_t token;
+
+        t.n_vips = 2;
+        t.links[1].lan = 2;
+        start_as_owner("n1");
+        t.hosts[GATEWAY].no_pings = t.hosts[NEIGHBOR].no_pings = true;
+        failover_ask_witnesses(t.fo, vip() + 1, 0, t.now_ms);
+        failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        token = t.seen.check.token;
+        run(_i == 1 ? T_MS : 1);
+        reply(_i == 3 ? NEIGHBOR : GATEWAY, token - (_i == 2 ? 16 : 0));
+        EXPECT_EQ(evidence(LAN)->any_host.last_ms != 0, _i % 3 == 0);
+        EXPECT_EQ(evidence(LAN)->gateway.last_ms != 0, _i == 0);
+        EXPECT_EQ(evidence(2)->any_host.last_ms, 0);
+}
+END_TEST
+
+START_TEST(gateway_is_no_peer_and_needs_a_vip_on_its_lan)
+{
+        start_as_owner("n1");
+        failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        if (_i)
+                set_lists("");
+        else
+                failover_add_peer_macs(t.fo, "n2", &t.hosts[GATEWAY].mac, 1);
+        run(1);
+        EXPECT_EQ(evidence(LAN)->any_host.last_ms, t.now_ms);
+        EXPECT_EQ(evidence(LAN)->gateway.last_ms, 0);
+}
+END_TEST
+
+START_TEST(lan_that_was_asked_least_recently_gives_way)
+{
+        start_as_owner("n1");
+        for (unsigned lan = 1; lan <= LANS_MAX + 1; lan++) {
+                vip()->link.lan = lan;
+                failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+                run(1);
+        }
+        END_TEST
+
+        EXPECT_EQ(evidence(1)->any_host.last_ms, 0);
+        ck_assert(evidence(2)->any_host.last_ms != 0 && evidence(LANS_MAX + 1)->any_host.last_ms != 0);
+}
+
+START_TEST(host_on_an_unknown_lan_is_only_a_sign_of_connectivity)
+{
+        struct failover before;
+
+        start("");
+        t.fo->connected_ms = t.now_ms;
+        memcpy(&before, t.fo, sizeof(before));
+        failover_lan_on_host(t.fo, 7, t.now_ms);
+        failover_lan_on_host(t.fo, 0, t.now_ms);
+        ck_assert_mem_eq(&before, t.fo, sizeof(before));
+        EXPECT_EQ(evidence(7)->any_host.first_ms | evidence(7)->any_host.last_ms |
+                        evidence(7)->gateway.first_ms | evidence(7)->gateway.last_ms,
+                0);
+}
+END_TEST
+
+START_TEST(nothing_counts_as_recent_just_after_boot)
+{
+        t.now_ms = 100;
+        start_as_owner("n1,n2");
+        t.now_ms = 200;
+        reply(GATEWAY, 0);
+        ck_assert(!failover_peer_was_convicted(peer(2), t.now_ms));
+        ck_assert(t.fo->connected_ms != t.now_ms);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("failover_pings");
+        TCase *tc = tcase_create("failover_pings");
+
+        tcase_add_checked_fixture(tc, setup, teardown);
+        tcase_add_loop_test(tc, running_owner_is_pinged_only_until_it_and_the_gateway_have_answered, 0, 4);
+        tcase_add_test(tc, new_path_is_explored_at_once);
+        tcase_add_test(tc, path_keeps_its_first_vip_and_goes_with_its_last);
+        tcase_add_loop_test(tc, no_path_is_made_without_a_socket_or_a_mac_address, 0, 2);
+        tcase_add_test(tc, owner_without_a_path_does_not_wake_this_node);
+        tcase_add_loop_test(tc, silent_owner_is_pinged_faster_while_its_node_does_not_answer, 0, 2);
+        tcase_add_loop_test(tc, ping_that_cannot_be_sent_is_replaced_by_the_next_kind, 0, 5);
+        tcase_add_loop_test(tc, no_check_is_sent_without_a_lan_or_a_mac_address, 0, 2);
+        tcase_add_test(tc, reply_to_a_ping_counts_once);
+        tcase_add_loop_test(tc, only_the_first_reply_of_a_check_is_acted_on_at_once, 0, 3);
+        tcase_add_loop_test(tc, path_whose_vip_has_gone_or_moved_proves_nothing, 0, 2);
+        tcase_add_loop_test(
+                tc, owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs, 0, 7);
+        tcase_add_loop_test(tc, owner_counts_as_impersonated_while_decoys_are_answered, 0, 3);
+        tcase_add_loop_test(tc, request_to_the_witnesses_also_pings_one_candidate_that_answers, 0, 4);
+        tcase_add_loop_test(tc, only_a_recent_reply_of_a_witness_counts_and_only_for_its_lan, 0, 4);
+        tcase_add_loop_test(tc, gateway_is_no_peer_and_needs_a_vip_on_its_lan, 0, 2);
+        tcase_add_test(tc, lan_that_was_asked_least_recently_gives_way);
+        tcase_add_test(tc, host_on_an_unknown_lan_is_only_a_sign_of_connectivity);
+        tcase_add_test(tc, nothing_counts_as_recent_just_after_boot);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}

@@ -1,0 +1,725 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for whom a speaker waits before it uses a VIP that no peer owns, how it probes, and what a reply means. */
+#include "test/lib/speaker/failover_script.h"
+
+#define BEST     "n1,n0,n2"
+#define SECOND   "n0,n1,n2"
+#define USUAL_MS (FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS)
+#define QUICK_MS (2 * FAILOVER_QUICK_GAP_MS)
+#define MUTE_MS  (FAILOVER_CONFLICT_PROBES * 2 * FAILOVER_QUICK_GAP_MS)
+#define WAIT_MS  (FAILOVER_API_TIMEOUT_MS + T_MS / 3)
+
+static void start_probing(const char *lists)
+{
+        start(lists);
+        ck_assert(run_until(FAILOVER_PROBING, 2 * WAIT_MS) < 2 * WAIT_MS);
+}
+
+static void start_blocked_by(int host, const char *lists)
+{
+        t.hosts[host].claims = true;
+        start(lists);
+        run(FAILOVER_SKEW_MS + 500);
+        ck_assert(run_until(FAILOVER_BLOCKED, 2000) < 2000);
+}
+
+/* n0 is mute and the best candidate, so n1 takes it for the owner. */
+static void start_behind_mute_owner(enum script_speaker speaker, const char *lists)
+{
+        t.hosts[0].speaker = speaker;
+        start(lists);
+        run(1);
+        claim(0);
+        run(M_MS);
+        EXPECT_EQ(owner(), 0);
+        forget();
+}
+
+static void miss_fast_pings(int i, uint64_t ms)
+{
+        for (uint64_t waited_ms = 0; waited_ms < ms && state() != FAILOVER_ACTIVE; waited_ms += 50) {
+                failover_on_fast_ping(t.fo, t.hosts[i].name, false, t.now_ms);
+                run(50);
+        }
+}
+
+static struct failover_blocked_vip blocked(void)
+{
+        struct failover_blocked_vip b;
+
+        EXPECT_EQ(failover_get_blocked(t.fo, &b, 1), 1);
+        return b;
+}
+
+/* ---- Waiting for other nodes ---- */
+
+static const struct {
+        const char *list;
+        enum ownership_role role;
+        enum fitness fitness;
+        bool leaving;
+        uint64_t wait_ms;
+        enum failover_watch watch;
+} waits[] = {
+        { BEST, OWNERSHIP_STANDBY, FITNESS_FIT, false, 0, WATCH_NONE },
+        { SECOND, OWNERSHIP_STANDBY, FITNESS_FIT, false, WAIT_MS, WATCH_SECOND },
+        { SECOND, OWNERSHIP_STANDBY, FITNESS_NO_LINK, false, 0, WATCH_NONE },
+        { SECOND, OWNERSHIP_STANDBY, FITNESS_UNKNOWN_VIP, false, FAILOVER_API_TIMEOUT_MS, WATCH_NONE },
+        { SECOND, OWNERSHIP_STANDBY, FITNESS_UNKNOWN_VIP, true, 0, WATCH_NONE },
+        { BEST, OWNERSHIP_STANDBY, FITNESS_UNKNOWN_VIP, false, 0, WATCH_NONE },
+        { SECOND, OWNERSHIP_CLAIMING, FITNESS_FIT, false, M_MS, WATCH_SECOND },
+        { BEST, OWNERSHIP_CLAIMING, FITNESS_FIT, false, 0, WATCH_NONE },
+        { BEST, OWNERSHIP_RECHECKING, FITNESS_FIT, false, M_MS, WATCH_SECOND },
+};
+
+START_TEST(first_use_waits_for_a_peer_that_works_on_the_vip_or_is_about_to)
+{
+        t.hosts[0].says.role = waits[_i].role;
+        t.hosts[0].says.fitness = waits[_i].fitness;
+        t.hosts[0].meta.leaving = waits[_i].leaving;
+        start(waits[_i].list);
+        EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS), waits[_i].wait_ms, 5);
+        failover_on_links(t.fo);
+        run(1);
+        EXPECT_EQ(peer(0)->watch, waits[_i].watch);
+}
+END_TEST
+
+START_TEST(first_use_waits_for_a_statement_until_the_peer_is_lost)
+{
+        t.hosts[2].silent = true;
+        start(BEST);
+        EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS), T_MS / 2, 5);
+}
+END_TEST
+
+START_TEST(probing_ends_for_a_better_node_only_if_this_one_is_blocked)
+{
+        t.hosts[0].says.fitness = FITNESS_NO_LINK;
+        t.hosts[FOREIGN].claims = _i;
+        t.conf.probe_gap_ms = FAILOVER_RFC5227_GAP_MS;
+        start_probing(SECOND);
+        run(WAIT_MS + 100);
+        t.hosts[0].says.fitness = FITNESS_FIT;
+        say(0, OWNERSHIP_CLAIMING, 0, 0);
+        EXPECT_EQ(state() == FAILOVER_BACKUP, _i);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i);
+}
+END_TEST
+
+START_TEST(probing_goes_on_if_a_new_candidate_is_silent_but_the_vip_waits_for_it)
+{
+        start_probing(BEST);
+        t.hosts[3].silent = true;
+        set_lists(BEST ",n3");
+        run(USUAL_MS + 50);
+        EXPECT_EQ(state(), FAILOVER_PROBING);
+        EXPECT_EQ(t.seen.probes, FAILOVER_CONFLICT_PROBES);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS / 2 - USUAL_MS - 50, 5);
+}
+END_TEST
+
+START_TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date)
+{
+        start_as_standby(SECOND);
+        t.no_api = _i == 1;
+        t.hosts[0].says.fitness = _i == 2 ? FITNESS_INELIGIBLE : FITNESS_UNKNOWN_VIP;
+        say(0, OWNERSHIP_STANDBY, 3, 0);
+        EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS), _i == 0 ? FAILOVER_SKEW_MS : _i == 1 ? M_MS : 0, 5);
+        t.no_api = true;
+        failover_on_api_result(t.fo, false, t.now_ms);
+        if (_i == 1)
+                return;
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), USUAL_MS, 5);
+        EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_HANDOVER);
+}
+END_TEST
+
+/* ---- The probes ---- */
+
+static const struct {
+        const char *list;
+        enum script_speaker n0;
+        enum failover_peer_status status;
+        bool saved;
+        unsigned probes;
+        uint64_t ms;
+} plans[] = {
+        { BEST, SPEAKER_CURRENT, FAILOVER_PEER_ALIVE, false, 5, 5 * 200 },
+        { BEST, SPEAKER_CURRENT, FAILOVER_PEER_ALIVE, false, 0, 0 },
+        { BEST, SPEAKER_CURRENT, FAILOVER_PEER_ALIVE, true, 0, USUAL_MS },
+        { BEST, SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, false, 5, QUICK_MS },
+        { BEST, SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, true, 5, MUTE_MS },
+        { BEST, SPEAKER_LEGACY, FAILOVER_PEER_DEAD, false, 5, 5 * 200 },
+        { BEST, SPEAKER_EARLIER, FAILOVER_PEER_ALIVE, false, 5, 5 * 200 },
+        { "n1,n2,n0", SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, false, 5, 5 * 200 },
+};
+
+START_TEST(probes_are_quick_only_if_a_legacy_speaker_is_about_to_stop)
+{
+        t.hosts[0].speaker = plans[_i].n0;
+        t.conf.probes = plans[_i].probes;
+        t.conf.probe_gap_ms = 200;
+        t.vips[0].probe_first = plans[_i].saved;
+        start(plans[_i].list);
+        set_status(0, plans[_i].status);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), plans[_i].ms + 2, 2);
+        EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_FIRST_USE);
+}
+END_TEST
+
+START_TEST(mute_owner_that_is_gone_is_replaced_with_the_right_cause)
+{
+        const bool left = _i > 0;
+
+        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        set_status(0, left ? FAILOVER_PEER_LEFT : FAILOVER_PEER_DEAD);
+        if (_i == 2)
+                peer(0)->status_ms -= FAILOVER_SKEW_MS;
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), _i == 1 ? QUICK_MS : MUTE_MS, 3);
+        EXPECT_EQ(t.seen.event.cause, left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED);
+        EXPECT_EQ(t.seen.event.move, left ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN);
+        EXPECT_EQ(t.seen.event.detected_ms, t.seen.event.probed_ms);
+}
+END_TEST
+
+START_TEST(many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered)
+{
+        t.conf.probe_gap_ms = _i == 1 ? FAILOVER_RFC5227_GAP_MS : FAILOVER_PROBE_GAP_MS;
+        if (_i == 2) {
+                start_blocked_by(FOREIGN, BEST);
+                t.hosts[FOREIGN].claims = false;
+                run(vip()->in.blocked.until_ms - t.now_ms - 1);
+        } else {
+                start(BEST);
+                run(1);
+        }
+        END_TEST
+
+        t.fo->tokens = 10;
+        t.fo->tokens_ms = t.now_ms;
+        forget();
+        run_until(FAILOVER_ACTIVE, 2 * M_MS);
+        EXPECT_EQ(t.seen.probes, _i == 0 ? 1 : FAILOVER_CONFLICT_PROBES);
+        EXPECT_EQ(t.seen.event.cause, _i == 2 ? FAILOVER_CAUSE_UNBLOCKED : FAILOVER_CAUSE_FIRST_USE);
+}
+
+START_TEST(vip_is_not_used_while_no_probe_can_be_sent)
+{
+        t.hosts[0].speaker = _i ? SPEAKER_LEGACY : SPEAKER_CURRENT;
+        t.no_probes = true;
+        start(BEST);
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 3000), 3000);
+        ck_assert(t.seen.ticks < 100);
+}
+END_TEST
+
+START_TEST(rate_limit_delays_the_probes_unless_clients_wait)
+{
+        t.hosts[0].speaker = _i ? SPEAKER_LEGACY : SPEAKER_CURRENT;
+        start_probing(BEST);
+        vip()->in.probing.sent = 0;
+        t.now_ms = vip()->in.probing.next_ms;
+        t.fo->tokens = 0;
+        t.fo->tokens_ms = t.now_ms;
+        forget();
+        for (size_t i = 0; i < vip()->n_slots; i++)
+                failover_slot_confirm(vip(), &vip()->slots[i]);
+        failover_evaluate(t.fo, vip(), t.now_ms);
+        EXPECT_EQ(t.seen.probes, 0);
+        EXPECT_EQ(state(), _i ? FAILOVER_ACTIVE : FAILOVER_PROBING);
+}
+END_TEST
+
+START_TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once)
+{
+        static const uint8_t lower[6] = { 0, 0, 0, 0, 0, 1 };
+
+        if (_i >= 3) {
+                start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+                set_status(0, FAILOVER_PEER_DEAD);
+                run_until(FAILOVER_PROBING, 100);
+        } else {
+                t.no_probes = _i == 2;
+                start_probing(BEST);
+        }
+        END_TEST
+
+        failover_on_probe(t.fo, 0,
+                _i == 1           ? t.hosts[FOREIGN].mac
+                        : _i == 3 ? t.hosts[0].mac
+                                  : lower,
+                t.now_ms);
+        EXPECT_EQ(vip()->in.probing.repeated, _i == 0 || _i == 4);
+        t.no_probes = false;
+        run(FAILOVER_QUICK_GAP_MS * 2 + 1);
+        failover_on_probe(t.fo, 0, _i == 0 ? lower : t.hosts[FOREIGN].mac, t.now_ms);
+        run_until(FAILOVER_ACTIVE, 1000);
+        EXPECT_EQ(t.seen.probes, FAILOVER_CONFLICT_PROBES + (_i == 0 || _i == 4));
+}
+
+START_TEST(probe_of_another_host_does_not_disturb_a_verification)
+{
+        t.hosts[FOREIGN].claims = t.hosts[FOREIGN].no_pings = t.hosts[FOREIGN].no_forwarding = true;
+        start(BEST);
+        run(200);
+        EXPECT_EQ(state(), FAILOVER_VERIFYING);
+        vip()->in.verifying.n_resolved = 0;
+        failover_on_probe(t.fo, 0, t.hosts[0].mac, t.now_ms);
+        EXPECT_EQ(vip()->in.verifying.round, 2);
+}
+END_TEST
+
+/* ---- A mute owner ---- */
+
+START_TEST(only_the_first_standby_watches_a_mute_owner)
+{
+        const char *name;
+
+        start_behind_mute_owner(SPEAKER_LEGACY, _i ? SECOND : "n0,n2,n1");
+        EXPECT_EQ(is_on_list(FAILOVER_LIST_FAST_PING, 0), _i);
+        EXPECT_EQ(failover_should_selftest(t.fo, 0, &name), _i);
+        run(1000);
+        EXPECT_EQ(t.seen.pings[0] + t.seen.checks[FAILOVER_CHECK_WITNESSES] + t.seen.n_events + t.seen.ticks,
+                0);
+}
+END_TEST
+
+START_TEST(silent_mute_owner_is_replaced_after_t_with_a_witness_and_after_m_without)
+{
+        uint64_t start_ms;
+
+        start_behind_mute_owner(SPEAKER_LEGACY, "n0,n1");
+        t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
+        t.hosts[GATEWAY].no_pings = t.hosts[NEIGHBOR].no_pings = _i > 0;
+        start_ms = t.now_ms;
+        miss_fast_pings(0, 2000);
+        if (_i == 2)
+                set_status(0, FAILOVER_PEER_DEAD);
+        miss_fast_pings(0, M_MS);
+        EXPECT_NEAR(t.now_ms - start_ms, _i == 0 ? T_MS : _i == 1 ? M_MS : 2000, 100);
+        if (_i < 2)
+                EXPECT_NEAR(t.seen.event.detected_ms, t.now_ms - start_ms, 100);
+        ck_assert(t.seen.pings[0] > 0);
+}
+END_TEST
+
+START_TEST(missed_fast_ping_counts_until_it_is_answered_or_expires)
+{
+        start_behind_mute_owner(SPEAKER_LEGACY, "n0,n2,n1");
+        failover_on_fast_ping(t.fo, "n0", false, t.now_ms);
+        run(T_MS / 2);
+        EXPECT_EQ(peer(0)->contact, CONTACT_LATE);
+        ck_assert(is_on_list(FAILOVER_LIST_FAST_PING, 0));
+        peer(0)->node.rounds = 3;
+        if (_i == 0)
+                failover_on_fast_ping(t.fo, "n0", true, t.now_ms);
+        if (_i == 1)
+                run(FAILOVER_SKEW_MS);
+        if (_i == 2)
+                set_status(0, FAILOVER_PEER_LEFT);
+        EXPECT_EQ(peer(0)->contact, CONTACT_OK);
+        EXPECT_EQ(peer(0)->node.rounds, _i == 0 ? 0 : 3);
+}
+END_TEST
+
+START_TEST(better_mute_candidate_ends_the_probing_and_becomes_the_owner)
+{
+        t.hosts[0].speaker = t.hosts[2].speaker = SPEAKER_EARLIER;
+        if (_i)
+                start_blocked_by(0, BEST);
+        else
+                start_probing(BEST);
+        set_lists(SECOND);
+        run(1);
+        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(owner(), 0);
+        set_lists("n2,n0,n1");
+        run(1);
+        EXPECT_EQ(owner(), 2);
+}
+END_TEST
+
+START_TEST(node_that_cannot_announce_stops_probing)
+{
+        start_probing(BEST);
+        set_link(0, FITNESS_NO_LINK);
+        run(2 * WAIT_MS);
+        EXPECT_EQ(state(), FAILOVER_BACKUP);
+}
+END_TEST
+
+START_TEST(mute_owner_that_still_answers_is_reported_after_a_while)
+{
+        const bool seems_down = _i == 1 || _i == 2;
+
+        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        t.hosts[_i >= 2 ? FOREIGN : 0].claims = true; /* Its MAC address need not be known. */
+        if (_i == 0)
+                set_lists(BEST);
+        else
+                set_status(0, seems_down ? FAILOVER_PEER_DEAD : FAILOVER_PEER_LEFT);
+        run(200);
+        EXPECT_EQ(t.seen.n_events, seems_down);
+        run(FAILOVER_SKEW_MS + 200);
+        EXPECT_EQ(t.seen.n_events, 1);
+        EXPECT_EQ(t.seen.event.type, _i == 3 ? FAILOVER_EVENT_CONFLICT : FAILOVER_EVENT_BLOCKED);
+        EXPECT_EQ(t.seen.event.cause,
+                _i == 3              ? FAILOVER_CAUSE_FOREIGN_HOST
+                        : seems_down ? FAILOVER_CAUSE_OWNER_DIED
+                                     : FAILOVER_CAUSE_PEER_CONFLICT);
+        EXPECT_EQ(node_number(blocked().node), _i == 3 ? -1 : 0);
+        ck_assert(!blocked().first_use);
+        if (_i == 0)
+                EXPECT_EQ(t.seen.pings[0], 0);
+        t.hosts[0].claims = t.hosts[FOREIGN].claims = false;
+        run_until(FAILOVER_BLOCKED, 1000);
+        run_until(FAILOVER_PROBING, 3000);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), USUAL_MS, 5);
+}
+END_TEST
+
+START_TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
+{
+        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        t.hosts[FOREIGN].claims = true;
+        set_lists(BEST);
+        run(FAILOVER_SKEW_MS + 500);
+        EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_CONFLICT);
+}
+END_TEST
+
+/* ---- Replies to the probes ---- */
+
+START_TEST(saved_vip_is_verified_at_once_and_never_announced_against_a_host)
+{
+        t.conf.policy = FAILOVER_POLICY_WARN;
+        t.conf.use_memberlist = _i;
+        t.vips[0].probe_first = true;
+        t.hosts[0].speaker = SPEAKER_LEGACY;
+        t.hosts[FOREIGN].claims = true;
+        start(BEST);
+        run(300);
+        EXPECT_EQ(state(), FAILOVER_BLOCKED);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_CONFLICT], 1);
+        EXPECT_EQ(t.seen.frames[FOREIGN], _i);
+}
+END_TEST
+
+START_TEST(confirmed_vip_is_probed_again_at_once)
+{
+        t.vips[0].probe_first = _i != 1;
+        if (_i == 3)
+                start_probing(BEST);
+        else
+                start_blocked_by(FOREIGN, BEST);
+        t.vips[0].probe_first = _i == 2;
+        forget();
+        set_lists(BEST);
+        run(1);
+        EXPECT_EQ(t.seen.probes, _i == 0);
+}
+END_TEST
+
+START_TEST(vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn)
+{
+        t.conf.policy = FAILOVER_POLICY_WARN;
+        t.vips[0].probe_only = t.hosts[FOREIGN].claims = true;
+        start(NO_LIST);
+        run(3000);
+        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(t.seen.n_events, 0);
+}
+END_TEST
+
+START_TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings)
+{
+        const int host = _i == 3 ? 0 : FOREIGN;
+
+        t.hosts[0].speaker = SPEAKER_EARLIER;
+        t.hosts[host].no_pings = t.hosts[host].no_forwarding = _i != 0;
+        t.vips[0].probe_first = true;
+        start_blocked_by(host, BEST);
+        EXPECT_EQ(blocked().first_use, _i != 3);
+        if (_i == 2) {
+                t.hosts[FOREIGN].claims = false;
+                t.hosts[NEIGHBOR].claims = true;
+        }
+        END_TEST
+
+        if (_i == 4)
+                vip()->rival.foreign = false;
+        run(vip()->in.blocked.until_ms - t.now_ms - 1);
+        forget();
+        run(3);
+        EXPECT_EQ(state(), _i == 1 || _i == 3 ? FAILOVER_BLOCKED : FAILOVER_VERIFYING);
+        EXPECT_EQ(t.seen.frames[host] + t.seen.frames[NEIGHBOR], _i != 1 && _i != 3);
+}
+
+START_TEST(mute_peer_is_not_asked_whether_it_is_a_speaker)
+{
+        t.hosts[0].speaker = SPEAKER_EARLIER;
+        t.hosts[0].claims = t.vips[0].probe_first = true;
+        start(BEST);
+        ck_assert(run_until(FAILOVER_VERIFYING, 100) < 100);
+        EXPECT_EQ(t.seen.frames[0], 0);
+}
+END_TEST
+
+START_TEST(only_the_rivals_replies_count_for_a_verification)
+{
+        start_probing(BEST);
+        t.hosts[FOREIGN].no_pings = t.hosts[FOREIGN].no_forwarding = true;
+        claim(FOREIGN);
+        claim(FOREIGN);
+        run(1);
+        claim(_i == 0 ? FOREIGN : _i == 1 ? NEIGHBOR : 2);
+        EXPECT_EQ(vip()->in.verifying.replies, _i == 0);
+        EXPECT_EQ(state(), FAILOVER_VERIFYING);
+        reply(_i == 0 ? FOREIGN : NEIGHBOR, t.seen.check.token + (_i == 2) * 2);
+        EXPECT_EQ(vip()->rival.pinged, _i == 0);
+}
+END_TEST
+
+START_TEST(peer_that_claims_a_new_vip_is_asked_or_else_believed)
+{
+        const bool lost = _i % 2, probing = _i / 2;
+
+        t.conf.probe_gap_ms = FAILOVER_RFC5227_GAP_MS;
+        if (probing)
+                start_probing(BEST);
+        else
+                start(SECOND);
+        run(5);
+        if (lost)
+                lose(3);
+        forget();
+        claim(3);
+        EXPECT_EQ(slot(3)->known, false);
+        EXPECT_EQ(owner(), lost && probing ? 3 : -1);
+        EXPECT_EQ(state(), probing && !lost ? FAILOVER_PROBING : FAILOVER_BACKUP);
+        EXPECT_EQ(mac_is_set(slot(3)->mac), lost && probing);
+}
+END_TEST
+
+START_TEST(candidate_that_claims_a_new_vip_is_asked_for_its_statement)
+{
+        t.conf.probe_gap_ms = FAILOVER_RFC5227_GAP_MS;
+        if (_i)
+                start_probing(BEST);
+        else
+                start(SECOND);
+        run(5);
+        claim(2);
+        ck_assert(slot(2)->dirty);
+}
+END_TEST
+
+START_TEST(rival_that_turns_out_to_be_a_peer_is_no_conflict)
+{
+        t.vips[0].probe_only = _i == 2;
+        t.hosts[FOREIGN].claims = true;
+        start(_i == 2 ? NO_LIST : BEST);
+        run_until(FAILOVER_VERIFYING, 100);
+        if (_i > 0)
+                lose(3);
+        t.hosts[FOREIGN].claims = false;
+        failover_add_peer_macs(t.fo, "n3", &t.hosts[FOREIGN].mac, 1);
+        run(1);
+        EXPECT_EQ(owner(), _i == 1 ? 3 : -1);
+        EXPECT_EQ(state(), _i == 1 ? FAILOVER_CHECKING_OWNER : FAILOVER_PROBING);
+        if (_i == 1)
+                return;
+        run(USUAL_MS + 10);
+        EXPECT_EQ(state(), _i ? FAILOVER_BACKUP : FAILOVER_ACTIVE);
+}
+END_TEST
+
+START_TEST(claim_for_a_vip_that_was_just_added_is_not_lost)
+{
+        t.conf.use_memberlist = false;
+        start("n1");
+        claim(FOREIGN);
+        EXPECT_EQ(state(), FAILOVER_BLOCKED);
+}
+END_TEST
+
+START_TEST(vip_that_was_this_nodes_is_no_move_and_no_first_use)
+{
+        t.conf.policy = FAILOVER_POLICY_YIELD;
+        start_as_owner(BEST);
+        t.hosts[FOREIGN].claims = true;
+        claim(FOREIGN);
+        run(1000);
+        if (_i)
+                vip()->last_owner = NULL; /* It has been forgotten. */
+        ck_assert(blocked().foreign && !blocked().first_use);
+        t.hosts[FOREIGN].claims = false;
+        run_until(FAILOVER_ACTIVE, M_MS);
+        EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_UNBLOCKED);
+        EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NONE);
+        ck_assert(!t.seen.event.node);
+}
+END_TEST
+
+START_TEST(first_use_after_a_withdrawal_is_no_handover_from_itself)
+{
+        start_as_owner("n1");
+        set_lists("n7");
+        run(10);
+        set_lists("n1");
+        run(1000);
+        EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_FIRST_USE);
+}
+END_TEST
+
+START_TEST(saved_vip_that_a_peer_owns_is_reported_once)
+{
+        t.vips[0].probe_first = _i != 1;
+        start_probing(NO_LIST);
+        if (_i == 2)
+                set_lists("");
+        else {
+                say(0, OWNERSHIP_OWNER, 3, 0);
+                say(2, OWNERSHIP_OWNER, 5, 0);
+        }
+        END_TEST
+
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i == 0);
+}
+
+/* ---- Verifying ---- */
+
+static const struct {
+        const char *name;
+        int host;
+        unsigned rounds;
+        unsigned neighbors;
+        enum failover_host is;
+        bool warns;
+} hosts[] = {
+        { "host with a firewall", FOREIGN, 0x107, 0, HOST_REAL, false },
+        { "one stray reply to a decoy", FOREIGN, 0x117, 3, HOST_REAL, false },
+        { "host that has gone", FOREIGN, 0x007, 0, HOST_NOT_REAL, false },
+        { "stale entry", FOREIGN, 0x100, 0, HOST_NOT_REAL, true },
+        { "answers decoys", FOREIGN, 0x137, 0, HOST_NOT_REAL, true },
+        { "answers for the neighbors", FOREIGN, 0x107, 4, HOST_NOT_REAL, true },
+        { "gateway", GATEWAY, 0x107, 0, HOST_NOT_REAL, true },
+};
+
+START_TEST(host_that_ignores_pings_is_judged_by_its_replies_to_probes)
+{
+        const int row = _i / 2, host = hosts[row].host;
+        const bool has_port = _i % 2;
+
+        t.vips[0].tcp_port = has_port ? 80 : 0;
+        t.conf.find_node = has_port ? t.conf.find_node : NULL;
+        t.hosts[host].no_pings = t.hosts[host].no_forwarding = true;
+        start_probing(BEST);
+        forget();
+        claim(host);
+        run(1);
+        for (unsigned round = 0; round < 9; round++) {
+                if (hosts[row].rounds >> round & 1)
+                        claim(host);
+                if (round >= 1 && round <= hosts[row].neighbors)
+                        reply(host, t.seen.check.token);
+                run(FAILOVER_VERIFY_GAP_MS - (round == 8));
+        }
+        END_TEST
+
+        EXPECT_EQ(t.seen.probes, 7);
+        EXPECT_EQ(t.seen.decoys, 3);
+        EXPECT_EQ(t.seen.checks[FAILOVER_CHECK_RESOLVE], 4);
+        EXPECT_EQ(t.seen.syns[host], has_port ? 4 : 0);
+        run(1);
+        ck_assert_msg(state() == (hosts[row].is == HOST_REAL ? FAILOVER_BLOCKED : FAILOVER_PROBING), "%s",
+                hosts[row].name);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_PROXY_ARP], hosts[row].warns);
+}
+
+START_TEST(verification_waits_while_no_probe_can_be_sent)
+{
+        start_probing(BEST);
+        claim(FOREIGN);
+        t.no_probes = true;
+        run(3000);
+        EXPECT_EQ(state(), FAILOVER_VERIFYING);
+}
+END_TEST
+
+START_TEST(ping_reply_counts_only_during_a_verification)
+{
+        uint32_t token;
+
+        t.hosts[FOREIGN].no_pings = t.hosts[FOREIGN].no_forwarding = true;
+        start_blocked_by(FOREIGN, BEST);
+        token = t.seen.check.token;
+        reply(FOREIGN, token);
+        ck_assert(!vip()->rival.pinged);
+}
+END_TEST
+
+START_TEST(node_that_is_identified_during_the_verification_is_reported_once)
+{
+        t.hosts[FOREIGN].claims = true;
+        start(BEST);
+        run_until(FAILOVER_VERIFYING, 100);
+        t.foreign_node = "n7";
+        run(1000);
+        EXPECT_EQ(state(), FAILOVER_ACTIVE);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NODE_ANSWERS], 1);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_CONFLICT], 0);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("failover_probing");
+        TCase *tc = tcase_create("failover_probing");
+
+        tcase_add_checked_fixture(tc, setup, teardown);
+        tcase_add_loop_test(
+                tc, first_use_waits_for_a_peer_that_works_on_the_vip_or_is_about_to, 0, ARRAY_LEN(waits));
+        tcase_add_test(tc, first_use_waits_for_a_statement_until_the_peer_is_lost);
+        tcase_add_loop_test(tc, probing_ends_for_a_better_node_only_if_this_one_is_blocked, 0, 2);
+        tcase_add_test(tc, probing_goes_on_if_a_new_candidate_is_silent_but_the_vip_waits_for_it);
+        tcase_add_loop_test(
+                tc, vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date, 0, 3);
+        tcase_add_loop_test(
+                tc, probes_are_quick_only_if_a_legacy_speaker_is_about_to_stop, 0, ARRAY_LEN(plans));
+        tcase_add_loop_test(tc, mute_owner_that_is_gone_is_replaced_with_the_right_cause, 0, 3);
+        tcase_add_loop_test(tc, many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered, 0, 3);
+        tcase_add_loop_test(tc, vip_is_not_used_while_no_probe_can_be_sent, 0, 2);
+        tcase_add_loop_test(tc, rate_limit_delays_the_probes_unless_clients_wait, 0, 2);
+        tcase_add_loop_test(tc, probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once, 0, 5);
+        tcase_add_test(tc, probe_of_another_host_does_not_disturb_a_verification);
+        tcase_add_loop_test(tc, only_the_first_standby_watches_a_mute_owner, 0, 2);
+        tcase_add_loop_test(
+                tc, silent_mute_owner_is_replaced_after_t_with_a_witness_and_after_m_without, 0, 3);
+        tcase_add_loop_test(tc, missed_fast_ping_counts_until_it_is_answered_or_expires, 0, 3);
+        tcase_add_loop_test(tc, better_mute_candidate_ends_the_probing_and_becomes_the_owner, 0, 2);
+        tcase_add_test(tc, node_that_cannot_announce_stops_probing);
+        tcase_add_loop_test(tc, mute_owner_that_still_answers_is_reported_after_a_while, 0, 4);
+        tcase_add_test(tc, unknown_host_is_foreign_if_the_mute_owner_runs);
+        tcase_add_loop_test(tc, saved_vip_is_verified_at_once_and_never_announced_against_a_host, 0, 2);
+        tcase_add_loop_test(tc, confirmed_vip_is_probed_again_at_once, 0, 4);
+        tcase_add_test(tc, vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn);
+        tcase_add_loop_test(tc, host_is_verified_again_only_if_it_is_new_or_answers_pings, 0, 5);
+        tcase_add_test(tc, mute_peer_is_not_asked_whether_it_is_a_speaker);
+        tcase_add_loop_test(tc, only_the_rivals_replies_count_for_a_verification, 0, 3);
+        tcase_add_loop_test(tc, peer_that_claims_a_new_vip_is_asked_or_else_believed, 0, 4);
+        tcase_add_loop_test(tc, candidate_that_claims_a_new_vip_is_asked_for_its_statement, 0, 2);
+        tcase_add_loop_test(tc, rival_that_turns_out_to_be_a_peer_is_no_conflict, 0, 3);
+        tcase_add_test(tc, claim_for_a_vip_that_was_just_added_is_not_lost);
+        tcase_add_loop_test(tc, vip_that_was_this_nodes_is_no_move_and_no_first_use, 0, 2);
+        tcase_add_test(tc, first_use_after_a_withdrawal_is_no_handover_from_itself);
+        tcase_add_loop_test(tc, saved_vip_that_a_peer_owns_is_reported_once, 0, 3);
+        tcase_add_loop_test(
+                tc, host_that_ignores_pings_is_judged_by_its_replies_to_probes, 0, 2 * ARRAY_LEN(hosts));
+        tcase_add_test(tc, verification_waits_while_no_probe_can_be_sent);
+        tcase_add_test(tc, ping_reply_counts_only_during_a_verification);
+        tcase_add_test(tc, node_that_is_identified_during_the_verification_is_reported_once);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}

@@ -1,0 +1,587 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the bookkeeping of the failover state machine: peers, deadlines, limits, lack of memory, and the queries. */
+#include "test/lib/speaker/failover_script.h"
+#include <errno.h>
+
+#include "test/lib/alloc_fault.h"
+
+#define OWNED "n1,n0,n2"
+#define FIRST "n0,n1,n2"
+
+static struct failover_peer *new_peer(unsigned number)
+{
+        char name[16];
+
+        (void)snprintf(name, sizeof(name), "x%u", number);
+        return failover_peer_get(t.fo, name);
+}
+
+static void fill_slots(void)
+{
+        for (unsigned i = 0; i < CANDIDATE_LIST_MAX + 4; i++)
+                ck_assert(failover_slot_get(t.fo, vip(), new_peer(i)));
+}
+
+/* ---- Peers and their MAC addresses ---- */
+
+START_TEST(peer_is_forgotten_when_nothing_refers_to_it)
+{
+        t.hosts[3].meta.links = _i == 1 || _i == 4 ? &(struct node_meta_link){ 0 } : NULL;
+        start(_i == 3 ? "n1,n3" : "n1");
+        run(1);
+        if (_i != 4)
+                set_status(3, FAILOVER_PEER_LEFT);
+        if (_i >= 2)
+                peer(3)->status_ms -= FAILOVER_FORGET_MS;
+        set_lists(_i == 3 ? "n1,n3" : "n1");
+        EXPECT_EQ(peer(3) != NULL, _i == 0 || _i >= 3);
+}
+END_TEST
+
+START_TEST(vip_forgets_only_the_peer_that_is_forgotten)
+{
+        struct failover_peer *p;
+
+        start_as_owner("n1");
+        p = _i ? new_peer(0) : peer(2);
+        ck_assert(new_peer(1));
+        failover_enter(t.fo, vip(), FAILOVER_YIELDING, t.now_ms);
+        vip()->last_owner = vip()->tenure.replaced = vip()->in.yielding.successor = p;
+        set_lists("n1");
+        p = _i ? NULL : p;
+        ck_assert(vip()->last_owner == p && vip()->tenure.replaced == p && failover_successor(vip()) == p);
+}
+END_TEST
+
+START_TEST(metadata_replaces_the_mac_addresses_only_if_it_lists_all_links)
+{
+        struct node_meta_link links[40] = { 0 };
+
+        start("");
+        for (size_t i = 0; i < ARRAY_LEN(links); i++)
+                links[i] = (struct node_meta_link){
+                        .name = "a-long-name", .mac = { 6, (uint8_t)i }, .up = true
+                };
+        t.hosts[2].meta.links = links;
+        t.hosts[2].meta.n_links = _i == 2 ? ARRAY_LEN(links) : (size_t)_i;
+        set_status(2, FAILOVER_PEER_ALIVE);
+        EXPECT_EQ(failover_peer_by_mac(t.fo, t.hosts[2].mac) != NULL, _i != 1);
+}
+END_TEST
+
+START_TEST(mac_address_passes_to_another_peer_only_from_one_that_is_gone)
+{
+        start("");
+        if (_i)
+                set_status(2, FAILOVER_PEER_DEAD);
+        failover_add_peer_macs(t.fo, "n3", &t.hosts[2].mac, 1);
+        ck_assert(failover_peer_by_mac(t.fo, t.hosts[2].mac) == peer(_i ? 3 : 2));
+        EXPECT_EQ(peer(2)->n_macs, !_i);
+}
+END_TEST
+
+START_TEST(peer_that_is_gone_keeps_its_other_mac_addresses)
+{
+        start("");
+        set_status(2, FAILOVER_PEER_DEAD);
+        failover_add_peer_macs(t.fo, "n2", &t.hosts[5].mac, 1);
+        failover_add_peer_macs(t.fo, "n2", &t.hosts[5].mac, 1);
+        ck_assert(failover_peer_by_mac(t.fo, t.hosts[2].mac) == peer(2));
+}
+END_TEST
+
+START_TEST(mac_addresses_are_limited_and_belong_to_known_peers)
+{
+        static const uint8_t none[1][6];
+
+        start("");
+        failover_add_peer_macs(t.fo, "n2", none, 1);
+        failover_add_peer_macs(t.fo, "n1", &t.hosts[1].mac, 1);
+        failover_add_peer_macs(t.fo, "n7", &t.hosts[7].mac, 1);
+        ck_assert(!failover_peer_by_mac(t.fo, none[0]) && !failover_peer_by_mac(t.fo, t.hosts[1].mac));
+        for (uint8_t i = 0; i < 200; i++)
+                failover_peer_add_mac(t.fo, peer(2), (const uint8_t[6]){ 6, i });
+        EXPECT_EQ(peer(2)->n_macs, 128);
+}
+END_TEST
+
+START_TEST(number_of_peers_is_limited)
+{
+        struct ownership_message m;
+
+        start("");
+        t.fo->peers->hh.tbl->num_items += 32768; /* Real ones would take too long. */
+        m = request_from(7);
+        deliver(7, &m, true);
+        EXPECT_EQ(failover_update_peer(
+                          t.fo, "n7", FAILOVER_PEER_ALIVE, &(struct failover_route){ 0 }, NULL, t.now_ms),
+                -ENOMEM);
+        t.fo->peers->hh.tbl->num_items -= 32768;
+}
+END_TEST
+
+START_TEST(news_about_this_node_itself_is_ignored)
+{
+        start_as_owner(OWNED);
+        set_status(SELF, FAILOVER_PEER_DEAD);
+        failover_on_fast_ping(t.fo, "n1", false, t.now_ms);
+        failover_on_fast_ping(t.fo, "n7", false, t.now_ms);
+        failover_watch(t.fo, t.fo->self, WATCH_SLOW);
+        EXPECT_EQ(t.fo->self->status, FAILOVER_PEER_UNKNOWN);
+        EXPECT_EQ(t.fo->self->silent_ms + t.fo->self->n_dirty + t.fo->n_slow, 0);
+}
+END_TEST
+
+START_TEST(watch_level_only_rises_until_all_vips_are_evaluated)
+{
+        start_as_standby(FIRST " n0,n2,n3,n1");
+        EXPECT_EQ(peer(0)->watch, WATCH_FAST);
+}
+END_TEST
+
+START_TEST(mute_speaker_may_run_until_shortly_after_it_has_gone)
+{
+        t.hosts[3].speaker = _i == 3 ? SPEAKER_CURRENT : SPEAKER_LEGACY;
+        start("n1,n7");
+        run(M_MS);
+        if (_i == 1 || _i == 2)
+                set_status(3, FAILOVER_PEER_LEFT);
+        if (_i == 3)
+                set_status(7, FAILOVER_PEER_DEAD); /* Nothing is known about its speaker. */
+        run(_i == 2 ? FAILOVER_SKEW_MS : 1);
+        EXPECT_EQ(failover_has_mute_peers(t.fo, t.now_ms), _i < 2);
+}
+END_TEST
+
+/* ---- Limits and lack of memory ---- */
+
+START_TEST(claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner)
+{
+        t.hosts[3].speaker = _i == 3 ? SPEAKER_CURRENT : SPEAKER_EARLIER;
+        if (_i == 0)
+                start_as_owner(OWNED);
+        else if (_i == 1)
+                start_as_standby(FIRST);
+        else
+                start(OWNED);
+        if (_i == 1)
+                restart_speaker(0);
+        run(5);
+        if (_i == 0)
+                failover_on_stall(t.fo, t.now_ms);
+        if (_i == 3)
+                peer(3)->flags = OWNERSHIP_RESTARTING;
+        fill_slots();
+        ck_assert(!failover_slot_get(t.fo, vip(), peer(3)));
+        claim(3);
+        EXPECT_EQ(owner(), _i == 1 ? 0 : -1);
+}
+END_TEST
+
+START_TEST(vip_keeps_its_old_list_while_memory_is_short)
+{
+        start_as_owner(OWNED);
+        set_lists("n7,n0");
+        alloc_fault_arm(_i);
+        failover_tick(t.fo, t.now_ms);
+        ck_assert(alloc_fault_disarm());
+        EXPECT_EQ(state(), FAILOVER_ACTIVE);
+        EXPECT_EQ(vip()->n_listed, 3);
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), FAILOVER_RETRY_MS, 5);
+}
+END_TEST
+
+START_TEST(input_for_a_vip_without_memory_is_ignored)
+{
+        start(OWNED);
+        alloc_fault_arm(0);
+        failover_evaluate(t.fo, vip(), t.now_ms);
+        ck_assert(alloc_fault_disarm());
+        t.hosts[3].speaker = SPEAKER_EARLIER;
+        set_status(3, FAILOVER_PEER_ALIVE);
+        if (_i)
+                claim(3);
+        else
+                say(2, OWNERSHIP_OWNER, 3, 0);
+        ck_assert(!vip()->slots);
+}
+END_TEST
+
+START_TEST(slot_is_not_added_without_memory)
+{
+        start_as_owner(OWNED);
+        alloc_fault_arm(0);
+        ck_assert(!failover_slot_get(t.fo, vip(), peer(3)));
+        ck_assert(alloc_fault_disarm());
+}
+END_TEST
+
+START_TEST(unchanged_list_needs_no_memory)
+{
+        start_as_owner(_i ? NO_LIST : OWNED);
+        alloc_fault_arm(0);
+        failover_evaluate(t.fo, vip(), t.now_ms);
+        ck_assert(!alloc_fault_disarm());
+}
+END_TEST
+
+START_TEST(statements_survive_a_change_of_the_list)
+{
+        start_as_standby(FIRST);
+        set_lists("n0,n2,n1");
+        failover_evaluate(t.fo, vip(), t.now_ms);
+        ck_assert(slot(0)->known && !slot(0)->dirty);
+        set_lists(NO_LIST);
+        run(1);
+        EXPECT_EQ(vip()->n_listed, 1);
+}
+END_TEST
+
+START_TEST(probes_are_limited_over_all_vips)
+{
+        start_as_owner("n1");
+        for (int i = 0; i < 2 * PROBE_BURST; i++)
+                (void)failover_send_probe(t.fo, vip(), NULL, t.now_ms);
+        EXPECT_EQ(t.seen.probes, PROBE_BURST);
+}
+END_TEST
+
+/* ---- Desired sets ---- */
+
+START_TEST(endpoints_count_as_changed_only_if_their_digest_changes)
+{
+        t.partial = _i / 2;
+        start_as_standby(FIRST);
+        t.vips[0].endpoints_digest = _i % 2;
+        set_lists("n0,n1");
+        EXPECT_EQ(vip()->endpoints_ms == t.now_ms, _i % 2);
+        EXPECT_EQ(owner(), 0);
+}
+END_TEST
+
+START_TEST(vip_from_a_partial_set_starts_anew_in_a_used_place)
+{
+        t.partial = true;
+        start_as_owner("n1 n1");
+        set_lists("n1");
+        t.vips[1].probe_only = _i;
+        forget();
+        set_lists(_i ? "n1 " NO_LIST : "n1 n1");
+        EXPECT_EQ(vip()[1].epoch, 0);
+        EXPECT_EQ(vip()[1].since_ms, t.now_ms);
+        EXPECT_EQ(t.seen.n_events, 0);
+}
+END_TEST
+
+START_TEST(peers_have_no_part_in_a_vip_that_is_only_probed)
+{
+        struct failover_fitness_entry unfit;
+
+        t.vips[0].probe_only = true;
+        start(NO_LIST);
+        run(5);
+        claim(2);
+        EXPECT_EQ(say(2, OWNERSHIP_OWNER, 3, 0).fitness, FITNESS_UNKNOWN_VIP);
+        EXPECT_EQ(state(), FAILOVER_PROBING);
+        set_link(0, FITNESS_NO_LINK);
+        run(5);
+        EXPECT_EQ(failover_get_unfit(t.fo, &unfit, 1), 0);
+}
+END_TEST
+
+/* ---- Deadlines ---- */
+
+/* An evaluation resets the deadlines that the test has moved. */
+START_TEST(tick_evaluates_only_the_vips_that_are_due)
+{
+        const size_t due = _i ? BLOCK_VIPS + 1 : 1, other_block = !_i;
+
+        t.n_vips = BLOCK_VIPS + 2;
+        start_as_owner("n1");
+        run(M_MS);
+        for (size_t v = 0; v < t.n_vips; v++)
+                vip()[v].due_ms = NEVER - 1;
+        t.fo->block_due_ms[other_block] = NEVER - 2;
+        failover_wake_vip(t.fo, vip() + due, t.now_ms + 5);
+        run(5);
+        for (size_t v = 0; v < t.n_vips; v++)
+                EXPECT_EQ(vip()[v].due_ms == NEVER, v == due);
+        ck_assert(t.fo->block_due_ms[other_block] == NEVER - 2);
+        failover_on_links(t.fo);
+        run(1);
+        for (size_t v = 0; v < t.n_vips; v++)
+                ck_assert(vip()[v].due_ms == NEVER);
+}
+END_TEST
+
+START_TEST(idle_owner_has_no_deadline)
+{
+        start_as_owner(OWNED);
+        run(M_MS);
+        ck_assert(failover_deadline(t.fo) == NEVER);
+        failover_peer_ask_now(t.fo, peer(0));
+        t.fo->due_ms = t.now_ms + 1;
+        failover_tick(t.fo, t.now_ms);
+        EXPECT_EQ(t.seen.requests[0], 0);
+}
+END_TEST
+
+START_TEST(watch_ends_soon_after_its_reason)
+{
+        start_as_standby(FIRST);
+        if (_i)
+                fall_silent(0);
+        run(FAILOVER_SKEW_MS);
+        if (_i) {
+                ck_assert(t.fo->sweep_ms <= t.now_ms + FAILOVER_SKEW_MS);
+                return;
+        }
+        END_TEST
+
+        say(2, OWNERSHIP_OWNER, 5, 0);
+        run(FAILOVER_SKEW_MS + 1);
+        EXPECT_EQ(peer(0)->watch, WATCH_NONE);
+}
+
+START_TEST(verdict_that_is_reached_during_a_tick_is_acted_on_at_once)
+{
+        start_as_owner("n1");
+        t.hosts[0].no_forwarding = true;
+        set_lists("n0,n1");
+        run(10);
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), 1190, 10);
+}
+END_TEST
+
+/* ---- Queries ---- */
+
+START_TEST(proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet)
+{
+        static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
+        const struct ip own = { IP_V4, { _i == 1 ? 192 : 172, 0, 0, 1 } };
+        struct node_meta_link links[] = { { "eth0", { 2, 0, 0, 0, 1, 0 }, true, false, subnets, 1 },
+                { "eth1", { 6 }, _i != 2, false, subnets + 1, 1 } };
+        const uint8_t *mac;
+
+        t.hosts[0].meta.links = links;
+        t.hosts[0].meta.n_links = 2;
+        start_as_standby(FIRST);
+        if (_i != 5)
+                restart_speaker(0);
+        run(10);
+        if (_i == 4)
+                free(TAKE(peer(0)->meta));
+        mac = failover_get_proxied(t.fo, 0, 2, _i == 3 ? NULL : &own);
+        EXPECT_EQ(mac ? mac[0] : 0, _i == 0 ? 6 : 0);
+}
+END_TEST
+
+START_TEST(foreign_host_is_one_that_no_peer_or_proxy_explains)
+{
+        const uint8_t *mac = t.hosts[_i == 1 ? 2 : FOREIGN].mac;
+
+        t.hosts[3].speaker = _i == 3 ? SPEAKER_LEGACY : SPEAKER_CURRENT;
+        if (_i == 2)
+                start_as_standby(FIRST);
+        else
+                start_as_owner(OWNED);
+        memcpy(vip()->rival.mac, mac, 6);
+        vip()->rival.foreign = _i == 3;
+        EXPECT_EQ(failover_is_foreign_host(t.fo, 0, mac, t.now_ms), _i % 3 == 0);
+}
+END_TEST
+
+START_TEST(only_the_first_standby_of_a_running_owner_on_its_lan_runs_the_self_test)
+{
+        static const struct {
+                enum script_speaker speaker;
+                enum fitness own, owners;
+                bool second, silent, runs;
+        } rows[] = {
+                { SPEAKER_CURRENT, FITNESS_FIT, FITNESS_FIT, false, false, true },
+                { SPEAKER_CURRENT, FITNESS_FIT, FITNESS_FIT, true, false, false },
+                { SPEAKER_CURRENT, FITNESS_OFF_SUBNET, FITNESS_FIT, false, false, false },
+                { SPEAKER_CURRENT, FITNESS_OFF_SUBNET, FITNESS_OFF_SUBNET, false, false, true },
+                { SPEAKER_LEGACY, FITNESS_OFF_SUBNET, FITNESS_FIT, false, false, true },
+                { SPEAKER_LEGACY, FITNESS_FIT, FITNESS_FIT, false, true, false },
+                { SPEAKER_CURRENT, FITNESS_FIT, FITNESS_FIT, false, true, false },
+                { SPEAKER_EARLIER, FITNESS_FIT, FITNESS_FIT, false, false, true },
+        };
+        const char *name = NULL;
+
+        t.hosts[0].speaker = rows[_i].speaker;
+        t.hosts[0].says.fitness = rows[_i].owners;
+        t.links[0].fitness = rows[_i].own;
+        start_as_standby(rows[_i].second ? "n0,n2,n1" : "n0,n1");
+        if (rows[_i].silent)
+                failover_on_fast_ping(t.fo, "n0", false, t.now_ms);
+        if (_i == 6)
+                restart_speaker(0);
+        run(100);
+        EXPECT_EQ(failover_should_selftest(t.fo, 0, &name), rows[_i].runs);
+}
+END_TEST
+
+START_TEST(unknown_mac_address_may_be_the_owners_only_if_its_speaker_lists_none)
+{
+        static const enum script_speaker speakers[] = { SPEAKER_CURRENT, SPEAKER_EARLIER, SPEAKER_LEGACY,
+                SPEAKER_LEGACY };
+
+        t.hosts[0].speaker = speakers[_i % 4];
+        if (_i == 4)
+                start_as_owner(OWNED);
+        else if (_i == 5)
+                start(FIRST);
+        else
+                start_as_standby(FIRST);
+        if (_i == 3)
+                free(TAKE(peer(0)->meta));
+        EXPECT_EQ(failover_is_owner_mac(t.fo, 0, t.hosts[FOREIGN].mac), _i == 2 || _i == 3);
+        EXPECT_EQ(failover_is_owner_mac(t.fo, 0, t.hosts[0].mac), _i < 4);
+}
+END_TEST
+
+START_TEST(dead_member_gets_fast_pings_if_it_may_be_back)
+{
+        static const struct {
+                enum script_speaker speaker;
+                bool dead, heard, lost, listed;
+        } rows[] = {
+                { SPEAKER_CURRENT, false, true, false, false },
+                { SPEAKER_CURRENT, true, true, false, true },
+                { SPEAKER_CURRENT, true, false, false, false },
+                { SPEAKER_CURRENT, true, true, true, false },
+                { SPEAKER_LEGACY, false, false, false, false },
+                { SPEAKER_LEGACY, true, false, false, true },
+                { SPEAKER_NONE, true, false, false, false },
+        };
+
+        t.hosts[3].speaker = rows[_i].speaker;
+        start_as_owner("n1");
+        if (rows[_i].dead)
+                set_status(3, FAILOVER_PEER_DEAD);
+        t.now_ms++;
+        if (rows[_i].heard)
+                tell(3);
+        if (rows[_i].lost)
+                lose(3);
+        EXPECT_EQ(is_on_list(FAILOVER_LIST_FAST_PING, 3), rows[_i].listed);
+}
+END_TEST
+
+START_TEST(absent_owner_is_awaited_once_it_is_no_member)
+{
+        static const enum failover_peer_status statuses[] = { FAILOVER_PEER_ALIVE, FAILOVER_PEER_DEAD,
+                FAILOVER_PEER_LEFT };
+
+        start_as_standby(FIRST);
+        restart_speaker(0);
+        set_status(0, statuses[_i]);
+        set_status(3, statuses[_i]);
+        run(10);
+        EXPECT_EQ(is_on_list(FAILOVER_LIST_AWAITED, 0), _i > 0);
+        ck_assert(!is_on_list(FAILOVER_LIST_AWAITED, 3));
+}
+END_TEST
+
+START_TEST(unfit_vips_are_listed_once_each)
+{
+        struct failover_fitness_entry unfit[8];
+
+        t.n_vips = 3;
+        t.links[1].fitness = FITNESS_NO_LINK;
+        start_as_standby(FIRST);
+        EXPECT_EQ(failover_get_unfit(t.fo, unfit, 8), 1);
+        EXPECT_EQ(unfit[0].fitness, FITNESS_NO_LINK);
+}
+END_TEST
+
+/* ---- The encoding ---- */
+
+static size_t encode_with_owner(uint8_t bytes[static OWNERSHIP_MESSAGE_MAX], size_t n_owners)
+{
+        struct ownership_message m = header_from(0, 0);
+
+        for (m.n_owners = 0; m.n_owners < n_owners; m.n_owners++)
+                memcpy(m.owners[m.n_owners].node, "n2", 3);
+        return ownership_encode(bytes, &m);
+}
+
+START_TEST(trailer_is_read_only_in_its_own_format_and_within_its_limit)
+{
+        enum { OWNER_LEN = 17 };
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
+        const size_t header = encode_with_owner(bytes, 0);
+        size_t n = encode_with_owner(bytes, OWNERSHIP_OWNERS_MAX);
+        struct ownership_message m;
+
+        EXPECT_EQ(n, header + 2 + (size_t)OWNERSHIP_OWNERS_MAX * OWNER_LEN);
+        bytes[header] += _i == 1;
+        bytes[header + 1] += _i == 2;
+        memcpy(bytes + n, bytes + n - OWNER_LEN, OWNER_LEN);
+        EXPECT_EQ(ownership_decode(&m, bytes, n + OWNER_LEN), 0);
+        EXPECT_EQ(m.n_owners, _i ? 0 : OWNERSHIP_OWNERS_MAX);
+}
+END_TEST
+
+START_TEST(message_with_a_long_name_or_an_entry_without_an_address_is_invalid)
+{
+        enum { NAME_AT = 40 };
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX] = { 0 };
+        const size_t n = encode_with_owner(bytes, 0);
+        struct ownership_message m;
+
+        if (_i)
+                bytes[n - 1] = 1;
+        else {
+                bytes[NAME_AT] = OWNERSHIP_NAME_MAX + 1;
+                memset(bytes + NAME_AT + 1, 'a', OWNERSHIP_NAME_MAX + 1);
+        }
+        END_TEST
+
+        EXPECT_EQ(ownership_decode(&m, bytes, sizeof(bytes)), -EBADMSG);
+}
+
+int main(void)
+{
+        Suite *s = suite_create("failover_tables");
+        TCase *tc = tcase_create("failover_tables");
+
+        tcase_add_checked_fixture(tc, setup, teardown);
+        tcase_add_loop_test(tc, peer_is_forgotten_when_nothing_refers_to_it, 0, 5);
+        tcase_add_loop_test(tc, vip_forgets_only_the_peer_that_is_forgotten, 0, 2);
+        tcase_add_loop_test(tc, metadata_replaces_the_mac_addresses_only_if_it_lists_all_links, 0, 3);
+        tcase_add_loop_test(tc, mac_address_passes_to_another_peer_only_from_one_that_is_gone, 0, 2);
+        tcase_add_test(tc, peer_that_is_gone_keeps_its_other_mac_addresses);
+        tcase_add_test(tc, mac_addresses_are_limited_and_belong_to_known_peers);
+        tcase_add_test(tc, number_of_peers_is_limited);
+        tcase_add_test(tc, news_about_this_node_itself_is_ignored);
+        tcase_add_test(tc, watch_level_only_rises_until_all_vips_are_evaluated);
+        tcase_add_loop_test(tc, mute_speaker_may_run_until_shortly_after_it_has_gone, 0, 4);
+        tcase_add_loop_test(tc, claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner, 0, 4);
+        tcase_add_loop_test(tc, vip_keeps_its_old_list_while_memory_is_short, 0, 2);
+        tcase_add_loop_test(tc, input_for_a_vip_without_memory_is_ignored, 0, 2);
+        tcase_add_test(tc, slot_is_not_added_without_memory);
+        tcase_add_loop_test(tc, unchanged_list_needs_no_memory, 0, 2);
+        tcase_add_test(tc, statements_survive_a_change_of_the_list);
+        tcase_add_test(tc, probes_are_limited_over_all_vips);
+        tcase_add_loop_test(tc, endpoints_count_as_changed_only_if_their_digest_changes, 0, 4);
+        tcase_add_loop_test(tc, vip_from_a_partial_set_starts_anew_in_a_used_place, 0, 2);
+        tcase_add_test(tc, peers_have_no_part_in_a_vip_that_is_only_probed);
+        tcase_add_loop_test(tc, tick_evaluates_only_the_vips_that_are_due, 0, 2);
+        tcase_add_test(tc, idle_owner_has_no_deadline);
+        tcase_add_loop_test(tc, watch_ends_soon_after_its_reason, 0, 2);
+        tcase_add_test(tc, verdict_that_is_reached_during_a_tick_is_acted_on_at_once);
+        tcase_add_loop_test(tc, proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet, 0, 6);
+        tcase_add_loop_test(tc, foreign_host_is_one_that_no_peer_or_proxy_explains, 0, 4);
+        tcase_add_loop_test(
+                tc, only_the_first_standby_of_a_running_owner_on_its_lan_runs_the_self_test, 0, 8);
+        tcase_add_loop_test(tc, unknown_mac_address_may_be_the_owners_only_if_its_speaker_lists_none, 0, 6);
+        tcase_add_loop_test(tc, dead_member_gets_fast_pings_if_it_may_be_back, 0, 7);
+        tcase_add_loop_test(tc, absent_owner_is_awaited_once_it_is_no_member, 0, 3);
+        tcase_add_test(tc, unfit_vips_are_listed_once_each);
+        tcase_add_loop_test(tc, trailer_is_read_only_in_its_own_format_and_within_its_limit, 0, 3);
+        tcase_add_loop_test(tc, message_with_a_long_name_or_an_entry_without_an_address_is_invalid, 0, 2);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
