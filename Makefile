@@ -69,10 +69,10 @@ LDALL   := $(OPT_$(VARIANT)) $(if $(STATIC),-static$(if $(ARM32),,-pie),-pie) -W
 # The gate links some 200 test programs with sanitizers. gold does that three times as fast as the default linker.
 FASTLD  := $(if $(filter asan tsan,$(VARIANT)),$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
-SRC     := $(wildcard common/*.c common/*/*.c $(APPS:%=%/*.c) $(APPS:%=%/*/*.c))
+SRC     := $(sort $(shell find common $(APPS) -name '*.c' 2>/dev/null))
 LIBOBJ  := $(patsubst %.c,$(O)/%.o,$(filter-out $(APPS:%=%/main.c),$(SRC)))
 BINS    := $(PROGS:%=$(BIN)/%) $(BIN)/kubectl-metallb
-UNITSRC := $(sort $(wildcard test/unit/check_*.c test/unit/*/check_*.c test/unit/*/*/check_*.c))
+UNITSRC := $(sort $(shell find test/unit -name 'check_*.c' 2>/dev/null))
 UNITS   := $(patsubst %.c,$(BIN)/unit/%,$(notdir $(UNITSRC)))
 FUZZERS := $(patsubst test/fuzz/%.c,$(BIN)/fuzz/%,$(sort $(wildcard test/fuzz/fuzz_*.c)))
 SIM     := $(BIN)/sim

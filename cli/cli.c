@@ -12,15 +12,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/bug_report.h"
-#include "cli/encode.h"
-#include "cli/fetch.h"
+#include "cli/bug_report/bug_report.h"
+#include "cli/commands/encode.h"
+#include "cli/input/fetch.h"
+#include "cli/input/plugin_policy.h"
 #include "cli/options.h"
-#include "cli/plugin_policy.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
-#include "common/kube/execrun.h"
+#include "common/kube/config/execrun.h"
 #include "common/runtime/log.h"
 
 #define WATCH_INTERVAL_S     2

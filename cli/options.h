@@ -2,7 +2,7 @@
 #pragma once
 /* options - parses the command line: a command, its argument and its flags, in any order. Help and shell
  * completion are generated from the same tables. Pure: no I/O, clock or logging. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
 

@@ -8,7 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
-#include "speaker/memberlist/config_files.h"
+#include "speaker/layer2/memberlist/config_files.h"
 
 #define SECRET_POLL_MS 5000
 

@@ -8,8 +8,8 @@
  * new key is dropped after twice the delay. */
 #include <uv.h>
 
-#include "speaker/dataplane/thread.h"
-#include "speaker/memberlist/keyring.h"
+#include "speaker/layer2/dataplane/thread.h"
+#include "speaker/layer2/memberlist/wire/keyring.h"
 
 struct key_rotation_conf { /* The struct is copied. All pointers are borrowed. */
         const char *dir; /* The directory that contains the file "secretkey". */

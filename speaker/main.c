@@ -26,8 +26,8 @@
 #include "speaker/control/loop.h"
 #include "speaker/control/restart_count.h"
 #include "speaker/key_rotation.h"
-#include "speaker/memberlist/config_files.h"
-#include "speaker/net/packet_socket.h"
+#include "speaker/layer2/memberlist/config_files.h"
+#include "speaker/layer2/net/packet_socket.h"
 #include "speaker/options.h"
 
 #define MAX_OPEN_FILES       65536

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/runtime/progflags.h"
-#include "speaker/net/frame_limit.h"
+#include "speaker/layer2/net/frame_limit.h"
 
 #define REFRESH_MAX_S 86400
 

@@ -4,7 +4,7 @@
  * plus a few that only metallb-c has. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 #include "common/base/ip.h"
-#include "speaker/failover/failover.h"
+#include "speaker/layer2/failover/failover.h"
 
 struct speaker_options { /* The strings point into argv and the environment, and are never NULL. */
         /* Options shared with MetalLB. */

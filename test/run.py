@@ -21,8 +21,8 @@ from test.stages import FAIL, LATE, PASS, SKIP, Result
 MAX_RETRIED = 2
 
 
-def e2e(*names: str) -> Part:
-    return lambda: stages.files_stage(*(f"test/e2e/test_{name}.py" for name in names))
+def e2e(folder: str, *names: str) -> Part:
+    return lambda: stages.files_stage(*(f"test/e2e/{folder}/test_{name}.py" for name in names))
 
 
 GATE: dict[str, Part] = {
@@ -42,23 +42,23 @@ LONG: dict[str, Part] = {
     "sim": lambda: stages.sim_stage(1000, 20000),
     "mutation": stages.mutation_stage,
     "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
-    "controller": e2e("service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes", "invalid_config",
-                      "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),
-    "rbac": e2e("rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
-    "speaker": e2e("link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
+    "controller": e2e("controller", "service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes",
+                      "invalid_config", "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),
+    "rbac": e2e("access", "rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
+    "speaker": e2e("speaker", "link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
-    "failover": lambda: stages.files_stage(
-        *(f"test/e2e/test_{n}.py" for n in ("failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts")),
-        *(f"test/failover/test_{n}.py" for n in ("restarts", "pods", "links"))),
+    "failover": e2e("failover", "failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts",
+                    "restarts", "pods", "links"),
     "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py"),
-    "faults": e2e("api_faults", "api_access", "etcd_restore"),
-    "migration": e2e("migrate_speakers", "migrate_helm", "third_party", "gitops"),
-    "upgrade": e2e("previous_release"),
-    "docs": e2e("lab_sandbox", "demo", "cli", "metrics", "docs", "docs_live", "docs_static"),
+    "faults": e2e("access", "api_faults", "api_access", "etcd_restore"),
+    "migration": e2e("migration", "migrate_speakers", "migrate_helm", "third_party", "gitops"),
+    "upgrade": e2e("migration", "previous_release"),
+    "docs": e2e("docs", "lab_sandbox", "demo", "cli", "metrics", "docs", "docs_live", "docs_static"),
     "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py", "test/chart/test_first_steps.py",
                                         "test/chart/test_programs.py"),
     "helm4": lambda: stages.files_stage(*(f"test/chart/test_{n}.py" for n in ("values", "invariants", "install", "first_steps")),
-                                        "test/chart/test_value_forms.py", "test/e2e/test_migrate_helm.py", env=(("TEST_HELM", "helm4"),)),
+                                        "test/chart/test_value_forms.py", "test/e2e/migration/test_migrate_helm.py",
+                                        env=(("TEST_HELM", "helm4"),)),
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
     "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
                                            "test/make/test_deps.py", variants=("release",)),

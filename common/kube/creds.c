@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/kube/file.h"
+#include "common/kube/config/file.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 

@@ -16,7 +16,7 @@
 #include "common/base/base.h"
 #include "common/base/err.h"
 #include "common/base/ip.h"
-#include "common/kube/conf.h"
+#include "common/kube/config/conf.h"
 #include "common/kube/path.h"
 #include "common/runtime/metrics.h"
 

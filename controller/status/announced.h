@@ -3,7 +3,7 @@
 /* announced - computes the desired metallb.io/Announced condition of each Service.
  *
  * The condition names the nodes that announce the Service, according to the ServiceL2Status objects that the
- * speakers write. It also shows whether the speakers' self-tests on the LAN (speaker/failover/selftest.h)
+ * speakers write. It also shows whether the speakers' self-tests on the LAN (speaker/layer2/failover/selftest.h)
  * confirm this. The ServiceL2Status objects of a speaker that is not alive (speaker_health.h) are ignored.
  *
  * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so

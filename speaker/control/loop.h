@@ -15,8 +15,8 @@
 #include "common/election/members.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
-#include "speaker/dataplane/thread.h"
-#include "speaker/failover/desired.h"
+#include "speaker/layer2/dataplane/thread.h"
+#include "speaker/layer2/failover/desired.h"
 
 struct control;
 

@@ -3,8 +3,8 @@
 /* members - the control loop's copy of the memberlist members: which nodes take part in the election, and
  * which links each node advertises. A node takes part if its speaker is alive or awaited (see dataplane_member). Pure: no I/O, clock or logging. */
 #include "common/election/members.h"
-#include "speaker/dataplane/thread.h"
-#include "speaker/failover/node_meta.h"
+#include "speaker/layer2/dataplane/thread.h"
+#include "speaker/layer2/failover/node_meta.h"
 
 struct control_members {
         char **names; /* Node names of the alive and the awaited members, sorted; owned. */

@@ -10,7 +10,7 @@
 #include "common/runtime/log.h"
 #include "common/runtime/node_probe.h"
 #include "speaker/control/watch_targets.h"
-#include "speaker/failover/failover.h"
+#include "speaker/layer2/failover/failover.h"
 
 #define SILENT_ROUNDS 4
 

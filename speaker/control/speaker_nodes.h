@@ -10,7 +10,7 @@
  *
  * Version 1.0.0 places the groups on all Nodes, and all speakers must agree on the order. So every Node counts
  * while such a speaker is alive, and for the same delay afterwards. */
-#include "speaker/dataplane/thread.h"
+#include "speaker/layer2/dataplane/thread.h"
 
 #define SPEAKER_NODES_FORGET_MS 300000
 

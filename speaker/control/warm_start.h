@@ -15,7 +15,7 @@
 
 #include "common/runtime/metrics.h"
 #include "speaker/control/state_file.h"
-#include "speaker/dataplane/thread.h"
+#include "speaker/layer2/dataplane/thread.h"
 #include "speaker/view/view.h"
 
 #define WARM_START_WAIT_MS 2000

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* failover_events - reports the decisions that the failover state machine (speaker/failover/failover.h) makes
+/* failover_events - reports the decisions that the failover state machine (speaker/layer2/failover/failover.h) makes
  * on the dataplane thread. The output consists of log lines, events on the Services that use the VIP, and
  * takeover metrics. */
 #include <sys/queue.h>
 
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
-#include "speaker/failover/failover.h"
-#include "speaker/failover/selftest.h"
+#include "speaker/layer2/failover/failover.h"
+#include "speaker/layer2/failover/selftest.h"
 #include "speaker/view/view.h"
 
 /* Limit on the node names in metric labels. Further nodes share the label value "(other)". */
@@ -29,7 +29,7 @@ struct failover_events {
         size_t n_pending_moves;
         struct series *conflicts, *selftest_failures;
         struct series *detection, *probing, *handover; /* Histograms of durations. */
-        /* The VIPs that failed the self-test (speaker/failover/selftest.h) at the last report; owned. */
+        /* The VIPs that failed the self-test (speaker/layer2/failover/selftest.h) at the last report; owned. */
         struct ip *failed_ips;
         size_t n_failed;
 };

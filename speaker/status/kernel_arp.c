@@ -10,7 +10,7 @@
 
 #include "common/runtime/log.h"
 #include "common/runtime/read_file.h"
-#include "speaker/net/netlink.h"
+#include "speaker/layer2/net/netlink.h"
 
 /* Reads net.ipv4.conf.NAME.arp_ignore. If the value cannot be read, returns 8 ("never reply") to avoid a
  * false warning. */

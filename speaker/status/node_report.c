@@ -41,7 +41,7 @@ struct node_reporter {
          * always encodes to the same text. */
         int64_t epoch_s;
         char *last_text; /* The report last passed to write(); NULL if none. */
-        /* The addresses that failed the self-test (speaker/failover/selftest.h). */
+        /* The addresses that failed the self-test (speaker/layer2/failover/selftest.h). */
         struct nodereport_address *selftest_failures;
         size_t n_selftest_failures;
         /* The addresses that the kernel wrongly replies for. Together with selftest_failures, they form the

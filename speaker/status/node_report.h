@@ -12,7 +12,7 @@
 #include <uv.h>
 
 #include "common/api/nodereport.h"
-#include "speaker/dataplane/thread.h"
+#include "speaker/layer2/dataplane/thread.h"
 
 struct node_reporter;
 

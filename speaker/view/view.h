@@ -20,8 +20,8 @@
 #include "common/api/service.h"
 #include "common/election/elect.h"
 #include "common/election/members.h"
-#include "speaker/failover/desired.h"
-#include "speaker/failover/node_meta.h"
+#include "speaker/layer2/failover/desired.h"
+#include "speaker/layer2/failover/node_meta.h"
 #include "speaker/view/link_health.h"
 
 struct view;

@@ -19,7 +19,7 @@ from test.bench.row import Row
 from test.lab.lab import API_PORT, NAMESPACE, Lab
 from test.lab.sandbox import ROOT
 
-# The list requests that cli/fetch.c sends.
+# The list requests that cli/input/fetch.c sends.
 LISTS = ("/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices?resourceVersion=0",
          "/apis/metallb.io/v1beta1/servicel2statuses?resourceVersion=0")
 

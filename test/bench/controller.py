@@ -251,7 +251,7 @@ def kills() -> Iterator[Row]:
     if "LAB_BUILD" not in os.environ:  # without LAB_BUILD the test uses the ASan build
         subprocess.run(["make", "-s", "VARIANT=asan", "all", "labtools"], cwd=ROOT, check=True)
     started = time.monotonic()
-    r = subprocess.run([sys.executable, "-m", "pytest", "-q", "-s", "test/e2e/test_controller_kill.py"], cwd=ROOT,
+    r = subprocess.run([sys.executable, "-m", "pytest", "-q", "-s", "test/e2e/controller/test_controller_kill.py"], cwd=ROOT,
                        env={**os.environ, "CTL_KILLS": rounds}, text=True, stdout=subprocess.PIPE,
                        stderr=subprocess.STDOUT)
     if r.returncode != 0:

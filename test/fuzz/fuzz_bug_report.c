@@ -5,8 +5,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "cli/bug_report.h"
-#include "cli/tar.h"
+#include "cli/bug_report/bug_report.h"
+#include "cli/bug_report/tar.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/net/exclude.h"
+#include "speaker/layer2/net/exclude.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/fnv.h"
-#include "speaker/failover/failover.h"
-#include "speaker/failover/message.h"
+#include "speaker/layer2/failover/failover.h"
+#include "speaker/layer2/failover/message.h"
 
 #define NODES  5 /* Node 0 is the local node. */
 #define VIPS   4

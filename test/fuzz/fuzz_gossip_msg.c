@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/memberlist/msg.h"
+#include "speaker/layer2/memberlist/wire/msg.h"
 #include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/yaml.h"
-#include "common/kube/execcred.h"
-#include "common/kube/kubeconfig.h"
+#include "common/kube/config/execcred.h"
+#include "common/kube/config/kubeconfig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "cli/kuberc.h"
+#include "cli/input/kuberc.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

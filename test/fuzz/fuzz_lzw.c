@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/memberlist/lzw.h"
+#include "speaker/layer2/memberlist/wire/lzw.h"
 
 #define LIMIT 100000
 

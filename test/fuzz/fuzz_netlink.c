@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the table of the node's network interfaces (speaker/net/linktab.h) with datagrams of rtnetlink
+/* Fuzzes the table of the node's network interfaces (speaker/layer2/net/linktab.h) with datagrams of rtnetlink
  * messages. The first two input bytes select where the rest is split into two datagrams. For any input, also
  * after a datagram is repeated, the interfaces must be sorted by index and have valid names and addresses. An
  * rtnetlink dump that lists no interface must empty the table. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/net/eth.h"
-#include "speaker/net/linktab.h"
+#include "speaker/layer2/net/eth.h"
+#include "speaker/layer2/net/linktab.h"
 #include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "speaker/failover/message.h"
+#include "speaker/layer2/failover/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  * SYN-ACK must go to a single host and must not itself count as a reply. */
 #include <stdlib.h>
 
-#include "speaker/net/reach_frame.h"
+#include "speaker/layer2/net/reach_frame.h"
 #include "test/fuzz/require.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

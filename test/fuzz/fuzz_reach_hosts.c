@@ -3,8 +3,8 @@
  * limits, and the neighbors must be sorted and have unicast MACs. */
 #include <stdlib.h>
 
-#include "speaker/net/eth.h"
-#include "speaker/net/reach_hosts.h"
+#include "speaker/layer2/net/eth.h"
+#include "speaker/layer2/net/reach_hosts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

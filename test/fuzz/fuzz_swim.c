@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/memberlist/swim.h"
+#include "speaker/layer2/memberlist/swim/swim.h"
 
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {

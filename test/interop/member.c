@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A test program that runs one member on speaker/memberlist. It is the counterpart of test/interop/peer,
+/* A test program that runs one member on speaker/layer2/memberlist. It is the counterpart of test/interop/peer,
  * which uses Go's memberlist. It reads commands from stdin, one per line, prints events and results as JSON
  * lines, and exits at end of input. */
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include "common/base/buf.h"
 #include "common/election/elect.h"
 #include "common/runtime/log.h"
-#include "speaker/memberlist/transport.h"
+#include "speaker/layer2/memberlist/transport.h"
 
 #define MEMBERS_MAX 4096
 

@@ -2,7 +2,8 @@
 """Extracts the helm and kubectl commands from the docs, and runs them in a shell.
 
 Every command is assigned to a test automatically. test/chart/test_install.py and test/cluster/test_install.py run the install commands,
-test/e2e/test_docs_live.py runs the quick start and the queries that need only the API server, and test/cluster/test_docs.py runs the rest.
+test/e2e/docs/test_docs_live.py runs the quick start and the queries that need only the API server, and
+test/cluster/test_docs.py runs the rest.
 test/release runs the commands of docs/releasing.md."""
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from typing import Any
 from urllib.parse import quote
 
 from test.chart.chart import CHART
-from test.e2e.test_metrics import monitored_lab
+from test.e2e.docs.test_metrics import monitored_lab
 from test.lab import root
 from test.lab.dashboard_svg import Labels, Series, draw
 from test.lab.lab import Lab

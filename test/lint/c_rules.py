@@ -89,8 +89,8 @@ def check_function_length() -> list[str]:
 
 
 def check_failover_complexity() -> list[str]:
-    """Limits the cyclomatic complexity of each function in speaker/failover. A switch counts once, whatever its number of cases."""
-    files = [rel(p) for p in sources(".c", ".h") if rel(p).startswith("speaker/failover/")]
+    """Limits the cyclomatic complexity of each function in speaker/layer2/failover. A switch counts once, whatever its number of cases."""
+    files = [rel(p) for p in sources(".c", ".h") if rel(p).startswith("speaker/layer2/failover/")]
     r = subprocess.run([sys.executable, "-m", "lizard", "--modified", "--warnings_only", f"--CCN={FAILOVER_COMPLEXITY}", *files],
                        cwd=ROOT, capture_output=True, text=True)
     bad = [f"{place}: {name} has a cyclomatic complexity of {n}, at most {FAILOVER_COMPLEXITY}"

@@ -14,12 +14,14 @@ TYPE_DEFINITION = re.compile(r"\b(?:struct|union|enum) (\w+) \{|\b(?:TAILQ|STAIL
 TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
 
 CORE = ("common/runtime", "common/api")
-COMMON = (*CORE, "common/kube", "common/http", "common/ipam", "common/election", "common/diagnose")
+KUBE = ("common/kube", "common/kube/config")
+COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/election", "common/diagnose")
 CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks",
               "controller/deadnode")
-SPEAKER = ("speaker/control", "speaker/status", "speaker/view", "speaker/dataplane", "speaker/failover", "speaker/net",
-           "speaker/memberlist")
-DATAPLANE_API = "speaker/dataplane/thread.h"
+L2 = "speaker/layer2"
+MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wire")
+SPEAKER = ("speaker/control", "speaker/status", "speaker/view", f"{L2}/dataplane", f"{L2}/failover", f"{L2}/net", *MEMBERLIST)
+DATAPLANE_API = f"{L2}/dataplane/thread.h"
 
 # The folders and single headers that each folder may include, besides itself and common/base. A key that names a file adds to
 # the entry of that file's folder.
@@ -27,12 +29,18 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "common/base": (),
     "common/runtime": (),
     "common/api": (),
-    "common/kube": CORE,
-    "common/http": (*CORE, "common/kube"),
+    "common/kube": (*CORE, "common/kube/config"),
+    "common/kube/config": CORE,
+    "common/http": (*CORE, *KUBE),
     "common/ipam": CORE,
     "common/election": CORE,
     "common/diagnose": (*CORE, "common/ipam", "common/election"),
-    "cli": COMMON,
+
+    "cli": (*COMMON, "cli/commands", "cli/input", "cli/bug_report"),
+    "cli/input": (*COMMON, "cli/commands", "cli/bug_report"),
+    "cli/bug_report": (*COMMON, "cli/commands"),
+    "cli/commands": COMMON,
+
     "controller": (*COMMON, *CONTROLLER),
     "controller/main.c": ("cli/cli.h",),
     "controller/service": (*COMMON, "controller/status"),
@@ -41,15 +49,19 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "controller/leader": COMMON,
     "controller/tasks": COMMON,
     "controller/deadnode": COMMON,
+
     "speaker": (*CORE, "common/http", *SPEAKER),
-    "speaker/control": (*CORE, "common/kube", "common/election", "common/diagnose", "speaker/status", "speaker/view",
-                        "speaker/failover", DATAPLANE_API),
-    "speaker/status": (*CORE, "common/kube", "speaker/view", "speaker/failover", "speaker/net", DATAPLANE_API),
-    "speaker/view": (*CORE, "common/election", "speaker/failover"),
-    "speaker/dataplane": (*CORE, "speaker/failover", "speaker/net", "speaker/memberlist"),
-    "speaker/failover": (*CORE, "common/election/fitness.h"),
-    "speaker/net": CORE,
-    "speaker/memberlist": CORE,
+    "speaker/control": (*CORE, *KUBE, "common/election", "common/diagnose", "speaker/status", "speaker/view",
+                        f"{L2}/failover", DATAPLANE_API),
+    "speaker/status": (*CORE, *KUBE, "speaker/view", f"{L2}/failover", f"{L2}/net", DATAPLANE_API),
+    "speaker/view": (*CORE, "common/election", f"{L2}/failover"),
+
+    f"{L2}/dataplane": (*CORE, f"{L2}/failover", f"{L2}/net", *MEMBERLIST),
+    f"{L2}/failover": (*CORE, "common/election/fitness.h"),
+    f"{L2}/net": CORE,
+    f"{L2}/memberlist": (*CORE, *MEMBERLIST),
+    f"{L2}/memberlist/swim": (*CORE, f"{L2}/memberlist/wire"),
+    f"{L2}/memberlist/wire": CORE,
 }
 
 

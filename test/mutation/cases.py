@@ -11,8 +11,8 @@ from test.lint.files import ROOT, rel
 from test.mutation import conditions
 
 OUT = ROOT / "build/mutation"
-SOURCES = ROOT / "speaker/failover"
-TESTS = ROOT / "test/unit/speaker/failover"
+SOURCES = ROOT / "speaker/layer2/failover"
+TESTS = ROOT / "test/unit/speaker/layer2/failover"
 CONDITIONS_PER_FILE = 512  # Each file has its own range of numbers, so that a change recompiles only that file.
 SIM_SEEDS = {"--event-seed": 300, "--duty-seed": 30}
 # A mutant hangs if a case needs this much more CPU time with it than without it.
@@ -73,7 +73,7 @@ class Case:
 
 def state_machine_files() -> list[Path]:
     return sorted(p for p in SOURCES.glob("*.[ch]")
-                  if p.name in ("internal.h", "judge.c", "message.c") or '#include "speaker/failover/internal.h"' in p.read_text())
+                  if p.name in ("internal.h", "judge.c", "message.c") or '#include "speaker/layer2/failover/internal.h"' in p.read_text())
 
 
 def instrument() -> list[Mutant]:

@@ -2,7 +2,7 @@
 # Read after the Makefile. Links the unit tests and the simulator with the instrumented sources in build/mutation/src, whose objects come
 # before speaker.a and so replace its members.
 M       := $(BUILD)/mutation
-MUTATED := $(patsubst %.c,%.o,$(wildcard $(M)/src/speaker/failover/*.c)) $(O)/test/mutation/mutant.o
+MUTATED := $(patsubst %.c,%.o,$(wildcard $(M)/src/speaker/layer2/failover/*.c)) $(O)/test/mutation/mutant.o
 
 $(M)/src/%.o: $(M)/src/%.c $(O)/flags
 	$(Q)$(CCACHE) $(CC) -iquote $(M)/src $(CCALL) -O1 -g0 -w -include test/mutation/mutant.h -MMD -MP -c -o $@ $<

@@ -3,8 +3,8 @@
  * linker's --wrap option routes calls between source files through the wrappers here. */
 #include <string.h>
 
-#include "speaker/failover/failover.h"
-#include "speaker/memberlist/swim_internal.h"
+#include "speaker/layer2/failover/failover.h"
+#include "speaker/layer2/memberlist/swim/swim_internal.h"
 #include "test/sim/sim.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include "test/sim/failover.h"
 #include "test/sim/internal.h"
 
-#define JOIN_TIMEOUT_MS 5000 /* As in speaker/dataplane/membership.c. */
+#define JOIN_TIMEOUT_MS 5000 /* As in speaker/layer2/dataplane/membership.c. */
 #define WATCH_RETRY_MS  500
 #define AWAITED_MAX     64
 
@@ -110,7 +110,7 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
         describe_service(m, &set->vips[set->n - 1], sim_tested_service(d, vip));
 }
 
-/* Applies the differences as speaker/dataplane/vips.c applies a partial set. */
+/* Applies the differences as speaker/layer2/dataplane/vips.c applies a partial set. */
 static void apply_changes(struct sim_failover_member *m, const struct desired *set, uint64_t now_ms)
 {
         m->set->node_ineligible = set->node_ineligible;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connects the failover state machine to a simulated member as speaker/dataplane does. */
+/* Connects the failover state machine to a simulated member as speaker/layer2/dataplane does. */
 #include "test/sim/failover.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "common/base/fnv.h"
-#include "speaker/net/announce.h"
+#include "speaker/layer2/net/announce.h"
 #include "test/sim/internal.h"
 
-/* These values mirror speaker/dataplane/membership.c and membership_io.c. */
+/* These values mirror speaker/layer2/dataplane/membership.c and membership_io.c. */
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200

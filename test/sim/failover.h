@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* failover - runs the failover state machine (speaker/failover/failover.h) on every member of a simulated
+/* failover - runs the failover state machine (speaker/layer2/failover/failover.h) on every member of a simulated
  * cluster.
  *
  * failover.c stands for the dataplane thread, control.c for the control loop, kubelet.c for the kubelets and the
@@ -9,7 +9,7 @@
  * Hosts are numbered like the members. Two more follow: the port of the gateway and the client, and a neighbor. */
 #include <stdlib.h>
 
-#include "speaker/failover/failover.h"
+#include "speaker/layer2/failover/failover.h"
 #include "test/sim/sim.h"
 
 #define SIM_FAILOVER_VIPS 4 /* Maximum number of VIPs in a random schedule. */

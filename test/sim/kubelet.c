@@ -5,7 +5,8 @@
 
 #include "test/sim/failover.h"
 
-#define LEAVE_MS      1200 /* Longest time that a speaker takes to exit, as in speaker/dataplane/membership.c. */
+#define LEAVE_MS \
+        1200 /* Longest time that a speaker takes to exit, as in speaker/layer2/dataplane/membership.c. */
 #define POLL_MS       10 /* Interval at which starting and leaving speakers are looked at. */
 #define REPORT_MIN_MS 200 /* A kubelet reports a change of a container within these bounds. */
 #define REPORT_MAX_MS 900

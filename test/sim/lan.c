@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "speaker/failover/message.h"
+#include "speaker/layer2/failover/message.h"
 #include "test/sim/failover.h"
 
 #define NEIGHBORS 3 /* Number of nodes that a check for witnesses asks. */
@@ -250,7 +250,7 @@ unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac)
         return n;
 }
 
-/* Handles a probe or a claim as speaker/dataplane/responder.c does. */
+/* Handles a probe or a claim as speaker/layer2/dataplane/responder.c does. */
 static void on_arp(struct sim_failover_member *m, unsigned from, const struct frame *f)
 {
         struct sim_failover *d = m->cluster;
@@ -361,7 +361,7 @@ static void ask_nodes(struct sim_failover_member *m, const struct failover_check
         m->neighbor += NEIGHBORS;
 }
 
-/* Hosts that ignore pings are asked by ARP, and so less often, as in speaker/net/reach.c. */
+/* Hosts that ignore pings are asked by ARP, and so less often, as in speaker/layer2/net/reach.c. */
 static bool ask_witnesses(struct sim_failover_member *m, const struct failover_check *c)
 {
         struct sim_failover *d = m->cluster;

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/memberlist/swim_suspicion.h"
+#include "speaker/layer2/memberlist/swim/swim_suspicion.h"
 #include "test/sim/internal.h"
 
 enum fault { CRASH, LEAVE, PAUSE, CUT, ISOLATE, LOSS, META, ACCUSE, N_FAULTS };

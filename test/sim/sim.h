@@ -9,8 +9,8 @@
  * A layer (struct sim_layer) can run on top of every member. It receives the member's events and timer ticks,
  * and exchanges frames with the other members. Member k is named "n<k>" and has the address
  * 10.0.0.0 + k + 1. */
-#include "speaker/memberlist/join.h"
-#include "speaker/memberlist/swim.h"
+#include "speaker/layer2/memberlist/join.h"
+#include "speaker/layer2/memberlist/swim/swim.h"
 
 #define SIM_WHEEL                4096 /* maximum delay of a packet, in milliseconds */
 #define SIM_CUTS                 8

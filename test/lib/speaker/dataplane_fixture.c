@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "speaker/net/arp.h"
-#include "speaker/net/ndp.h"
+#include "speaker/layer2/net/arp.h"
+#include "speaker/layer2/net/ndp.h"
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 

@@ -2,8 +2,8 @@
 #pragma once
 /* dataplane_fixture - runs the dataplane on a test LAN (lan.h), with a simulated client on the other side.
  * Tests use the fixture to start the dataplane, publish VIPs, send requests and wait for replies. */
-#include "speaker/dataplane/engine.h"
-#include "speaker/dataplane/thread.h"
+#include "speaker/layer2/dataplane/engine.h"
+#include "speaker/layer2/dataplane/thread.h"
 #include "test/lib/speaker/lan.h"
 
 #define DATAPLANE_FIXTURE_TIMEOUT_MS \

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* desired_sets - helpers for full and partial desired sets (speaker/failover/desired.h), for tests that stand
+/* desired_sets - helpers for full and partial desired sets (speaker/layer2/failover/desired.h), for tests that stand
  * in for the control loop or the dataplane thread. */
-#include "speaker/failover/failover.h"
+#include "speaker/layer2/failover/failover.h"
 
 /* Returns the partial set that turns @old into @now. */
 struct desired *desired_sets_diff(const struct desired *old, const struct desired *now);

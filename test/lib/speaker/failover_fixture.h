@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* failover_fixture - simulates a few nodes that run speaker/failover/failover.h, with a simulated LAN,
+/* failover_fixture - simulates a few nodes that run speaker/layer2/failover/failover.h, with a simulated LAN,
  * memberlist cluster, API server and clock. Packets take one millisecond. Memberlist declares an unreachable
  * speaker dead after five seconds, and spreads metadata in 200 ms. Gossip has a network of its own. A node
  * answers pings and forwards traffic for as long as it has power, even without a speaker.
@@ -12,7 +12,7 @@
  *
  * An earlier node models a release of metallb-c without ownership messages. It elects the owner from the
  * metadata, probes before first use, and answers until it hears its successor on the LAN. */
-#include "speaker/failover/failover.h"
+#include "speaker/layer2/failover/failover.h"
 
 #define FAILOVER_FIXTURE_NODES 12
 #define FAILOVER_FIXTURE_VIPS  64 /* Only this many VIPs are measured, or served by a mute speaker. */

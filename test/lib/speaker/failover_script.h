@@ -8,7 +8,7 @@
  * setup() and teardown() with tcase_add_checked_fixture(). */
 #include <stdlib.h>
 
-#include "speaker/failover/internal.h"
+#include "speaker/layer2/failover/internal.h"
 #include "test/lib/speaker/desired_sets.h"
 #include "test/lib/unit.h"
 

@@ -5,7 +5,7 @@
  * memberlist's LAN profile. */
 #include <uv.h>
 
-#include "speaker/memberlist/transport.h"
+#include "speaker/layer2/memberlist/transport.h"
 
 #define LOOPBACK_MEMBERS_MAX  32
 #define LOOPBACK_MEMBERS_PORT 7946

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/memberlist/packet.h"
+#include "speaker/layer2/memberlist/wire/packet.h"
 #include "test/lib/alloc_fault.h"
 
 const char *swim_fixture_name(unsigned k)

@@ -4,7 +4,7 @@
  * instance emits. Members are numbered: member k is named "n<k>" and has the address 10.0.x.y:7946. Member 0
  * is the instance under test. */
 #include "common/base/buf.h"
-#include "speaker/memberlist/swim.h"
+#include "speaker/layer2/memberlist/swim/swim.h"
 
 #define SWIM_FIXTURE_RECORD_MAX 4096
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for `kubectl metallb check`: real problems are reported, and harmless configurations are not. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "test/unit/cli/fixture.h"
 
 #define KUBE_VIP(env, args) \

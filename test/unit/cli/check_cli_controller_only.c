@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the commands on an installation whose controller runs with --speakers=false. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "test/unit/cli/fixture.h"
 
 /* Everything here would keep a speaker from announcing. The fixture's speakers have left their objects behind. */

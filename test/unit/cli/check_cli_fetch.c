@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for fetch_from_cluster() and bug_report.h: which requests they send and what the result contains. The fake API server
  * runs in a child process, because the fetch blocks. */
-#include "cli/fetch.h"
+#include "cli/input/fetch.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/bug_report.h"
-#include "cli/tar.h"
+#include "cli/bug_report/bug_report.h"
+#include "cli/bug_report/tar.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/unit/cli/fixture.h"
 

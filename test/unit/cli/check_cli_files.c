@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/commands.h"
-#include "cli/fetch.h"
+#include "cli/commands/commands.h"
+#include "cli/input/fetch.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/model.h"
 #include "test/unit/cli/fixture.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for detecting the install namespace, the controller and speaker Pods, and the loadBalancerClass. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
 #include "test/unit/cli/fixture.h"

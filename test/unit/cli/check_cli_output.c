@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cli/encode.h"
+#include "cli/commands/encode.h"
+#include "cli/commands/table.h"
 #include "cli/options.h"
-#include "cli/table.h"
 #include "common/base/yaml.h"
 #include "test/lib/unit.h"
 

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <time.h>
 
-#include "cli/commands.h"
-#include "cli/plan_apply.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/plan_apply.h"
 #include "common/diagnose/namespace.h"
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"

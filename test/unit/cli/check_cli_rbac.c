@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Verifies that `check` probes exactly the RBAC permissions that the manifests grant. */
-#include "cli/check_rbac.h"
+#include "cli/commands/check_rbac.h"
 
 #include <stdio.h>
 #include <string.h>

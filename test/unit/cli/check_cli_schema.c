@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for cli/schema.h: it must reject what the API server would reject, and agree with the CRDs. */
+/* Tests for cli/input/schema.h: it must reject what the API server would reject, and agree with the CRDs. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/schema.h"
+#include "cli/input/schema.h"
 #include "common/base/yaml.h"
 #include "test/lib/files.h"
 #include "test/lib/unit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for the output of `kubectl metallb speakers`. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "common/diagnose/pods.h"
 #include "test/unit/cli/fixture.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests what `why`, `plan` and the Announced condition say about spread groups. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "common/diagnose/condition.h"
 #include "test/unit/cli/fixture.h"
 

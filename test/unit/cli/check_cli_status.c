@@ -2,7 +2,7 @@
 /* Tests for the output of `kubectl metallb status`. */
 #include <errno.h>
 
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 

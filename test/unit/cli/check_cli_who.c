@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for `kubectl metallb who`, which explains the state of one IP. */
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 #include "test/unit/cli/fixture.h"
 
 #define DUAL_STACK \

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cli/commands.h"
-#include "speaker/failover/event.h"
+#include "cli/commands/commands.h"
+#include "speaker/layer2/failover/event.h"
 #include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/plugin_policy.h"
+#include "cli/input/plugin_policy.h"
 #include "test/lib/files.h"
 #include "test/lib/unit.h"
 

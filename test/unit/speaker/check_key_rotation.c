@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "speaker/key_rotation.h"
-#include "speaker/memberlist/config_files.h"
+#include "speaker/layer2/memberlist/config_files.h"
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 

@@ -12,7 +12,7 @@
 
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
-#include "speaker/net/arp.h"
+#include "speaker/layer2/net/arp.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/speaker/dataplane_fixture.h"

@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/kube/execcred.h"
-#include "common/kube/execrun.h"
+#include "common/kube/config/execcred.h"
+#include "common/kube/config/execrun.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 

@@ -10,9 +10,9 @@
 
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
-#include "common/kube/conf.h"
-#include "common/kube/file.h"
-#include "common/kube/kubeconfig.h"
+#include "common/kube/config/conf.h"
+#include "common/kube/config/file.h"
+#include "common/kube/config/kubeconfig.h"
 #include "common/kube/path.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"

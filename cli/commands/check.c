@@ -1,0 +1,564 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The `check` command, which looks for anything in the cluster that would prevent layer 2 mode from working
+ * and prints one row per result. The pool ranges are checked in check_ranges.c, and the fitness of the nodes in check_fitness.c. Pure: no I/O, clock or
+ * logging.
+ *
+ * Anything that the API cannot show is reported as unknown and is never guessed. */
+#include <errno.h>
+#include <string.h>
+
+#include "cli/commands/internal.h"
+#include "common/base/flags.h"
+#include "common/base/yaml.h"
+#include "common/diagnose/l2adv.h"
+
+#define CONFLICTS_MAX 5 /* Maximum number of IP conflicts that are listed. */
+
+static const char *append_name(struct check_report *c, const char *list, const char *name)
+{
+        return arena_printf(c->model->arena, "%s%s%s", list, list[0] ? ", " : "", name);
+}
+
+/* ---- The installation ---- */
+
+/* True if a controller Pod has the flag --mark-dead-pods. */
+static bool marks_dead_pods(const struct check_report *c)
+{
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
+        {
+                const char *flag = pods_flag_value(pod_of(o), "mark-dead-pods");
+                bool is_on = false;
+
+                if (flag && pods_is_controller(pod_of(o)) && flags_parse_bool(&is_on, flag) && is_on)
+                        return true;
+        }
+        return false;
+}
+
+/* Returns the denied verbs of an RBAC rule, such as "list, watch", or "" if none is denied. */
+static const char *missing_verbs(struct check_report *c, const struct cli_check_probes *probes, size_t rule)
+{
+        const char *verb, *text = "";
+        size_t len;
+
+        for (unsigned i = 0; (verb = check_rbac_verb(&check_rbac_rules[rule], i, &len)); i++)
+                if ((probes->permissions[rule].known & ~probes->permissions[rule].allowed) >> i & 1)
+                        text = arena_printf(
+                                c->model->arena, "%s%s%.*s", text, text[0] ? ", " : "", (int)len, verb);
+        return text;
+}
+
+struct check_rbac_counts {
+        size_t n_known, n_denied; /* Numbers of rules. */
+};
+
+/* Adds a row for each rule of @component that is denied. */
+static struct check_rbac_counts check_component_permissions(
+        struct check_report *c, const struct cli_check_probes *probes, const char *component)
+{
+        size_t n_rules = marks_dead_pods(c) ? CHECK_RBAC_N_RULES : CHECK_RBAC_N_DEFAULT_RULES;
+        struct check_rbac_counts counts = { 0, 0 };
+
+        for (size_t i = 0; i < n_rules; i++) {
+                const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
+
+                if (strcmp(check_rbac_rules[i].component, component) != 0)
+                        continue;
+                counts.n_known += probes->permissions[i].known != 0;
+                if (verbs[0] == '\0')
+                        continue;
+                counts.n_denied++;
+                check_add_row(c, impact ? CHECK_WARN : CHECK_FAIL, "RBAC",
+                        "the %s lacks permission to %s %s: %s. Apply the RBAC rules of the chart or manifests",
+                        component, verbs, check_rbac_rules[i].resource, impact ? impact : "it cannot run");
+        }
+        return counts;
+}
+
+static void check_permissions(struct check_report *c, const struct cli_check_probes *probes)
+{
+        static const char *const unchecked[2][2] = { { NULL, "speakers" },
+                { "the controller", "controller and speakers" } };
+        const bool has_speakers = !c->model->speakers_disabled;
+        struct check_rbac_counts controller, speaker = { 0, 0 };
+        const char *whom;
+
+        if (!probes) {
+                check_add_row(c, CHECK_UNKNOWN, "RBAC", "not checked: this requires a live cluster");
+                return;
+        }
+        controller = check_component_permissions(c, probes, "controller");
+        if (has_speakers)
+                speaker = check_component_permissions(c, probes, "speaker");
+        whom = unchecked[controller.n_known == 0][has_speakers && speaker.n_known == 0];
+        if (whom)
+                check_add_row(c, CHECK_UNKNOWN, "RBAC",
+                        "not checked for %s: you lack permission to create SubjectAccessReviews, or the ServiceAccount was not found",
+                        whom);
+        else if (controller.n_denied + speaker.n_denied == 0)
+                check_add_row(c, CHECK_OK, "RBAC", "the controller %s all required permissions",
+                        has_speakers ? "and the speakers have" : "has");
+}
+
+static void check_pods(struct check_report *c)
+{
+        size_t controllers = 0, speakers = 0, n_ready = 0;
+        const char *pod_security = diagnose_pod_security(c->model);
+
+        if (c->model->speakers_disabled)
+                check_add_row(
+                        c, CHECK_OK, "speakers", PODS_SPEAKERS_DISABLED ", so announcements are not checked");
+        else if (pod_security)
+                check_add_row(c, CHECK_FAIL, "Pod Security", "%s", pod_security);
+        if (!snapshot_knows(c->model->snap, SNAP_POD)) {
+                check_add_row(c, CHECK_UNKNOWN, "pods", "Pods in %s could not be read", c->model->snap->ns);
+                return;
+        }
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
+        {
+                controllers += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
+                speakers += pods_is_speaker(pod_of(o));
+                n_ready += pods_is_speaker(pod_of(o)) && pod_of(o)->ready;
+        }
+        if (controllers > 0)
+                check_add_row(c, CHECK_OK, "controller", "%zu ready in namespace %s", controllers,
+                        c->model->snap->ns);
+        else
+                check_add_row(c, CHECK_FAIL, "controller",
+                        "no controller Pod is ready. See `kubectl get pods -n %s`", c->model->snap->ns);
+        if (c->model->speakers_disabled)
+                return;
+        if (n_ready == 0)
+                check_add_row(c, CHECK_FAIL, "speakers", "%s", diagnose_no_speaker(c->model));
+        else
+                check_add_row(c, n_ready < speakers ? CHECK_WARN : CHECK_OK, "speakers",
+                        "%zu of %zu ready, on %zu nodes%s", n_ready, speakers, c->model->tables->n_nodes,
+                        n_ready < speakers ? ". `kubectl metallb speakers` shows which are not" : "");
+}
+
+/* Tests the admission webhook by evaluating the response to a dry run that creates an invalid pool. The API
+ * server's message is searched for "denied the request" to tell MetalLB's webhook apart from other webhooks
+ * and from other errors. */
+static void check_admission(struct check_report *c, const struct cli_check_probes *probes, bool has_hook)
+{
+        const char *message = probes ? probes->dry_run_message : "";
+
+        if (!probes || probes->dry_run_status < 0)
+                check_add_row(c, CHECK_UNKNOWN, "admission", "not checked: this requires a live cluster");
+        else if (strstr(message, "metallb.io\" denied the request"))
+                check_add_row(c, CHECK_OK, "admission",
+                        "the webhook rejects an invalid pool (tested with a dry run)");
+        else if (probes->dry_run_status == 403 || strstr(message, "denied the request"))
+                check_add_row(
+                        c, CHECK_UNKNOWN, "admission", "the dry run did not reach the webhook: %s", message);
+        else if (probes->dry_run_status / 100 != 2)
+                check_add_row(c, CHECK_FAIL, "admission", "pools cannot be changed: %s",
+                        message[0] ? message : "the API server does not respond");
+        else if (has_hook)
+                check_add_row(c, CHECK_FAIL, "admission",
+                        "an invalid pool would be accepted, because the webhook does not respond. Check the controller's log");
+}
+
+/* Checks the ValidatingWebhookConfigurations. Returns true if this installation has one, or if they cannot be
+ * read. */
+static bool check_webhooks(struct check_report *c)
+{
+        const struct snapshot *s = c->model->snap;
+        size_t n = 0;
+
+        if (!snapshot_knows(s, SNAP_WEBHOOK)) {
+                check_add_row(c, CHECK_UNKNOWN, "webhook", "webhook configurations could not be read");
+                return true;
+        }
+        SNAPSHOT_FOREACH(o, s, SNAP_WEBHOOK)
+        {
+                const char *to = snapshot_summary_of(o)->text, *slash = strchr(to, '/');
+                bool usable = false;
+
+                if (!slash || (size_t)(slash - to) != strlen(s->ns) || strncmp(to, s->ns, strlen(s->ns)) != 0)
+                        continue;
+                n++;
+                SNAPSHOT_FOREACH(e, s, SNAP_ENDPOINTSLICE)
+                usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
+                        claim_has_usable_endpoint(endpointslice_of(e));
+                if (!snapshot_summary_of(o)->is_ok)
+                        check_add_row(c, CHECK_FAIL, "webhook",
+                                "%s has no caBundle, so pools cannot be changed. Check the controller's log",
+                                o->name);
+                else if (!usable && snapshot_knows(s, SNAP_ENDPOINTSLICE))
+                        check_add_row(c, CHECK_FAIL, "webhook",
+                                "%s: Service %s has no ready endpoint. Check the controller's Pod", o->name,
+                                to);
+                else
+                        check_add_row(c, CHECK_OK, "webhook", "%s is served by Service %s", o->name, to);
+        }
+        if (n == 0)
+                check_add_row(c, CHECK_WARN, "webhook",
+                        "not installed, so invalid pools and L2Advertisements are accepted");
+        return n > 0;
+}
+
+/* ---- Other sources of ARP replies and IPs ---- */
+
+/* Describes a node whose speaker reports that the kernel replies for an IP that another node announces.
+ * Returns NULL if there is no such report. */
+static const char *describe_kernel_reply(struct model *m)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
+                char ip[IP_TEXT_MAX];
+
+                for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++)
+                        if (s->report->anomalies[k].reason == NODEREPORT_KERNEL)
+                                return arena_printf(m->arena, "%s: %s",
+                                        ip_format(&s->report->anomalies[k].ip, ip),
+                                        diagnose_describe_selftest(m, s, &s->report->anomalies[k]));
+        }
+        return NULL;
+}
+
+/* Checks kube-proxy's strictARP setting. The check also fails if a speaker reports that its node's kernel
+ * replies for another node's IP. That report counts even if the configuration looks correct, because the
+ * ConfigMap may not exist or kube-proxy may not have loaded it yet. */
+static void check_kube_proxy(struct check_report *c)
+{
+        const struct object *o = snapshot_find(c->model->snap, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
+        const char *text = o ? snapshot_summary_of(o)->text : "",
+                   *kernel_reply = describe_kernel_reply(c->model), *mode;
+        CLEANUP(json_deletep) cJSON *conf = NULL;
+        bool known = text[0] != '\0' && yaml_parse(&conf, text, strlen(text), NULL) == 0, strict = false;
+
+        mode = json_str_at(conf, "mode", "");
+        (void)json_bool(json_at(conf, "ipvs"), "strictARP", &strict);
+        if (strcmp(mode, "ipvs") == 0 && !strict)
+                check_add_row(c, CHECK_FAIL, "strictARP",
+                        "kube-proxy uses IPVS without strictARP, so every node replies to ARP for every IP. Set ipvs.strictARP: true in ConfigMap kube-system/kube-proxy, and restart kube-proxy");
+        else if (kernel_reply)
+                check_add_row(c, CHECK_FAIL, "strictARP", "%s", kernel_reply);
+        else if (!known)
+                check_add_row(c, CHECK_UNKNOWN, "strictARP",
+                        text[0] ? "the configuration of kube-proxy cannot be read"
+                                : "ConfigMap kube-system/kube-proxy is missing or unreadable");
+        else
+                check_add_row(c, CHECK_OK, "strictARP", "kube-proxy is in mode %s%s",
+                        mode[0] ? mode : "iptables", strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
+}
+
+/* Returns true if @o is in the install namespace. That namespace may be kube-system, so @o may still be
+ * unrelated to MetalLB. */
+static bool is_in_install_namespace(const struct check_report *c, const struct object *o)
+{
+        return !c->not_installed && strcmp(o->ns, c->model->snap->ns) == 0;
+}
+
+static const struct {
+        const char *image, *name;
+} balancers[] = { { "kube-vip", "kube-vip" }, { "klipper-lb", "k3s ServiceLB" }, { "purelb", "PureLB" },
+        { "openelb", "OpenELB" }, { "porter-manager", "OpenELB" }, { "loxilb", "LoxiLB" },
+        { "metallb/controller", "MetalLB" }, { "metallb/speaker", "MetalLB" } };
+
+bool cli_check_reports_workload(const struct object *o)
+{
+        for (size_t i = 0; i < ARRAY_LEN(balancers); i++)
+                if (strstr(snapshot_summary_of(o)->text, balancers[i].image))
+                        return true;
+        return !snapshot_summary_of(o)->is_ok;
+}
+
+static void check_other_load_balancers(struct check_report *c)
+{
+        const char *last = "";
+        size_t n = 0;
+
+        if (!snapshot_knows(c->model->snap, SNAP_WORKLOAD)) {
+                check_add_row(c, CHECK_UNKNOWN, "other controllers",
+                        "Deployments and DaemonSets could not be read");
+                return;
+        }
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
+        {
+                for (size_t i = 0; i < ARRAY_LEN(balancers); i++) {
+                        if (!strstr(snapshot_summary_of(o)->text, balancers[i].image) ||
+                                (is_in_install_namespace(c, o) && strcmp(balancers[i].name, "MetalLB") == 0))
+                                continue;
+                        if (strcmp(last, balancers[i].name) != 0)
+                                check_add_row(c, CHECK_FAIL, "other controllers",
+                                        "%s in %s/%s also assigns external IPs. %s", balancers[i].name, o->ns,
+                                        o->name,
+                                        strcmp(balancers[i].image, "klipper-lb") == 0
+                                                ? "Disable it with `k3s server --disable servicelb`"
+                                                : "Disable it, or give each load balancer its own loadBalancerClass");
+                        last = balancers[i].name;
+                        n++;
+                        break;
+                }
+        }
+        if (n == 0)
+                check_add_row(c, CHECK_OK, "other controllers", "no other known load balancer was found");
+}
+
+/* Returns the report entry that shows another host using the IP, or NULL. Stores its speaker in @ret_by. As in
+ * `why`, only entries about the node that announces the IP now are considered. */
+static const struct nodereport_address *find_conflict(
+        const struct model *m, const struct model_address *a, const struct model_speaker **ret_by)
+{
+        const char *announcer = model_announcer(m, a->claims->service, "");
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
+                const struct nodereport *r = s->alive ? s->report : NULL;
+
+                for (size_t k = 0; r && k < r->n_blocked + r->n_anomalies; k++) {
+                        const struct nodereport_address *x =
+                                k < r->n_blocked ? &r->blocked[k] : &r->anomalies[k - r->n_blocked];
+                        const char *owner = k < r->n_blocked ? s->node : x->node;
+
+                        *ret_by = s;
+                        if (ip_equal(&x->ip, &a->ip) && diagnose_is_ip_conflict(m, x) &&
+                                (announcer[0] == '\0' || owner[0] == '\0' || strcmp(owner, announcer) == 0))
+                                return x;
+                }
+        }
+        return NULL;
+}
+
+static void check_ip_conflicts(struct check_report *c)
+{
+        bool any_report = false;
+        size_t n = 0;
+
+        for (size_t i = 0; i < c->model->tables->n_nodes; i++)
+                any_report |= c->model->speakers[i].alive && c->model->speakers[i].report;
+        for (const struct model_address *a = c->model->addresses; a; a = a->hh.next) {
+                const struct model_speaker *by = NULL;
+                const struct nodereport_address *x = find_conflict(c->model, a, &by);
+                char ip[IP_TEXT_MAX];
+
+                if (x && n++ < CONFLICTS_MAX)
+                        check_add_row(c, CHECK_FAIL, "IP conflicts", "%s of Service %s: %s",
+                                ip_format(&a->ip, ip), a->claims->service->key,
+                                diagnose_describe_selftest(c->model, by, x));
+        }
+        if (n > CONFLICTS_MAX)
+                check_add_row(c, CHECK_FAIL, "IP conflicts", "... and %zu more", n - CONFLICTS_MAX);
+        if (n == 0)
+                check_add_row(c, any_report ? CHECK_OK : CHECK_UNKNOWN, "IP conflicts", "%s",
+                        any_report ? "no speaker reports another host with an assigned IP"
+                                   : "no speaker has published a report");
+}
+
+/* ---- L2Advertisements ---- */
+
+/* A pool without a valid L2Advertisement is a failure if a Service has one of its IPs or if no pool is
+ * advertised. Otherwise it may be a spare pool, and is a warning. Returns 0 or -ENOMEM. */
+static int check_advertisements(struct check_report *c)
+{
+        struct model *m = c->model;
+        const struct snapshot_list *l = m->snap->lists;
+        CLEANUP(announced_speakers_fini) struct announced_speakers speakers = { .arena = NULL };
+        const struct diagnose_l2adv_input input = diagnose_l2adv_input_of(m->snap, &speakers);
+        struct diagnose_l2adv_result result;
+        size_t n_advertised = 0;
+
+        if (l[SNAP_POOL].n == 0)
+                return 0;
+        if (l[SNAP_L2ADV].n == 0) {
+                check_add_row(c, CHECK_FAIL, "advertisements",
+                        "no IP is announced, because namespace %s has no L2Advertisement%s. Create one there",
+                        m->snap->ns, diagnose_describe_misplaced(m, SNAP_L2ADV));
+                return 0;
+        }
+        if (announced_collect_speakers_from_model(&speakers, m) < 0 || model_load_ipam(m) < 0)
+                return -ENOMEM;
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
+        {
+                diagnose_l2adv_pool(&result, &input, pool_of(o));
+                n_advertised += result.ok;
+        }
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
+        {
+                struct ipam_pool_info info;
+                bool is_used = ipam_pool_get(m->ipam, o->name, &info) && info.n_services > 0;
+
+                diagnose_l2adv_pool(&result, &input, pool_of(o));
+                if (!result.ok)
+                        check_add_row(c, is_used || n_advertised == 0 ? CHECK_FAIL : CHECK_WARN,
+                                "advertisements", "pool %s: %s", o->name, result.message);
+        }
+        if (n_advertised == l[SNAP_POOL].n)
+                check_add_row(c, CHECK_OK, "advertisements", "every pool has a valid L2Advertisement");
+        return 0;
+}
+
+/* ---- Nodes ---- */
+
+static void check_exclude_label(struct check_report *c)
+{
+        const char *names = "";
+        size_t n = 0;
+
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_NODE)
+        {
+                if (!node_of(o)->excluded)
+                        continue;
+                n++;
+                if (n <= 5)
+                        names = append_name(c, names, o->name);
+        }
+        if (n == 0 || c->model->ignore_exclude)
+                check_add_row(c, CHECK_OK, "exclude label", "%s",
+                        n == 0 ? "no node has the label" : "ignored by the speakers (--ignore-exclude-lb)");
+        else
+                check_add_row(c, n == c->model->tables->n_nodes ? CHECK_FAIL : CHECK_WARN, "exclude label",
+                        "%zu of %zu nodes do not announce (%s), because they have the label " NODE_EXCLUDE_LABEL
+                        ". To use them, remove it or set the chart value speaker.ignoreExcludeLB=true",
+                        n, c->model->tables->n_nodes, names);
+}
+
+/* Looks for other workloads that use host port 7946, which memberlist needs. Whether a firewall blocks the
+ * port cannot be seen until speakers are running. */
+static void check_memberlist_port(struct check_report *c)
+{
+        size_t n = 0;
+
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
+        {
+                if (snapshot_summary_of(o)->is_ok ||
+                        (is_in_install_namespace(c, o) &&
+                                (strstr(o->name, "speaker") ||
+                                        strstr(snapshot_summary_of(o)->text, "speaker"))))
+                        continue;
+                n++;
+                check_add_row(c, CHECK_FAIL, "port 7946",
+                        "%s/%s uses this host port, which the speakers require. Change its port, or the chart value speaker.memberlist.mlBindPort",
+                        o->ns, o->name);
+        }
+        if (n == 0 && c->not_installed)
+                check_add_row(c, CHECK_UNKNOWN, "port 7946",
+                        "the speakers will require this port: open TCP and UDP 7946 between all nodes");
+}
+
+/* Infers from the member lists in the node reports whether the memberlist port 7946 is open between the
+ * nodes. */
+static void check_memberlist_connectivity(struct check_report *c)
+{
+        size_t reports = 0, n_unreachable = 0;
+
+        for (size_t i = 0; i < c->model->tables->n_nodes; i++) {
+                const struct model_speaker *reporter = &c->model->speakers[i];
+                const struct nodereport *r = reporter->report;
+                const char *isolation;
+
+                if (!r || !r->has_memberlist || !reporter->alive)
+                        continue;
+                reports++;
+                isolation = diagnose_isolation(c->model, reporter, reporter->node);
+                if (isolation && n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
+                        check_add_row(c, CHECK_FAIL, "port 7946", "%s", isolation);
+                for (size_t k = 0; k < r->n_members && !isolation; k++) {
+                        const struct model_speaker *s = model_find_speaker(c->model, r->members[k].name);
+
+                        if (!s || !s->pod || !s->pod->ready || r->members[k].state == NODEREPORT_ALIVE)
+                                continue;
+                        if (n_unreachable++ >= CLI_UNREACHABLE_PAIRS_MAX)
+                                continue;
+                        check_add_row(c, CHECK_FAIL, "port 7946",
+                                "%s reports %s as %s although its Pod is ready. " DIAGNOSE_OPEN_PORT,
+                                reporter->node, s->node, nodereport_member_state_name(r->members[k].state));
+                }
+        }
+        if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
+                check_add_row(c, CHECK_FAIL, "port 7946", "... and %zu more",
+                        n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
+        if (reports == 0)
+                check_add_row(c, CHECK_UNKNOWN, "port 7946", "no speaker reports its memberlist members");
+        else if (n_unreachable == 0)
+                check_add_row(
+                        c, CHECK_OK, "port 7946", "the %zu reporting speakers can reach each other", reports);
+}
+
+/* Returns the number of live speakers that watch @node. */
+static size_t count_watchers(const struct model *m, const char *node)
+{
+        size_t n = 0;
+
+        for (const struct model_speaker *s = m->speakers; s < m->speakers + m->tables->n_nodes; s++)
+                n += s->alive && s->report && nodereport_find_watched(s->report, node);
+        return n;
+}
+
+/* Reports how long clients are still sent to the Pods of a dead node. */
+static void check_dead_nodes(struct check_report *c)
+{
+        size_t n_nodes = c->model->tables->n_nodes, n_unwatched = 0;
+        const char *names = "";
+
+        if (n_nodes < 2 || !snapshot_knows(c->model->snap, SNAP_POD))
+                return;
+        if (!marks_dead_pods(c)) {
+                check_add_row(c, CHECK_NOTE, "dead nodes",
+                        "their Pods get new connections for about 50 s. Set the chart value controller.markDeadPods=true, or use externalTrafficPolicy: Local");
+                return;
+        }
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_NODE)
+        {
+                if (!node_of(o)->unready && count_watchers(c->model, o->name) < MIN(n_nodes - 1, (size_t)2) &&
+                        n_unwatched++ < 5)
+                        names = append_name(c, names, o->name);
+        }
+        if (n_unwatched == 0)
+                check_add_row(
+                        c, CHECK_OK, "dead nodes", "their Pods are marked as not ready (--mark-dead-pods)");
+        else
+                check_add_row(c, CHECK_WARN, "dead nodes",
+                        "too few speakers watch %zu of %zu nodes (%s). Run all speakers with --report-dead-nodes, and open TCP port 9, 7946 or 10250 between the nodes",
+                        n_unwatched, n_nodes, names);
+}
+
+/* Checks what the speakers need from the nodes and from each other. */
+static void check_nodes(struct check_report *c)
+{
+        check_kube_proxy(c);
+        check_memberlist_port(c);
+        if (!c->not_installed) {
+                check_memberlist_connectivity(c);
+                check_fitness(c);
+        }
+        check_exclude_label(c);
+        if (!c->not_installed)
+                check_dead_nodes(c);
+}
+
+/* Returns 0 or -ENOMEM. */
+static int check_announcements(struct check_report *c)
+{
+        if (c->model->speakers_disabled)
+                return 0;
+        if (!c->not_installed)
+                check_ip_conflicts(c);
+        return check_advertisements(c);
+}
+
+int cli_cmd_check(
+        struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
+{
+        struct check_report c = { .model = m,
+
+                .not_installed = m->snap->lists[SNAP_POOL].state == SNAP_NOT_SERVED };
+
+        (void)e;
+        if (c.not_installed) {
+                check_add_row(&c, CHECK_OK, "installation", "not installed yet; checking the prerequisites");
+        } else {
+                check_permissions(&c, probes);
+                check_pods(&c);
+                check_admission(&c, probes, check_webhooks(&c));
+        }
+        if (!m->speakers_disabled)
+                check_nodes(&c);
+        check_other_load_balancers(&c);
+        check_ranges(&c);
+        if (check_announcements(&c) < 0 || check_print(out, &c) < 0 || !arena_ok(m->arena))
+                return -ENOMEM;
+        return c.worst == CHECK_FAIL ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
+}

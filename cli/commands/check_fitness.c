@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rows of the `check` command about the fitness of the nodes and about the coverage of the forwarding
+ * check. Pure: no I/O, clock or logging. */
+#include <string.h>
+
+#include "cli/commands/internal.h"
+#include "common/api/comparable.h"
+#include "common/election/fitness.h"
+
+#define NAMES_MAX 3 /* Longer lists are abbreviated, so that the advice after them fits in the row. */
+
+struct check_name_list {
+        const char *text;
+        size_t n;
+};
+
+static void add_name(struct model *m, struct check_name_list *l, const char *name)
+{
+        if (l->n < NAMES_MAX)
+                l->text = l->n > 0 ? arena_printf(m->arena, "%s, %s", l->text, name)
+                                   : arena_dup(m->arena, name);
+        l->n++;
+}
+
+static const char *format_names(struct model *m, const struct check_name_list *l)
+{
+        return l->n <= NAMES_MAX ? l->text
+                                 : arena_printf(m->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
+}
+
+/* Returns the report of @node if its speaker is alive and has a forwarding check, which needs memberlist. */
+static const struct nodereport *checker_report(const struct model *m, size_t node)
+{
+        const struct nodereport *r = m->speakers[node].report;
+
+        return m->speakers[node].alive && r && r->format >= 2 && r->has_memberlist ? r : NULL;
+}
+
+/* Returns the IPs for which @r reports the fitness @f. */
+static struct check_name_list ips_with_fitness(struct model *m, const struct nodereport *r, enum fitness f)
+{
+        struct check_name_list l = { "", 0 };
+        char ip[IP_TEXT_MAX];
+
+        for (size_t i = 0; r && i < r->n_unfit; i++)
+                if (strcmp(r->unfit[i].fitness, fitness_name(f)) == 0)
+                        add_name(m, &l, ip_format(&r->unfit[i].ip, ip));
+        return l;
+}
+
+/* Adds a row for each node that does not forward or is cut off. Returns false if a node does not forward. */
+static bool check_unfit_nodes(struct check_report *c)
+{
+        struct model *m = c->model;
+        bool all_forward = true;
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = checker_report(m, i);
+                struct check_name_list ips = ips_with_fitness(m, r, FITNESS_NOT_FORWARDING);
+
+                all_forward &= ips.n == 0;
+                if (ips.n > 0)
+                        check_add_row(c, CHECK_FAIL, "forwarding",
+                                "%s does not forward traffic for %s. Check kube-proxy, IP forwarding and the switch port of that node",
+                                m->speakers[i].node, format_names(m, &ips));
+                if (ips_with_fitness(m, r, FITNESS_CUT_OFF).n > 0)
+                        check_add_row(c, CHECK_FAIL, "API server",
+                                "%s is cut off from the API server and hands its IPs over. Check the node's route and firewall to the control plane",
+                                m->speakers[i].node);
+        }
+        return all_forward;
+}
+
+static bool has_tcp_port(const struct model_address *address)
+{
+        for (const struct model_claim *c = address->claims; c; c = c->next)
+                for (size_t i = 0; i < c->service->object->n_ports; i++)
+                        if (strcmp(c->service->object->ports[i].protocol, "TCP") == 0)
+                                return true;
+        return false;
+}
+
+static bool has_never_answered(const struct model *m, const struct ip *ip)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = checker_report(m, i);
+
+                for (size_t k = 0; r && k < r->n_unchecked; k++)
+                        if (ip_equal(&r->unchecked[k], ip))
+                                return true;
+        }
+        return false;
+}
+
+static void note_unchecked_ips(struct check_report *c)
+{
+        struct check_name_list no_tcp = { "", 0 }, unanswered = { "", 0 };
+        struct model *m = c->model;
+        char ip[IP_TEXT_MAX];
+
+        for (const struct model_address *a = m->addresses; a; a = a->hh.next) {
+                if (!has_tcp_port(a))
+                        add_name(m, &no_tcp, ip_format(&a->ip, ip));
+                else if (has_never_answered(m, &a->ip))
+                        add_name(m, &unanswered, ip_format(&a->ip, ip));
+        }
+        if (unanswered.n > 0)
+                check_add_row(c, CHECK_NOTE, "forwarding",
+                        "not checked for %s: no SYN has ever been answered (direct server return, a NetworkPolicy or loadBalancerSourceRanges)",
+                        format_names(m, &unanswered));
+        if (no_tcp.n > 0)
+                check_add_row(c, CHECK_NOTE, "forwarding", "not checked for %s: the check needs a TCP port",
+                        format_names(m, &no_tcp));
+}
+
+static bool is_comparable(const struct model_service *s)
+{
+        bool has_hints = false;
+
+        for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
+                has_hints |= e->eps->has_hints;
+        return s->any_endpoint && comparable_service(s->object, has_hints);
+}
+
+static void note_if_nothing_is_comparable(struct check_report *c)
+{
+        if (!c->model->addresses)
+                return;
+        for (const struct model_address *a = c->model->addresses; a; a = a->hh.next)
+                for (const struct model_claim *claim = a->claims; claim; claim = claim->next)
+                        if (is_comparable(claim->service))
+                                return;
+        check_add_row(c, CHECK_NOTE, "forwarding",
+                "no Service can show that a node does not forward. That needs a TCP Service with ready endpoints, the traffic policy Cluster, and no session affinity, source ranges or topology hints");
+}
+
+void check_fitness(struct check_report *c)
+{
+        struct check_name_list nodes[NODEREPORT_N_FORWARDING_MODES] = { { "", 0 }, { "", 0 }, { "", 0 } };
+        bool all_forward = check_unfit_nodes(c);
+        struct model *m = c->model;
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = checker_report(m, i);
+
+                if (r)
+                        add_name(m, &nodes[r->forwarding], m->speakers[i].node);
+        }
+        if (nodes[NODEREPORT_FORWARDING_ACT].n + nodes[NODEREPORT_FORWARDING_WARN].n > 0) {
+                if (all_forward)
+                        check_add_row(
+                                c, CHECK_OK, "forwarding", "no speaker reports a failed forwarding check");
+                note_unchecked_ips(c);
+                note_if_nothing_is_comparable(c);
+        }
+        if (nodes[NODEREPORT_FORWARDING_WARN].n > 0)
+                check_add_row(c, CHECK_NOTE, "forwarding",
+                        "a failed check moves no IP on %s (--forwarding-check=warn)",
+                        format_names(m, &nodes[NODEREPORT_FORWARDING_WARN]));
+        if (nodes[NODEREPORT_FORWARDING_OFF].n > 0)
+                check_add_row(c, CHECK_NOTE, "forwarding",
+                        "not checked by %s (--forwarding-check=off): a node that stops forwarding keeps its IPs",
+                        format_names(m, &nodes[NODEREPORT_FORWARDING_OFF]));
+}

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The range checks of `kubectl metallb check`. All IPs and networks that the cluster uses are collected in
+ * one list, and each range of each pool is compared with that list and with the node subnets. Pure: no I/O,
+ * clock or logging. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/commands/internal.h"
+#include "common/base/yaml.h"
+
+/* Maximum number of rows that a check prints per pool, because a pool may have thousands of ranges. */
+#define ROWS_MAX 5
+
+enum used_range_kind { POD_NET, POD_CIDR, SERVICE_NET, CLUSTER_IP, NODE_IP, N_RANGE_KINDS };
+
+struct used_range {
+        enum used_range_kind kind;
+        struct ip_range range;
+        /* The Service or Node that uses the range; NULL for a cluster-wide network. */
+        const struct object *owner;
+        const char *cidr; /* The range in CIDR notation; NULL for a single IP. */
+};
+
+struct used_range_list {
+        struct check_report *c;
+        struct used_range *v;
+        size_t n, cap;
+};
+
+/* ---- Collecting the ranges in use ---- */
+
+static void add_prefix(struct used_range_list *used, enum used_range_kind kind, const struct ip_prefix *net,
+        const struct object *owner)
+{
+        char ip[IP_TEXT_MAX];
+
+        if (used->n < used->cap)
+                used->v[used->n++] = (struct used_range){ kind, ip_prefix_range(net), owner,
+                        arena_printf(used->c->model->arena, "%s/%u", ip_format(&net->ip, ip), net->len) };
+}
+
+static void add_ip(struct used_range_list *used, enum used_range_kind kind, const struct ip *ip,
+        const struct object *owner)
+{
+        if (used->n < used->cap)
+                used->v[used->n++] = (struct used_range){ kind, { *ip, *ip }, owner, NULL };
+}
+
+/* Adds a comma-separated list of prefixes, such as "10.96.0.0/12". */
+static void add_prefix_list(struct used_range_list *used, enum used_range_kind kind, const char *text)
+{
+        while (text[0] != '\0') {
+                size_t n = strcspn(text, ",");
+                const char *one = arena_dup_n(used->c->model->arena, text, n);
+                struct ip_prefix net;
+
+                text += n + (text[n] == ',');
+                if (one && ip_prefix_parse(&net, one, NULL) == 0)
+                        add_prefix(used, kind, &net, NULL);
+        }
+}
+
+/* Adds the Pod and Service networks from the kubeadm configuration, and the ServiceCIDRs that newer API
+ * servers provide. */
+static void add_cluster_networks(struct used_range_list *used)
+{
+        const struct snapshot *s = used->c->model->snap;
+        const struct object *o = snapshot_find(s, SNAP_CONFIGMAP, "kube-system", "kubeadm-config");
+        CLEANUP(json_deletep) cJSON *conf = NULL;
+
+        if (o &&
+                yaml_parse(&conf, snapshot_summary_of(o)->text, strlen(snapshot_summary_of(o)->text), NULL) ==
+                        0) {
+                add_prefix_list(used, POD_NET, json_str_at(conf, "networking.podSubnet", ""));
+                add_prefix_list(used, SERVICE_NET, json_str_at(conf, "networking.serviceSubnet", ""));
+        }
+        SNAPSHOT_FOREACH(cidr, s, SNAP_CIDR)
+        add_prefix_list(used, SERVICE_NET, snapshot_summary_of(cidr)->text);
+}
+
+static void add_node_ranges(struct used_range_list *used, const struct object *o)
+{
+        const struct node *n = node_of(o);
+
+        for (size_t i = 0; i < n->n_addresses; i++)
+                add_ip(used, NODE_IP, &n->addresses[i], o);
+        for (size_t i = 0; i < n->n_pod_cidrs; i++)
+                add_prefix(used, POD_CIDR, &n->pod_cidrs[i], o);
+}
+
+static void add_cluster_ips(struct used_range_list *used, const struct object *o)
+{
+        const struct str_list *l = &service_of(o)->cluster_ips;
+        struct ip ip;
+
+        for (size_t i = 0; i < l->n; i++)
+                if (ip_parse(&ip, l->v[i]) == 0)
+                        add_ip(used, CLUSTER_IP, &ip, o);
+}
+
+static void collect_used_ranges(struct used_range_list *used)
+{
+        const struct snapshot *s = used->c->model->snap;
+
+        used->cap = 64; /* Room for the cluster-wide Pod and Service networks. */
+        SNAPSHOT_FOREACH(o, s, SNAP_NODE)
+        used->cap += node_of(o)->n_addresses + node_of(o)->n_pod_cidrs;
+        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
+        used->cap += service_of(o)->cluster_ips.n;
+        used->v = arena_calloc(used->c->model->arena, used->cap, sizeof(*used->v));
+        if (!used->v)
+                return;
+        add_cluster_networks(used);
+        SNAPSHOT_FOREACH(o, s, SNAP_NODE)
+        add_node_ranges(used, o);
+        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
+        add_cluster_ips(used, o);
+}
+
+/* ---- Messages ---- */
+
+/* Formats range @i of the pool as written in its spec or, if an entry of the spec could not be parsed, as
+ * "FIRST-LAST". */
+static const char *range_text(struct model *m, const struct pool *p, size_t i)
+{
+        char a[IP_TEXT_MAX], b[IP_TEXT_MAX];
+
+        if (p->addresses.n == p->n_ranges)
+                return p->addresses.v[i];
+        return arena_printf(
+                m->arena, "%s-%s", ip_format(&p->ranges[i].first, a), ip_format(&p->ranges[i].last, b));
+}
+
+static const char *describe_overlap(struct model *m, const struct used_range *used)
+{
+        char ip[IP_TEXT_MAX];
+
+        (void)ip_format(&used->range.first, ip);
+        switch (used->kind) {
+        case POD_NET: return arena_printf(m->arena, "overlaps the Pod network (%s)", used->cidr);
+        case POD_CIDR:
+                return arena_printf(
+                        m->arena, "overlaps the Pod network of node %s (%s)", used->owner->name, used->cidr);
+        case SERVICE_NET: return arena_printf(m->arena, "overlaps the Service network (%s)", used->cidr);
+        case CLUSTER_IP:
+                return arena_printf(m->arena, "contains the cluster IP %s of Service %s/%s", ip,
+                        used->owner->ns, used->owner->name);
+        default:
+                return arena_printf(m->arena, "contains the IP %s of node %s, which is never assigned", ip,
+                        used->owner->name);
+        }
+}
+
+struct check_pool_rows { /* Counts and limits the output rows for one pool. */
+        struct check_report *c;
+        const struct pool *pool;
+        const char *topic;
+        size_t n;
+};
+
+static void add_row(struct check_pool_rows *r, enum check_level level, size_t range, const char *text)
+{
+        if (r->n++ < ROWS_MAX)
+                check_add_row(r->c, level, r->topic, "pool %s: %s %s. Choose another range",
+                        r->pool->meta.name, range_text(r->c->model, r->pool, range), text);
+        r->c->worst = MAX(r->c->worst, level);
+}
+
+static void end_rows(struct check_pool_rows *r)
+{
+        if (r->n > ROWS_MAX)
+                check_add_row(r->c, CHECK_WARN, r->topic, "pool %s: and %zu more", r->pool->meta.name,
+                        r->n - ROWS_MAX);
+}
+
+/* ---- Checking the pools ---- */
+
+/* Reports the used IPs and networks that one range of the pool overlaps, in at most one row per enum
+ * used_range_kind. A row names the first overlap and counts the others of the same kind. */
+static void check_range(struct check_pool_rows *rows, const struct used_range_list *used, size_t range)
+{
+        const struct used_range *first[N_RANGE_KINDS] = { NULL };
+        size_t n[N_RANGE_KINDS] = { 0 };
+
+        for (size_t i = 0; i < used->n; i++) {
+                const struct used_range *x = &used->v[i];
+
+                if (ip_range_overlaps(&rows->pool->ranges[range], &x->range) && n[x->kind]++ == 0)
+                        first[x->kind] = x;
+        }
+        for (enum used_range_kind k = 0; k < N_RANGE_KINDS; k++) {
+                bool is_redundant =
+                        (k == POD_CIDR && first[POD_NET]) || (k == CLUSTER_IP && first[SERVICE_NET]);
+                const char *text =
+                        first[k] && !is_redundant ? describe_overlap(rows->c->model, first[k]) : NULL;
+
+                if (text && n[k] > 1)
+                        text = arena_printf(rows->c->model->arena, "%s (and %zu more)", text, n[k] - 1);
+                if (text)
+                        add_row(rows, k == NODE_IP ? CHECK_WARN : CHECK_FAIL, range, text);
+        }
+}
+
+/* Adds a warning row for each finding of @warn. Returns the number of findings. */
+static size_t add_warnings(struct check_report *c, const char *topic,
+        void (*warn)(struct cli_pool_warnings *w, struct model *m, const struct pool *p))
+{
+        size_t total = 0;
+
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
+        {
+                struct cli_pool_warnings w = { .n = 0 };
+
+                warn(&w, c->model, pool_of(o));
+                for (size_t i = 0; i < w.n; i++)
+                        check_add_row(c, CHECK_WARN, topic, "pool %s: %s", o->name, w.v[i]);
+                if (w.total > w.n)
+                        check_add_row(c, CHECK_WARN, topic, "pool %s: and %zu more", o->name, w.total - w.n);
+                total += w.total;
+        }
+        return total;
+}
+
+static void check_subnets(struct check_report *c)
+{
+        if (!pool_lint_subnets_known(&c->model->subnets))
+                check_add_row(c, CHECK_UNKNOWN, "subnets", "not all speakers have reported their interfaces");
+        else if (add_warnings(c, "subnets", cli_warn_off_subnet) == 0)
+                check_add_row(
+                        c, CHECK_OK, "subnets", "every pool is in a node's subnet or is marked as routed");
+}
+
+/* Reports that there is no pool yet, and lists the networks that a new pool must avoid. */
+static void report_no_pools(struct check_report *c, const struct used_range_list *used)
+{
+        const char *text = "";
+
+        for (size_t i = 0; i < used->n; i++)
+                if (used->v[i].kind == POD_NET || used->v[i].kind == SERVICE_NET)
+                        text = arena_printf(
+                                c->model->arena, "%s%s%s", text, text[0] ? ", " : "", used->v[i].cidr);
+        check_add_row(c, c->not_installed ? CHECK_OK : CHECK_WARN, "ranges",
+                "no IPAddressPool in %s. Create one%s%s", c->model->snap->ns,
+                text[0] ? " outside the Pod and Service networks: " : "", text);
+}
+
+void check_ranges(struct check_report *c)
+{
+        struct used_range_list used = { .c = c };
+        size_t n = 0;
+
+        collect_used_ranges(&used);
+        if (c->model->snap->lists[SNAP_POOL].n == 0) {
+                report_no_pools(c, &used);
+                return;
+        }
+        (void)add_warnings(c, "annotations", cli_warn_annotation);
+        /* Host bits come first, because they are the usual cause of an overlap with the nodes. */
+        (void)add_warnings(c, "ranges", cli_warn_entries);
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
+        {
+                struct check_pool_rows rows = { c, pool_of(o), "ranges", 0 };
+
+                for (size_t i = 0; i < rows.pool->n_ranges; i++)
+                        check_range(&rows, &used, i);
+                end_rows(&rows);
+                n += rows.n;
+        }
+        if (n == 0)
+                check_add_row(
+                        c, CHECK_OK, "ranges", "no pool overlaps a known node IP, Pod network or cluster IP");
+        if (!c->model->speakers_disabled)
+                check_subnets(c);
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of required RBAC permissions. test/unit/cli/check_cli_rbac.c verifies that it matches the
+ * manifests. */
+#include "cli/commands/check_rbac.h"
+
+#include <string.h>
+
+#define METALLB_GROUP   "metallb.io"
+#define NO_EVENTS       "it records no events"
+#define NO_METRICS      "its metrics cannot be scraped over HTTPS"
+#define NO_STATE        "its ConfigurationState is missing or stale"
+#define NO_BGP          "BGP objects are ignored without a warning"
+#define NO_WEBHOOK_CERT "the webhook gets no certificate, so pools cannot be changed"
+#define NO_REPORT       "it cannot report its interfaces, members and self-test results"
+#define NO_MARKS        "--mark-dead-pods has no effect"
+#define NO_L2STATUS     "it cannot report which Services it announces"
+
+const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
+        { "controller", "list watch", "", "services", NULL, false, NULL },
+        { "controller", "list watch", "", "namespaces", NULL, false, NULL },
+        { "controller", "list watch", "", "nodes", NULL, false, "it may assign the IP of a node" },
+        { "controller", "patch", "", "services/status", NULL, false, "it falls back to the update verb" },
+        { "controller", "create patch", "", "events", NULL, false, NO_EVENTS },
+        { "controller", "list watch", "", "pods", NULL, false, "it cannot detect a second controller" },
+        { "controller", "list watch", "discovery.k8s.io", "endpointslices", NULL, false,
+                "the Announced condition cannot report missing endpoints" },
+        { "controller", "list watch patch", "admissionregistration.k8s.io", "validatingwebhookconfigurations",
+                "metallb-webhook-configuration", false, NO_WEBHOOK_CERT },
+        { "controller", "list watch patch", "apiextensions.k8s.io", "customresourcedefinitions",
+                "bgppeers.metallb.io", false, "BGPPeers cannot be converted between API versions" },
+        { "controller", "create", "authentication.k8s.io", "tokenreviews", NULL, false, NO_METRICS },
+        { "controller", "create", "authorization.k8s.io", "subjectaccessreviews", NULL, false, NO_METRICS },
+        { "controller", "list watch", METALLB_GROUP, "ipaddresspools", NULL, true, NULL },
+        { "controller", "list watch", METALLB_GROUP, "l2advertisements", NULL, true,
+                "pools do not report whether they are advertised" },
+        { "controller", "list watch", METALLB_GROUP, "bgppeers", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "bgpadvertisements", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "bfdprofiles", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "communities", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "servicel2statuses", NULL, true,
+                "Services get no Announced condition" },
+        { "controller", "patch", METALLB_GROUP, "ipaddresspools/status", NULL, true,
+                "pools show no counters and conditions" },
+        { "controller", "patch", METALLB_GROUP, "l2advertisements/status", NULL, true,
+                "advertisements show no conditions" },
+        { "controller", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true,
+                NO_STATE },
+        { "controller", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
+        { "controller", "create", "coordination.k8s.io", "leases", NULL, true,
+                "it cannot use a Lease for leader election" },
+        { "controller", "get update", "coordination.k8s.io", "leases", "metallb-controller", true,
+                "it cannot use a Lease for leader election" },
+        { "controller", "get", "", "pods", NULL, true,
+                "the objects that it creates are not deleted on uninstall" },
+        { "controller", "list watch", "", "configmaps", NULL, true,
+                "it cannot detect a ConfigMap from before MetalLB 0.13" },
+        { "speaker", "list watch", "", "services", NULL, false, NULL },
+        { "speaker", "list watch", "", "nodes", NULL, false, NULL },
+        { "speaker", "list watch", "discovery.k8s.io", "endpointslices", NULL, false, NULL },
+        { "speaker", "create patch", "", "events", NULL, false, NO_EVENTS },
+        { "speaker", "create", "authentication.k8s.io", "tokenreviews", NULL, false, NO_METRICS },
+        { "speaker", "create", "authorization.k8s.io", "subjectaccessreviews", NULL, false, NO_METRICS },
+        { "speaker", "list watch", METALLB_GROUP, "ipaddresspools", NULL, true, NULL },
+        { "speaker", "list watch", METALLB_GROUP, "l2advertisements", NULL, true, NULL },
+        { "speaker", "list watch create patch delete", METALLB_GROUP, "servicel2statuses", NULL, true,
+                NO_L2STATUS },
+        { "speaker", "patch", METALLB_GROUP, "servicel2statuses/status", NULL, true, NO_L2STATUS },
+        { "speaker", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true, NO_REPORT },
+        { "speaker", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
+        { "speaker", "get list watch", "", "pods", NULL, true,
+                "it discovers other speakers late or not at all" },
+        { "controller", "patch", "", "pods/status", NULL, false, NO_MARKS },
+        { "controller", "list watch", "coordination.k8s.io", "leases", NULL, false, NO_MARKS },
+};
+
+const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t *ret_len)
+{
+        const char *verb = r->verbs;
+
+        for (; i > 0 && verb; i--) {
+                verb = strchr(verb, ' ');
+                verb += verb != NULL;
+        }
+        *ret_len = verb ? strcspn(verb, " ") : 0;
+        return verb;
+}

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parts of a diagnosis that several commands print. Pure: no I/O, clock or logging. */
+#include <string.h>
+
+#include "cli/commands/internal.h"
+
+enum cli_color cli_level_color(enum diagnose_level l)
+{
+        return l == DIAGNOSE_ERROR      ? CLI_COLOR_BAD
+                : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
+                : l == DIAGNOSE_OK      ? CLI_COLOR_GOOD
+                                        : CLI_COLOR_NONE;
+}
+
+int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
+{
+        const struct elect_node_result *node_results = a->election.node_results;
+        size_t n = m->tables->n_nodes;
+        struct cli_table table = CLI_TABLE_INIT(out);
+
+        if (!node_results || n == 0)
+                return 0;
+        cli_table_add_row(&table);
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "RANK");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "FITNESS");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "ROLE FOR %s", a->text);
+        /* The last iteration lists the nodes that have no rank. */
+        for (uint32_t rank = 1; rank <= n + 1; rank++)
+                for (size_t i = 0; i < n; i++) {
+                        const char *fitness;
+
+                        if (node_results[i].rank != (rank <= n ? rank : 0))
+                                continue;
+                        fitness = diagnose_fitness_name(m, a, i);
+                        cli_table_add_row(&table);
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, node_results[i].rank ? "%u" : "-",
+                                node_results[i].rank);
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", fitness ? fitness : "-");
+                        cli_table_add_cell(&table,
+                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
+                                                                                    : CLI_COLOR_NONE,
+                                "%s%s", strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "active; " : "",
+                                diagnose_describe_candidate(m, a, i));
+                }
+        buf_addc(out->buf, '\n');
+        cli_table_print(&table, 0);
+        return 0;
+}
+
+void cli_collect_moves(struct cli_move_list *l, const struct model *m, const struct model_claim *c)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+
+                for (size_t k = 0; r && k < r->n_moves; k++) {
+                        size_t at = l->n;
+
+                        if (!ip_equal(&r->moves[k].ip, &c->ip) ||
+                                r->moves[k].at_s < c->service->object->meta.created_s)
+                                continue;
+                        while (at > 0 && l->v[at - 1].move->at_s < r->moves[k].at_s)
+                                at--;
+                        if (at == CLI_MOVES_MAX)
+                                continue;
+                        l->n += l->n < CLI_MOVES_MAX;
+                        memmove(&l->v[at + 1], &l->v[at], (l->n - 1 - at) * sizeof(*l->v));
+                        l->v[at] = (struct cli_move){ &r->moves[k], m->speakers[i].node };
+                }
+        }
+}
+
+/* ---- JSON and YAML ---- */
+
+static void encode_candidates(
+        struct encode_doc *d, const struct model *m, const struct diagnose_address_result *a)
+{
+        encode_open(d, "candidates", '[');
+        for (uint32_t rank = 1; a->election.node_results && rank <= CLI_CANDIDATES_MAX; rank++)
+                for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                        if (a->election.node_results[i].rank != rank)
+                                continue;
+                        encode_open(d, NULL, '{');
+                        encode_string(d, "node", m->speakers[i].node);
+                        encode_string(d, "fitness", diagnose_fitness_name(m, a, i));
+                        encode_close(d, '}');
+                }
+        encode_close(d, ']');
+}
+
+static void encode_moves(struct encode_doc *d, const struct model *m, const struct model_claim *c)
+{
+        struct cli_move_list moves = { .n = 0 };
+
+        cli_collect_moves(&moves, m, c);
+        encode_open(d, "moves", '[');
+        for (size_t i = 0; i < moves.n; i++) {
+                const struct nodereport_move *move = moves.v[i].move;
+
+                encode_open(d, NULL, '{');
+                encode_int(d, "unixTime", move->at_s);
+                encode_string(d, "from", move->from[0] ? move->from : NULL);
+                encode_string(d, "to", moves.v[i].to);
+                encode_string(d, "cause", move->cause);
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
+}
+
+void cli_encode_service(struct encode_doc *d, struct model *m, const struct diagnose_result *result)
+{
+        static const char *const levels[] = { "good", "note", "warning", "bad" };
+
+        encode_string(d, "namespace", result->service->object->meta.ns);
+        encode_string(d, "name", result->service->object->meta.name);
+        encode_string(d, "level", levels[result->level]);
+        encode_string(d, "cause", diagnose_summary(m, result));
+        encode_open(d, "addresses", '[');
+        for (size_t k = 0; k < result->n_addresses; k++) {
+                const struct diagnose_address_result *a = &result->addresses[k];
+                struct spread_group group;
+
+                encode_open(d, NULL, '{');
+                encode_string(d, "ip", a->text);
+                encode_string(d, "pool", a->election.pool ? (*a->election.pool->object)->name : NULL);
+                encode_string(d, "elected", a->elected[0] ? a->elected : NULL);
+                encode_string(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
+                encode_string(d, "reason", elect_reason_name(a->reason));
+                if (!m->spread_off && a->election.pool &&
+                        spread_groups_find(m->groups, &a->election.key, &group))
+                        encode_string(d, "spreadGroup", group.name);
+                encode_candidates(d, m, a);
+                encode_moves(d, m, a->claim);
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
+}
+
+/* ---- Warnings about pools ---- */
+
+static void add_warning(struct cli_pool_warnings *w, struct model *m, const char *text)
+{
+        if (w->total++ < CLI_POOL_WARNINGS_MAX)
+                w->v[w->n++] = arena_dup(m->arena, text);
+}
+
+void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
+{
+        char text[POOL_LINT_TEXT_MAX];
+
+        for (size_t i = 0; i < p->n_ranges; i++)
+                if (pool_lint_off_subnet(text, p, i, &m->subnets))
+                        add_warning(w, m, text);
+}
+
+void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
+{
+        char text[POOL_LINT_TEXT_MAX];
+
+        if (p->ignored)
+                add_warning(w, m, arena_printf(m->arena, "%s. The entry is ignored", p->ignored));
+        for (size_t i = 0; i < p->addresses.n; i++)
+                if (pool_lint_host_bits(text, p->addresses.v[i]))
+                        add_warning(w, m, text);
+}
+
+void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
+{
+        char text[ANNOTATION_TYPO_MAX];
+
+        if (annotation_find_typo(text, ANNOTATION_OF_POOL, &p->meta))
+                add_warning(w, m, text);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* internal - declarations that the files of the CLI share. Pure: no I/O, clock or logging.
+ *
+ * The layers, from the top. A file calls only files that are listed after it.
+ *   1. main.c, cli.c: the entry point, which loads a snapshot and runs one command on it.
+ *   2. options.c, fetch.c, bug_report.c, load.c, bug_report_read.c: the command line, the API server and files.
+ *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c: one file per command (commands.h).
+ *   4. plan_apply.c, check_ranges.c, check_fitness.c, diagnosis.c, missing_data.c, check_report.c: parts of
+ *      the commands.
+ *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c, tar.c, redact.c: formats and static knowledge. */
+#include "cli/commands/encode.h"
+
+/* ---- check_report.c ---- */
+
+enum check_level { CHECK_OK, CHECK_NOTE, CHECK_UNKNOWN, CHECK_WARN, CHECK_FAIL };
+
+struct check_row {
+        enum check_level level;
+        const char *topic, *text;
+        struct check_row *next;
+};
+
+struct check_report {
+        struct model *model;
+        struct check_row *first, *last;
+        enum check_level worst;
+        bool not_installed; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
+};
+
+/* Adds one result to the table and raises c->worst to @level if that is more severe. */
+void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
+        PRINTF_LIKE(4, 5);
+
+/* Writes the results. The table starts with the failures and then the warnings. Returns 0 or -ENOMEM. */
+int check_print(struct cli_output *out, const struct check_report *c) MUST_CHECK;
+
+/* ---- pools.c, speakers.c ---- */
+
+/* These add the members "pools" and "speakers" to a document. model_simulate_allocation() must have run for the pools. */
+void cli_encode_pools(struct encode_doc *d, struct model *m);
+void cli_encode_speakers(struct encode_doc *d, struct model *m);
+
+/* ---- missing_data.c ---- */
+
+/* Adds the member "notes" with the lists that could not be read, closes the top-level object and writes the
+ * document. Returns 0 or -ENOMEM. */
+int cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m) MUST_CHECK;
+
+/* ---- check_ranges.c ---- */
+
+/* Checks that no pool overlaps IPs that the cluster uses, and that each range is in a subnet of a node. */
+void check_ranges(struct check_report *c);
+
+/* ---- check_fitness.c ---- */
+
+/* Reports the nodes that do not forward or are cut off, and the IPs that the forwarding check does not cover. */
+void check_fitness(struct check_report *c);
+
+/* ---- diagnosis.c ---- */
+
+enum cli_color cli_level_color(enum diagnose_level l);
+/* Prints all nodes with their status in the election for one IP, candidates first and in rank order. Prints
+ * nothing if the IP is in no pool. Returns 0. */
+int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
+
+#define CLI_CANDIDATES_MAX 3 /* Number of nodes shown from the failover order of an IP. */
+
+/* Adds the members that describe a diagnosed Service to the object that is open in @d. */
+void cli_encode_service(struct encode_doc *d, struct model *m, const struct diagnose_result *result);
+
+/* Warnings about a valid pool that probably does not mean what the user intended. */
+#define CLI_POOL_WARNINGS_MAX 5
+struct cli_pool_warnings {
+        const char *v[CLI_POOL_WARNINGS_MAX]; /* The first warnings, allocated in the model's arena. */
+        size_t n, total;
+};
+/* These add the ranges outside the nodes' subnets, the entries that are ignored or have host bits, and a misspelled annotation to @w. */
+void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
+void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
+void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
+
+#define CLI_MOVES_MAX 8
+
+struct cli_move {
+        const struct nodereport_move *move;
+        const char *to;
+};
+
+struct cli_move_list { /* The newest moves, newest first. A zero-initialized list is empty. */
+        struct cli_move v[CLI_MOVES_MAX];
+        size_t n;
+};
+
+/* Merges the moves of the IP of @c from all node reports into @l. Moves from before the Service was created
+ * are left out, because another Service had the IP then. */
+void cli_collect_moves(struct cli_move_list *l, const struct model *m, const struct model_claim *c);

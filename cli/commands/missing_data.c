@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The notes that follow a command's output and name the data that the command could not read. Pure: no I/O,
+ * clock or logging. */
+#include <errno.h>
+
+#include "cli/commands/internal.h"
+#include "common/diagnose/completeness.h"
+
+static bool any_service_has_ip(const struct snapshot *s)
+{
+        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
+        if (service_of(o)->n_ingress > 0)
+                return true;
+        return false;
+}
+
+const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i)
+{
+        const char *plural = i < SNAP_KINDS ? snapshot_types[i].api->plural : "";
+
+        assert(i < CLI_N_MISSING_DATA_NOTES);
+        if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
+                return arena_printf(a, "not allowed to read %s, so this result may be incomplete", plural);
+        if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
+                return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
+        if (i == SNAP_ENDPOINTSLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_ENDPOINTSLICE))
+                return "the files contain no EndpointSlice: every Service is assumed to have endpoints on every node";
+        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) &&
+                any_service_has_ip(s))
+                return "the files contain no ServiceL2Status: either no node announces a Service, or these objects were not saved";
+        if (i == SNAP_KINDS && s->n_undecodable > 0)
+                return arena_printf(a, "%zu objects could not be decoded and are ignored", s->n_undecodable);
+        if (i == SNAP_KINDS + 1 && s->class_unknown)
+                return "the loadBalancerClass of this installation is unknown. Pass it with --lb-class";
+        return NULL;
+}
+
+void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, unsigned kinds)
+{
+        for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++) {
+                const char *note = cli_missing_data_note(out->arena, s, kinds, i);
+
+                if (note)
+                        cli_print_line(out, CLI_COLOR_DIM, "(%s)", note);
+        }
+}
+
+int cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m)
+{
+        int r;
+
+        encode_open(d, "notes", '[');
+        for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++)
+                encode_string(d, NULL, cli_missing_data_note(m->arena, m->snap, 0, i));
+        encode_close(d, ']');
+        encode_close(d, '}');
+        r = encode_finish(d, out->buf, out->format);
+        return arena_ok(m->arena) ? r : -ENOMEM;
+}

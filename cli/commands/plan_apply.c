@@ -1,0 +1,504 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements plan_apply.h with the same overlap check and warnings as the admission webhooks. */
+#include "cli/commands/plan_apply.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/api/l2adv.h"
+#include "common/api/order.h"
+#include "common/diagnose/l2adv.h"
+#include "common/diagnose/namespace.h"
+#include "common/election/spread_group.h"
+#include "common/ipam/overlap.h"
+
+#define NOTE_MAX 1280
+
+static void PRINTF_LIKE(3, 0) add_note(struct plan_apply *apply, bool is_warning, const char *fmt, va_list ap)
+{
+        struct plan_apply_note *n = arena_calloc(apply->arena, 1, sizeof(*n));
+        char text[NOTE_MAX];
+
+        assert(apply->next_note); /* Set by plan_apply_files(). */
+        if (!n)
+                return;
+        (void)vsnprintf(text, sizeof(text), fmt, ap); /* A note that is too long is truncated. */
+        n->text = arena_dup(apply->arena, text);
+        n->is_warning = is_warning;
+        *apply->next_note = n;
+        apply->next_note = &n->next;
+}
+
+void plan_apply_add_note(struct plan_apply *apply, const char *fmt, ...)
+{
+        va_list ap;
+
+        va_start(ap, fmt);
+        add_note(apply, false, fmt, ap);
+        va_end(ap);
+}
+
+void plan_apply_add_warning(struct plan_apply *apply, const char *fmt, ...)
+{
+        va_list ap;
+
+        va_start(ap, fmt);
+        add_note(apply, true, fmt, ap);
+        va_end(ap);
+}
+
+static bool is_in_other_namespace(const struct plan_apply *apply, const struct object *o)
+{
+        return o->ns[0] != '\0' && strcmp(o->ns, apply->current->ns) != 0;
+}
+
+/* ---- The index of names ---- */
+
+struct plan_apply_name {
+        const char *name;
+        size_t at; /* Position in the proposed list; SIZE_MAX until the object has been applied. */
+        bool in_files; /* The files contain this name for the install namespace. */
+        /* Pools only. Names whose old or new ranges overlap, directly or transitively, form a group. @parent
+         * is the union-find link, and @next_in_group makes each group a circular list. */
+        struct plan_apply_name *parent, *next_in_group;
+};
+
+static int compare_names(const void *a, const void *b)
+{
+        const struct plan_apply_name *x = a, *y = b;
+
+        return strcmp(x->name, y->name);
+}
+
+static struct plan_apply_name *find_name(
+        const struct plan_apply *apply, enum snapshot_kind kind, const char *name)
+{
+        const struct plan_apply_index *index = kind == SNAP_POOL ? &apply->pools : &apply->l2advs;
+        const struct plan_apply_name key = { .name = name };
+
+        return index->n > 0 ? bsearch(&key, index->v, index->n, sizeof(key), compare_names) : NULL;
+}
+
+static int build_index(struct plan_apply *apply, enum snapshot_kind kind)
+{
+        const struct snapshot_list *current = &apply->current->lists[kind],
+                                   *files = &apply->files->lists[kind];
+        struct plan_apply_index *index = kind == SNAP_POOL ? &apply->pools : &apply->l2advs;
+        size_t total = current->n + files->n, n = 0;
+        struct plan_apply_name *v = arena_calloc(apply->arena, total + 1, sizeof(*v));
+
+        if (!v)
+                return -ENOMEM;
+        for (size_t i = 0; i < total; i++)
+                v[i].name = (i < current->n ? current->v[i] : files->v[i - current->n])->name;
+        qsort(v, total, sizeof(*v), compare_names);
+        for (size_t i = 0; i < total; i++) {
+                if (n > 0 && strcmp(v[n - 1].name, v[i].name) == 0)
+                        continue;
+                v[n] = (struct plan_apply_name){ v[i].name, SIZE_MAX, false, &v[n], &v[n] };
+                n++;
+        }
+        *index = (struct plan_apply_index){ v, n };
+        for (size_t i = current->n; i-- > 0;)
+                find_name(apply, kind, current->v[i]->name)->at = i;
+        for (size_t i = 0; i < files->n; i++)
+                find_name(apply, kind, files->v[i]->name)->in_files |=
+                        !is_in_other_namespace(apply, files->v[i]);
+        return 0;
+}
+
+bool plan_apply_files_contain(const struct plan_apply *apply, enum snapshot_kind kind, const char *name)
+{
+        const struct plan_apply_name *found = find_name(apply, kind, name);
+
+        return found && found->in_files;
+}
+
+/* ---- Groups of overlapping pools ---- */
+
+struct plan_apply_range {
+        const struct ip_range *range;
+        struct plan_apply_name *pool;
+};
+
+static int compare_ranges(const void *a, const void *b)
+{
+        const struct plan_apply_range *x = a, *y = b;
+
+        return ip_cmp(&x->range->first, &y->range->first);
+}
+
+static struct plan_apply_name *group_root(struct plan_apply_name *x)
+{
+        while (x->parent != x) {
+                x->parent = x->parent->parent;
+                x = x->parent;
+        }
+        return x;
+}
+
+static void merge_groups(struct plan_apply_name *a, struct plan_apply_name *b)
+{
+        struct plan_apply_name *x = group_root(a), *y = group_root(b), *next = x->next_in_group;
+
+        if (x == y)
+                return;
+        y->parent = x;
+        x->next_in_group = y->next_in_group;
+        y->next_in_group = next;
+}
+
+/* Stores the ranges of the pools in @s from v[n] onwards, unless @v is NULL. Returns the new length. */
+static size_t collect_ranges(
+        const struct plan_apply *apply, const struct snapshot *s, struct plan_apply_range *v, size_t n)
+{
+        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
+        {
+                struct plan_apply_name *name = find_name(apply, SNAP_POOL, o->name);
+
+                for (size_t i = 0; v && i < pool_of(o)->n_ranges; i++)
+                        v[n + i] = (struct plan_apply_range){ &pool_of(o)->ranges[i], name };
+                n += pool_of(o)->n_ranges;
+        }
+        return n;
+}
+
+/* Groups the pools, so that each pool is validated against its own group instead of against all pools. */
+static int group_pools(struct plan_apply *apply)
+{
+        size_t n = collect_ranges(apply, apply->files, NULL, collect_ranges(apply, apply->current, NULL, 0));
+        CLEANUP(freep) struct plan_apply_range *v = calloc(n + 1, sizeof(*v));
+        size_t farthest = 0; /* The range that ends last so far. */
+
+        if (!v)
+                return -ENOMEM;
+        (void)collect_ranges(apply, apply->files, v, collect_ranges(apply, apply->current, v, 0));
+        qsort(v, n, sizeof(*v), compare_ranges);
+        for (size_t i = 1; i < n; i++) {
+                if (ip_range_overlaps(v[farthest].range, v[i].range))
+                        merge_groups(v[farthest].pool, v[i].pool);
+                if (ip_cmp(&v[i].range->last, &v[farthest].range->last) > 0)
+                        farthest = i;
+        }
+        return 0;
+}
+
+/* Like overlap_check() for the pools in @l that are in the group of @p. */
+static int check_group(struct overlap *ret, const struct plan_apply *apply, const struct snapshot_list *l,
+        const struct pool *p)
+{
+        const struct plan_apply_name *first = find_name(apply, SNAP_POOL, p->meta.name), *x;
+        CLEANUP(freep) const struct object **v = NULL;
+        size_t size = 1, n = 0;
+
+        for (x = first->next_in_group; x != first; x = x->next_in_group)
+                size++;
+        v = calloc(size, sizeof(const struct object *));
+        if (!v)
+                return -ENOMEM;
+        for (size_t i = 0; i < size; i++, x = x->next_in_group)
+                if (x->at != SIZE_MAX)
+                        v[n++] = l->v[x->at];
+        return overlap_check(ret, v, n, p);
+}
+
+/* ---- Overlap validation, as in the webhook ---- */
+
+/* Returns a hint to apply the pool @other first if it comes after the rejected pool @o in the files, because
+ * the new version of @other may remove the overlap. Returns "" otherwise. */
+static const char *ordering_hint(const struct plan_apply *apply, const struct object *o, const char *other)
+{
+        bool later = false;
+
+        SNAPSHOT_FOREACH(f, apply->files, SNAP_POOL)
+        {
+                if (later && other && strcmp(f->name, other) == 0)
+                        return arena_printf(apply->arena, " (apply \"%s\" first)", other);
+                later |= f == o;
+        }
+        return "";
+}
+
+static int validate_overlap(struct plan_apply *apply, const struct snapshot_list *l, const struct pool *p,
+        size_t at, struct err *e)
+{
+        CLEANUP(overlap_fini) struct overlap o = { 0 };
+        int r;
+
+        /* Unchanged ranges cannot create a new overlap. */
+        if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
+                return 0;
+        r = check_group(&o, apply, l, p);
+        if (r < 0 || !o.error || o.is_tolerable)
+                return r;
+        if (o.invalidated_pool)
+                return err_set(e, -EINVAL,
+                        "IPAddressPool %s would be rejected: \"%s\" could no longer be used: %s%s",
+                        p->meta.name, o.invalidated_pool, o.error,
+                        ordering_hint(apply, &p->meta, o.invalidated_pool));
+        return err_set(e, -EINVAL, "IPAddressPool %s would be rejected: %s%s", p->meta.name, o.error,
+                ordering_hint(apply, &p->meta, o.overlaps_with));
+}
+
+/* Adds a note for each pool in the files that cannot assign IPs because another pool still overlaps its
+ * ranges. */
+static int note_blocked_pools(struct plan_apply *apply, const struct snapshot_list *l)
+{
+        CLEANUP(ipam_freep) struct ipam *m = NULL;
+        const struct pool **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct pool *));
+        const struct ipam_conf conf = { 0 };
+        struct ipam_pool_info info;
+        int r = v ? ipam_new(&m, &conf) : -ENOMEM;
+
+        for (size_t i = 0; r == 0 && i < l->n; i++)
+                v[i] = pool_of(l->v[i]);
+        if (r == 0)
+                r = ipam_set_pools(m, v, l->n, 0);
+        for (size_t i = 0; r >= 0 && ipam_pool_at(m, i, &info); i++)
+                if (info.overlaps_with && plan_apply_files_contain(apply, SNAP_POOL, info.name))
+                        plan_apply_add_note(apply,
+                                "IPAddressPool %s assigns no IPs while it overlaps %s. Remove the overlap from one of them",
+                                info.name, info.overlaps_with);
+        return MIN(r, 0);
+}
+
+/* ---- Applying the objects in order ---- */
+
+/* Sets the namespace and creation time as the API server would. A new object gets a later creation time than
+ * the existing objects and those that precede it in the files. */
+static void set_server_metadata(
+        const struct plan_apply *apply, const struct object *o, const struct object *old, size_t n_left)
+{
+        /* The snapshot of the files is not shared, so casting away const is safe. */
+        struct object *writable = (struct object *)(uintptr_t)o;
+
+        writable->ns = apply->current->ns;
+        writable->created_s = old ? old->created_s : INT64_MAX - (int64_t)n_left;
+}
+
+static const char *error_of(const struct object *o, enum snapshot_kind kind)
+{
+        assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
+        return kind == SNAP_POOL ? pool_config_error(pool_of(o)) : l2adv_config_error(l2adv_of(o));
+}
+
+static int apply_one(
+        struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind, size_t i, struct err *e)
+{
+        const struct snapshot_list *files = &apply->files->lists[kind];
+        const struct object *o = files->v[i];
+        const char *name = snapshot_types[kind].api->kind;
+        struct plan_apply_name *entry = find_name(apply, kind, o->name);
+        size_t at = entry->at;
+        int r = 0;
+
+        if (is_in_other_namespace(apply, o) && namespace_is_misplaced(apply->current, kind, o)) {
+                plan_apply_add_note(
+                        apply, "%s %s is in namespace %s, where it is ignored", name, o->name, o->ns);
+                return 0;
+        }
+        if (is_in_other_namespace(apply, o))
+                return err_set(e, -EINVAL,
+                        "%s %s would be rejected: it must be in namespace %s, where MetalLB runs, not in %s",
+                        name, o->name, apply->current->ns, o->ns);
+        if (error_of(o, kind))
+                return err_set(e, -EINVAL, "%s %s would be rejected: %s", name, o->name, error_of(o, kind));
+        set_server_metadata(apply, o, at == SIZE_MAX ? NULL : l->v[at], files->n - i);
+        if (kind == SNAP_POOL)
+                r = validate_overlap(apply, l, pool_of(o), at, e);
+        if (r < 0)
+                return r;
+        if (at == SIZE_MAX) {
+                plan_apply_add_note(apply, "%s %s is new", name, o->name);
+                entry->at = l->n++;
+        }
+        l->v[entry->at] = o;
+        return 0;
+}
+
+static void prune_list(struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < l->n; i++) {
+                if (plan_apply_files_contain(apply, kind, l->v[i]->name))
+                        l->v[n++] = l->v[i];
+                else
+                        plan_apply_add_note(apply, "%s %s would be deleted", snapshot_types[kind].api->kind,
+                                l->v[i]->name);
+        }
+        l->n = n;
+}
+
+static int apply_kind(
+        struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind, struct err *e)
+{
+        const struct snapshot_list *current = &apply->current->lists[kind],
+                                   *files = &apply->files->lists[kind];
+        size_t max = kind == SNAP_POOL ? PLAN_APPLY_POOLS_MAX : PLAN_APPLY_L2ADVS_MAX;
+        int r;
+
+        if (files->n > max)
+                return err_set(e, -EINVAL,
+                        "the files contain %zu %s objects, but plan accepts at most %zu: plan fewer files at a time",
+                        files->n, snapshot_types[kind].api->kind, max);
+        r = build_index(apply, kind);
+        if (r == 0 && kind == SNAP_POOL)
+                r = group_pools(apply);
+        if (r < 0)
+                return r;
+        *l = (struct snapshot_list){ .state = SNAP_KNOWN };
+        l->v = arena_calloc(apply->arena, current->n + files->n + 1, sizeof(const struct object *));
+        if (!l->v)
+                return -ENOMEM;
+        for (size_t i = 0; i < current->n; i++)
+                l->v[l->n++] = current->v[i];
+        for (size_t i = 0; i < files->n && r == 0; i++)
+                r = apply_one(apply, l, kind, i, e);
+        if (r == 0 && apply->prune)
+                prune_list(apply, l, kind);
+        if (r == 0 && kind == SNAP_POOL)
+                r = note_blocked_pools(apply, l);
+        object_sort_by_name(l->v, l->n);
+        return r;
+}
+
+/* ---- Spread groups ---- */
+
+/* Returns the position of the Service @o in @l, or SIZE_MAX. A manifest without a namespace matches if only one
+ * namespace has a Service of that name. */
+static size_t find_service(const struct snapshot_list *l, const struct object *o)
+{
+        size_t at = SIZE_MAX;
+
+        for (size_t i = 0; i < l->n; i++) {
+                if (strcmp(l->v[i]->name, o->name) != 0 ||
+                        (o->ns[0] != '\0' && strcmp(l->v[i]->ns, o->ns) != 0))
+                        continue;
+                if (at != SIZE_MAX)
+                        return SIZE_MAX;
+                at = i;
+        }
+        return at;
+}
+
+/* Returns a copy of @s that is in @group, or in no group if that is NULL. Returns NULL if memory runs out. */
+static const struct object *with_spread_group(struct arena *a, const struct service *s, const char *group)
+{
+        static const char key[] = "metallb.io/" SPREAD_ANNOTATION;
+        struct service *copy = arena_calloc(a, 1, sizeof(*copy));
+        struct kv *v = arena_calloc(a, s->meta.annotations.n + 1, sizeof(*v));
+        size_t n = 0, i = 0;
+
+        if (!copy || !v)
+                return NULL;
+        for (; i < s->meta.annotations.n && strcmp(s->meta.annotations.v[i].key, key) < 0; i++)
+                v[n++] = s->meta.annotations.v[i];
+        v[n++] = (struct kv){ key, group ? group : "" };
+        for (; i < s->meta.annotations.n; i++)
+                if (strcmp(s->meta.annotations.v[i].key, key) != 0)
+                        v[n++] = s->meta.annotations.v[i];
+        *copy = *s;
+        copy->meta.annotations = (struct kv_list){ .v = v, .n = n };
+        return &copy->meta;
+}
+
+/* Adds a warning and returns true if the Service @o has a misspelled annotation. */
+static bool warn_about_typo(struct plan_apply *apply, const struct object *o)
+{
+        char text[ANNOTATION_TYPO_MAX];
+
+        if (!annotation_find_typo(text, ANNOTATION_OF_SERVICE, o))
+                return false;
+        plan_apply_add_warning(apply, "warning: Service %s: %s", o->name, text);
+        return true;
+}
+
+/* Applies the spread groups of the Services in the files to @l. Returns the number of those Services that are
+ * or were in a group or have a misspelled annotation, or -ENOMEM. */
+static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l)
+{
+        const struct object **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct object *));
+        int n = 0;
+
+        if (!v)
+                return -ENOMEM;
+        for (size_t i = 0; i < l->n; i++)
+                v[i] = l->v[i];
+        l->v = v;
+        SNAPSHOT_FOREACH(o, apply->files, SNAP_SERVICE)
+        {
+                const char *group = spread_group_name(service_of(o));
+                size_t at = find_service(l, o);
+                bool was_in_group = at != SIZE_MAX && spread_group_name(service_of(v[at]));
+                bool is_relevant = warn_about_typo(apply, o) || group || was_in_group;
+
+                if (!is_relevant)
+                        continue;
+                n++;
+                if (at == SIZE_MAX)
+                        plan_apply_add_note(apply, "Service %s is new%s: ignored", o->name,
+                                o->ns[0] != '\0' ? "" : ", or needs metadata.namespace");
+                else if (!(v[at] = with_spread_group(apply->arena, service_of(v[at]), group)))
+                        return -ENOMEM;
+        }
+        if (n > 0)
+                plan_apply_add_note(apply, "of the Services in the files, only the spread group is compared");
+        return n;
+}
+
+void plan_apply_warn(
+        struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
+{
+        struct diagnose_l2adv_input input = diagnose_l2adv_input_of(proposed, speakers);
+        struct diagnose_l2adv_result result;
+
+        /* The pools in the files have no conditions that could show this. */
+        input.speakers_disabled = pods_speakers_disabled(apply->current);
+        SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
+        {
+                if (!plan_apply_files_contain(apply, SNAP_POOL, o->name))
+                        continue;
+                diagnose_l2adv_pool(&result, &input, pool_of(o));
+                if (!result.ok)
+                        plan_apply_add_note(apply, "IPAddressPool %s: %s", o->name, result.message);
+        }
+        SNAPSHOT_FOREACH(o, proposed, SNAP_L2ADV)
+        {
+                if (!plan_apply_files_contain(apply, SNAP_L2ADV, o->name))
+                        continue;
+                diagnose_l2adv(&result, &input, l2adv_of(o));
+                if (!result.ok)
+                        plan_apply_add_note(apply, "L2Advertisement %s: %s", o->name, result.message);
+        }
+}
+
+int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
+{
+        const struct snapshot_list *l = apply->files->lists;
+        size_t n_other = apply->files->n_other_kinds;
+        int r, n_spread;
+
+        apply->next_note = &apply->notes;
+        for (size_t k = 0; k < SNAP_KINDS; k++)
+                n_other += k == SNAP_POOL || k == SNAP_L2ADV ? 0 : l[k].n;
+        if (apply->files->n_undecodable > 0)
+                return err_set(e, -EINVAL, "%zu objects in the files have no name. Set metadata.name",
+                        apply->files->n_undecodable);
+        n_spread = apply_spread_groups(apply, &proposed->lists[SNAP_SERVICE]);
+        if (n_spread < 0)
+                return n_spread;
+        n_other -= (size_t)n_spread;
+        if (l[SNAP_POOL].n + l[SNAP_L2ADV].n == 0 && n_spread == 0)
+                return err_set(e, -EINVAL, "no IPAddressPool and no L2Advertisement in the files");
+        r = apply_kind(apply, &proposed->lists[SNAP_POOL], SNAP_POOL, e);
+        if (r == 0)
+                r = apply_kind(apply, &proposed->lists[SNAP_L2ADV], SNAP_L2ADV, e);
+        if (r == 0 && n_other > 0)
+                plan_apply_add_note(apply, "%zu object%s of other kinds in the files: ignored", n_other,
+                        n_other == 1 ? "" : "s");
+        return r == 0 && !arena_ok(apply->arena) ? -ENOMEM : r;
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The `pools` command, which prints the usage and the L2Advertisements of each pool. Pure: no I/O, clock or
+ * logging. */
+#include <inttypes.h>
+
+#include "cli/commands/internal.h"
+#include "common/diagnose/completeness.h"
+
+static bool is_dual_stack(const struct ipam_counts *c)
+{
+        return c->capacity[0] > 0 && c->capacity[1] > 0;
+}
+
+/* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
+static const char *format_family_counts(
+        struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
+{
+        if (is_dual_stack(c))
+                return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
+        return arena_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
+}
+
+static const char *format_l2advs(struct model *m, const struct object *pool)
+{
+        const char *t = "";
+
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
+        if (l2adv_selects_pool(l2adv_of(o), pool))
+                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name,
+                        l2adv_of(o)->error ? "(invalid)" : "");
+        return t[0] ? t : "-";
+}
+
+static void encode_pool_spec(struct encode_doc *d, const struct model *m, const struct object *pool)
+{
+        encode_open(d, "addresses", '[');
+        for (size_t i = 0; i < pool_of(pool)->addresses.n; i++)
+                encode_string(d, NULL, pool_of(pool)->addresses.v[i]);
+        encode_close(d, ']');
+        encode_open(d, "advertisedBy", '[');
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
+        if (!l2adv_of(o)->error && l2adv_selects_pool(l2adv_of(o), pool))
+                encode_string(d, NULL, o->name);
+        encode_close(d, ']');
+}
+
+/* Lists the addresses of @pool that are set aside because another host uses them: in the document @d, or as
+ * lines of @out if @d is NULL. */
+static void list_set_aside(
+        struct cli_output *out, struct encode_doc *d, struct model *m, const struct object *pool)
+{
+        struct ip ip = { .family = IP_NONE };
+        char text[IP_TEXT_MAX];
+
+        for (const char *mac; (mac = ipam_next_set_aside(m->ipam, pool->name, &ip));) {
+                if (!d) {
+                        cli_print_line(out, CLI_COLOR_WARN,
+                                "pool %s: %s is set aside, because another host (MAC %s) uses it", pool->name,
+                                ip_format(&ip, text), mac);
+                        continue;
+                }
+                encode_open(d, NULL, '{');
+                encode_string(d, "ip", ip_format(&ip, text));
+                encode_string(d, "mac", mac);
+                encode_close(d, '}');
+        }
+}
+
+void cli_encode_pools(struct encode_doc *d, struct model *m)
+{
+        static const char *const families[] = { "ipv4", "ipv6" };
+
+        encode_open(d, "pools", '[');
+        for (size_t i = 0; m->ipam && i < ipam_n_pools(m->ipam); i++) {
+                struct ipam_pool_info info;
+                const struct object *o;
+
+                if (!ipam_pool_at(m->ipam, i, &info))
+                        continue;
+                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
+                encode_open(d, NULL, '{');
+                encode_string(d, "name", info.name);
+                encode_string(d, "error", info.error);
+                encode_bool(d, "autoAssign", info.auto_assign);
+                encode_int(d, "services", (int64_t)info.n_services);
+                if (o)
+                        encode_pool_spec(d, m, o);
+                if (o && ipam_next_set_aside(m->ipam, info.name, &(struct ip){ .family = IP_NONE })) {
+                        encode_open(d, "setAside", '[');
+                        list_set_aside(NULL, d, m, o);
+                        encode_close(d, ']');
+                }
+                for (size_t f = 0; f < 2; f++) {
+                        if (info.counts.capacity[f] == 0)
+                                continue;
+                        encode_open(d, families[f], '{');
+                        encode_int(d, "capacity", info.counts.capacity[f]);
+                        encode_int(d, "assigned", info.counts.assigned[f]);
+                        encode_int(d, "available", info.counts.available[f]);
+                        encode_int(d, "withheld", info.counts.reserved[f]);
+                        encode_close(d, '}');
+                }
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
+}
+
+/* Prints the lines below the table. */
+static void print_notes(struct cli_output *out, struct model *m)
+{
+        struct ipam_pool_info info;
+        bool needs_legend = false;
+
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+                needs_legend |= is_dual_stack(&info.counts);
+        if (needs_legend)
+                cli_print_line(out, CLI_COLOR_DIM, "a count such as 3+1 means 3 IPv4 and 1 IPv6 addresses");
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+                if (info.error)
+                        cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
+        list_set_aside(out, NULL, m, o);
+}
+
+int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
+{
+        static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "RESERVED", "AUTO ASSIGN",
+                "SERVICES", "ADVERTISED BY" };
+        struct cli_table table = CLI_TABLE_INIT(out);
+        int r = model_simulate_allocation(m);
+
+        (void)e;
+        if (r < 0)
+                return r;
+        if (cli_is_document(out)) {
+                struct encode_doc d = { .first = true };
+
+                encode_open(&d, NULL, '{');
+                encode_string(&d, "namespace", m->snap->ns);
+                cli_encode_pools(&d, m);
+                return cli_finish_document(out, &d, m);
+        }
+        if (ipam_n_pools(m->ipam) == 0) {
+                if (completeness_files_lack(m->snap, SNAP_POOL))
+                        cli_print_line(out, CLI_COLOR_NONE, "the files contain no IPAddressPool");
+                else
+                        cli_print_line(out, CLI_COLOR_WARN, "no IPAddressPool in namespace %s%s", m->snap->ns,
+                                diagnose_describe_misplaced(m, SNAP_POOL));
+                return 0;
+        }
+        cli_table_add_header(&table, names, ARRAY_LEN(names));
+        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
+                struct ipam_pool_info info;
+                const struct object *o;
+
+                if (!ipam_pool_at(m->ipam, i, &info))
+                        continue;
+                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
+                cli_table_add_cell(
+                        &table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        format_family_counts(m, &info.counts, info.counts.assigned));
+                cli_table_add_cell(&table,
+                        info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN
+                                                                                 : CLI_COLOR_NONE,
+                        "%s", format_family_counts(m, &info.counts, info.counts.available));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
+                        format_family_counts(m, &info.counts, info.counts.reserved));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
+        }
+        cli_table_print(&table, 0);
+        print_notes(out, m);
+        return 0;
+}

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The `speakers` command, which prints the state, interfaces and memberlist view of each node's speaker.
+ * Pure: no I/O, clock or logging. */
+#include <errno.h>
+
+#include "cli/commands/internal.h"
+
+static const char *format_ifaces(struct model *m, const struct nodereport *r)
+{
+        const char *t = "";
+
+        for (size_t i = 0; r && i < r->n_links; i++)
+                t = arena_printf(m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name,
+                        r->links[i].up ? "" : "(down)");
+        return t[0] ? t : "-";
+}
+
+static const char *format_membership(struct model *m, const struct nodereport *r)
+{
+        static const char *const state_names[] = { "alive", "suspect", "dead", "left" };
+        const char *t = "";
+
+        if (!r)
+                return "-";
+        if (!r->has_memberlist)
+                return "memberlist off";
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                if (r->state_counts[i] > 0)
+                        t = arena_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i],
+                                state_names[i]);
+        return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "none",
+                diagnose_is_joining(r) ? ", not joined" : "", r->leaving ? ", leaving" : "",
+                r->no_failback                                 ? ", no failback"
+                        : r->failback_until_s > m->snap->now_s ? ", in failback delay"
+                                                               : "");
+}
+
+static const char *format_speaker_state(const struct model *m, const struct model_speaker *s)
+{
+        if (!m->speakers_known)
+                return "unknown";
+        if (s->alive)
+                return "alive";
+        if (s->is_restarting)
+                return "restarting";
+        if (!s->pod && !s->state)
+                return "none";
+        return s->down_votes > s->alive_votes ? "unreachable" : "not ready";
+}
+
+/* Prints the members that each speaker sees as not alive, the IPs that it does not announce because another
+ * host answers for them, and its failed self-tests (IPs that get no reply or a reply from the wrong host). */
+static void print_speaker_problems(struct cli_output *out, struct model *m)
+{
+        size_t n_unreachable = 0;
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+
+                for (size_t k = 0; r && k < r->n_members; k++)
+                        if (r->members[k].state != NODEREPORT_ALIVE &&
+                                n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
+                                cli_print_line(out, CLI_COLOR_WARN, "%s reports %s as %s",
+                                        m->speakers[i].node, r->members[k].name,
+                                        nodereport_member_state_name(r->members[k].state));
+        }
+        if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
+                cli_print_line(
+                        out, CLI_COLOR_WARN, "... and %zu more", n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+                char ip[IP_TEXT_MAX];
+
+                for (size_t k = 0; r && k < r->n_blocked + r->n_anomalies; k++) {
+                        const struct nodereport_address *x =
+                                k < r->n_blocked ? &r->blocked[k] : &r->anomalies[k - r->n_blocked];
+
+                        if (k >= r->n_blocked && diagnose_is_unreliable(m, &m->speakers[i], x))
+                                continue;
+                        cli_print_line(out, CLI_COLOR_WARN, "%s %s %s: %s", m->speakers[i].node,
+                                k < r->n_blocked ? "does not announce" : "reports a failed self-test for",
+                                ip_format(&x->ip, ip),
+                                x->reason == NODEREPORT_BLOCKED_BY_PEER
+                                        ? arena_printf(m->arena, "another node (MAC %s) still announces it",
+                                                  diagnose_format_mac(m->arena, x->mac))
+                                        : diagnose_describe_selftest(m, &m->speakers[i], x));
+                }
+        }
+}
+
+static void print_alive_members(struct cli_output *out, struct model *m)
+{
+        struct cli_table table = CLI_TABLE_INIT(out);
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+                const char *t = "";
+
+                for (size_t k = 0; r && k < r->n_members; k++)
+                        if (r->members[k].state == NODEREPORT_ALIVE)
+                                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? " " : "", r->members[k].name,
+                                        r->members[k].is_native ? "" : "(MetalLB)");
+                if (!r || !r->has_memberlist)
+                        continue;
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s can reach", m->speakers[i].node);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", t[0] ? t : "none");
+        }
+        if (table.n > 0) {
+                buf_addc(out->buf, '\n');
+                cli_table_print(&table, 0);
+        }
+}
+
+static void encode_members(struct encode_doc *d, const struct nodereport *r)
+{
+        if (!r || !r->has_memberlist)
+                return;
+        encode_open(d, "members", '{');
+        for (enum nodereport_member_state state = 0; state < NODEREPORT_N_MEMBER_STATES; state++)
+                encode_int(d, nodereport_member_state_name(state), (int64_t)r->state_counts[state]);
+        encode_close(d, '}');
+}
+
+void cli_encode_speakers(struct encode_doc *d, struct model *m)
+{
+        encode_open(d, "speakers", '[');
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *x = &m->speakers[i];
+
+                encode_open(d, NULL, '{');
+                encode_string(d, "node", x->node);
+                if (m->speakers_known)
+                        encode_bool(d, "alive", x->alive);
+                encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
+                encode_string(d, "version",
+                        x->report        ? x->report->version
+                                : x->pod ? pods_image_tag(x->pod)
+                                         : NULL);
+                encode_members(d, x->report);
+                encode_open(d, "links", '[');
+                for (size_t k = 0; x->report && k < x->report->n_links; k++) {
+                        const struct nodereport_link *l = &x->report->links[k];
+
+                        encode_open(d, NULL, '{');
+                        encode_string(d, "name", l->name);
+                        encode_string(d, "mac", diagnose_format_mac(m->arena, l->mac));
+                        encode_bool(d, "up", l->up);
+                        encode_close(d, '}');
+                }
+                encode_close(d, ']');
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
+}
+
+int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
+{
+        static const char *const names[] = { "NODE", "SPEAKER", "VERSION", "MEMBERS", "INTERFACES", "POD" };
+        struct cli_table table = CLI_TABLE_INIT(out);
+
+        (void)e;
+        if (cli_is_document(out)) {
+                struct encode_doc d = { .first = true };
+
+                encode_open(&d, NULL, '{');
+                encode_string(&d, "namespace", m->snap->ns);
+                cli_encode_speakers(&d, m);
+                return cli_finish_document(out, &d, m);
+        }
+        if (m->speakers_disabled) {
+                cli_print_line(out, CLI_COLOR_NONE, PODS_SPEAKERS_DISABLED);
+                return 0;
+        }
+        if (m->tables->n_nodes == 0) {
+                cli_print_line(out, CLI_COLOR_NONE, "no node is known");
+                return 0;
+        }
+        cli_table_add_header(&table, names, ARRAY_LEN(names));
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
+                const struct nodereport *r = s->report;
+                const char *version = r && r->version[0] ? r->version : s->pod ? pods_image_tag(s->pod) : "";
+
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->node);
+                cli_table_add_cell(&table, !m->speakers_known || s->alive ? CLI_COLOR_NONE : CLI_COLOR_BAD,
+                        "%s%s", format_speaker_state(m, s),
+                        m->tables->nodes[i].excluded ? ", excluded by label" : "");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", version[0] ? version : "-");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_membership(m, r));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_ifaces(m, r));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->pod ? s->pod->meta.name : "-");
+        }
+        cli_table_print(&table, 0);
+        print_alive_members(out, m);
+        print_speaker_problems(out, m);
+        return arena_ok(m->arena) ? 0 : -ENOMEM;
+}

@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements schema.h with a hand-written copy of the CRD schemas. For a misspelled field or kind it suggests
+ * the closest known name. */
+#include "cli/input/schema.h"
+
+#include <errno.h>
+#include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/typo.h"
+
+#define GROUP          "metallb.io/"
+#define FIELD_PATH_MAX 160
+
+/* ---- The schemas ---- */
+
+/* NAME is a Kubernetes object name. STRING_MAP is an object whose values are strings. */
+enum schema_type { STRING, NAME, BOOL, INT, STRING_MAP, OBJECT, ANY };
+
+struct schema_field {
+        const char *name; /* NULL terminates a list of fields. */
+        enum schema_type type;
+        bool is_list, required;
+        bool allows_unknown; /* For an OBJECT: fields that are not in children are allowed. */
+        const struct schema_field *children; /* For an OBJECT: its fields. */
+        int max; /* For an INT: the valid range is 1 to max; 0 allows any value. */
+};
+
+#define END \
+        { \
+                .name = NULL \
+        }
+#define TOP_LEVEL_FIELDS(...) \
+        { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
+                { .name = "metadata", \
+                        .type = OBJECT, \
+                        .required = true, \
+                        .allows_unknown = true, \
+                        .children = metadata }, \
+                { .name = "spec", .type = OBJECT, __VA_ARGS__ }, END
+
+static const struct schema_field metadata[] = {
+        { .name = "name", .type = NAME, .required = true },
+        { .name = "namespace" },
+        { .name = "labels", .type = STRING_MAP },
+        { .name = "annotations", .type = STRING_MAP },
+        END,
+};
+static const struct schema_field expression[] = {
+        { .name = "key", .required = true },
+        { .name = "operator", .required = true },
+        { .name = "values", .is_list = true },
+        END,
+};
+static const struct schema_field selector[] = {
+        { .name = "matchLabels", .type = STRING_MAP },
+        { .name = "matchExpressions", .type = OBJECT, .is_list = true, .children = expression },
+        END,
+};
+static const struct schema_field preference[] = {
+        { .name = "weight", .type = INT, .required = true, .max = 100 },
+        { .name = "preference", .type = OBJECT, .required = true, .children = selector },
+        END,
+};
+static const struct schema_field allocation[] = {
+        { .name = "priority", .type = INT },
+        { .name = "namespaces", .is_list = true },
+        { .name = "namespaceSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "serviceSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        END,
+};
+static const struct schema_field pool_spec[] = {
+        { .name = "addresses", .is_list = true, .required = true },
+        { .name = "autoAssign", .type = BOOL },
+        { .name = "avoidBuggyIPs", .type = BOOL },
+        { .name = "serviceAllocation", .type = OBJECT, .children = allocation },
+        END,
+};
+static const struct schema_field l2adv_spec[] = {
+        { .name = "ipAddressPools", .is_list = true },
+        { .name = "ipAddressPoolSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "interfaces", .is_list = true },
+        { .name = "serviceSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "preferredNodeSelectors", .type = OBJECT, .is_list = true, .children = preference },
+        END,
+};
+static const struct schema_field pool[] = { TOP_LEVEL_FIELDS(.required = true, .children = pool_spec) };
+static const struct schema_field l2adv[] = { TOP_LEVEL_FIELDS(.children = l2adv_spec) };
+
+static const struct {
+        const char *name, *versions; /* versions is space-separated, newest first. */
+        const struct schema_field *fields; /* NULL if the fields of this kind are not validated. */
+} kinds[] = {
+        { "IPAddressPool", "v1beta1", pool },
+        { "L2Advertisement", "v1beta1", l2adv },
+        { "BFDProfile", "v1beta1", NULL },
+        { "BGPAdvertisement", "v1beta1", NULL },
+        { "BGPPeer", "v1beta2 v1beta1", NULL },
+        { "Community", "v1beta1", NULL },
+        { "ConfigurationState", "v1beta1", NULL },
+        { "ServiceBGPStatus", "v1beta1", NULL },
+        { "ServiceL2Status", "v1beta1", NULL },
+};
+
+/* ---- Suggestions for typos ---- */
+
+struct schema_suggestion {
+        const char *word;
+        size_t distance;
+};
+
+static void consider_suggestion(struct schema_suggestion *suggestion, const char *word, const char *candidate)
+{
+        size_t d = strcasecmp(word, candidate) == 0 ? 0 : typo_distance(word, candidate);
+
+        if (d <= TYPO_DISTANCE_MAX && (!suggestion->word || d < suggestion->distance))
+                *suggestion = (struct schema_suggestion){ candidate, d };
+}
+
+/* ---- Validating fields ---- */
+
+struct schema_validator {
+        struct err *e;
+        const char *kind, *name;
+        char path[FIELD_PATH_MAX]; /* Path of the field that is being validated. */
+};
+
+static int PRINTF_LIKE(2, 3) reject(const struct schema_validator *c, const char *fmt, ...)
+{
+        struct err message;
+        va_list ap;
+
+        va_start(ap, fmt);
+        /* A message that is too long is truncated. */
+        (void)vsnprintf(message.text, sizeof(message.text), fmt, ap);
+        va_end(ap);
+        return err_set(c->e, -EINVAL, "%.40s %.60s would be rejected: %s", c->kind, c->name, message.text);
+}
+
+/* Appends @name to the path and returns the previous length, to which the caller truncates the path
+ * afterwards. */
+static size_t push_path(struct schema_validator *c, const char *name)
+{
+        size_t len = strlen(c->path);
+
+        /* A path that is too long is truncated. */
+        (void)snprintf(c->path + len, sizeof(c->path) - len, "%s%.60s", len ? "." : "", name);
+        return len;
+}
+
+static int check_object(struct schema_validator *c, const cJSON *json, const struct schema_field *f);
+
+static int check_string(const struct schema_validator *c, const cJSON *json)
+{
+        if (cJSON_IsString(json))
+                return 0;
+        return reject(c, "%s must be a string%s", c->path,
+                cJSON_IsObject(json) || cJSON_IsArray(json) ? "" : ": put it in quotes");
+}
+
+/* Checks for an RFC 1123 subdomain: labels joined by dots. */
+static int check_name(const struct schema_validator *c, const cJSON *json)
+{
+        const char *t = json->valuestring;
+        int r = check_string(c, json);
+        size_t len;
+
+        if (r < 0)
+                return r;
+        len = strlen(t);
+        if (len > 0 && len <= 253 && strspn(t, "abcdefghijklmnopqrstuvwxyz0123456789-.") == len &&
+                !strchr("-.", t[0]) && !strchr("-.", t[len - 1]) && !strstr(t, "..") && !strstr(t, "-.") &&
+                !strstr(t, ".-"))
+                return 0;
+        return reject(c, "%s must consist of a-z, 0-9, \"-\" and \".\", with a letter or digit at both ends",
+                c->path);
+}
+
+static int check_string_map(struct schema_validator *c, const cJSON *json)
+{
+        const cJSON *item;
+        int r = 0;
+
+        if (!cJSON_IsObject(json))
+                return reject(c, "%s must be an object", c->path);
+        cJSON_ArrayForEach (item, json) {
+                size_t len = push_path(c, item->string);
+
+                if (r == 0)
+                        r = check_string(c, item);
+                c->path[len] = '\0';
+        }
+        return r;
+}
+
+static int check_int(const struct schema_validator *c, const cJSON *json, const struct schema_field *f)
+{
+        if (!cJSON_IsNumber(json) || json->valuedouble != floor(json->valuedouble))
+                return reject(c, "%s must be an integer, without quotes", c->path);
+        if (f->max > 0 && (json->valuedouble < 1 || json->valuedouble > f->max))
+                return reject(c, "%s must be from 1 to %d", c->path, f->max);
+        return 0;
+}
+
+static int check_value(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
+{
+        switch (f->type) {
+        case STRING: return check_string(c, json);
+        case NAME: return check_name(c, json);
+        case BOOL:
+                return cJSON_IsBool(json) ? 0
+                                          : reject(c, "%s must be true or false, without quotes", c->path);
+        case INT: return check_int(c, json, f);
+        case STRING_MAP: return check_string_map(c, json);
+        case OBJECT: return check_object(c, json, f);
+        default: return 0;
+        }
+}
+
+static int check_field(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
+{
+        size_t len = push_path(c, f->name);
+        const cJSON *item;
+        int r = 0;
+
+        if (!json || cJSON_IsNull(json))
+                r = f->required ? reject(c, "%s is missing", c->path) : 0;
+        else if (!f->is_list)
+                r = check_value(c, json, f);
+        else if (!cJSON_IsArray(json))
+                r = reject(c, "%s must be a list", c->path);
+        else
+                cJSON_ArrayForEach (item, json)
+                        r = r == 0 ? check_value(c, item, f) : r;
+        c->path[len] = '\0';
+        return r;
+}
+
+static int check_known(struct schema_validator *c, const cJSON *member, const struct schema_field *fields)
+{
+        struct schema_suggestion suggestion = { NULL, 0 };
+
+        for (; fields->name; fields++) {
+                if (strcmp(fields->name, member->string) == 0)
+                        return 0;
+                consider_suggestion(&suggestion, member->string, fields->name);
+        }
+        /* Validation ends here, so the path does not need to be restored. */
+        (void)push_path(c, member->string);
+        return reject(c, "unknown field %s%s%s%s", c->path, suggestion.word ? " (" : "",
+                suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
+}
+
+static int check_object(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
+{
+        const cJSON *item;
+        int r = 0;
+
+        if (!cJSON_IsObject(json))
+                return reject(c, "%s must be an object", c->path);
+        /* Check for unknown fields first, because a misspelled required field would otherwise be reported as
+         * missing. */
+        if (!f->allows_unknown)
+                cJSON_ArrayForEach (item, json)
+                        r = r == 0 ? check_known(c, item, f->children) : r;
+        for (const struct schema_field *x = f->children; x->name && r == 0; x++)
+                r = check_field(c, cJSON_GetObjectItemCaseSensitive(json, x->name), x);
+        return r;
+}
+
+/* ---- Validating objects ---- */
+
+static bool is_known_version(const char *version, const char *known)
+{
+        size_t n = strlen(GROUP);
+        const char *at;
+
+        if (strncmp(version, GROUP, n) != 0)
+                return false;
+        at = strstr(known, version + n);
+        n = strlen(version + n);
+        return at && n > 0 && (at == known || at[-1] == ' ') && (at[n] == ' ' || at[n] == '\0');
+}
+
+/* SOPS adds the member "sops", and may encrypt any value. An encrypted object of another kind does no harm. */
+static bool is_needed_but_encrypted(const cJSON *json, const char *version, const char *kind)
+{
+        bool hides_kind = kind[0] == '\0' || strncmp(kind, "ENC[", 4) == 0;
+        bool is_needed = strncmp(version, GROUP, strlen(GROUP)) == 0 || strcmp(kind, "Service") == 0;
+
+        return json_at(json, "sops.mac") && (hides_kind || is_needed);
+}
+
+static int reject_without_kind(const cJSON *json, struct err *e)
+{
+        if (json_at(json, "metadata"))
+                return err_set(e, -EINVAL, "an object in the files would be rejected: it has no kind");
+        return err_set(e, -EINVAL,
+                "this is not a Kubernetes object, because it has no kind: render Helm values with `helm template`, and keep other files out of the directory");
+}
+
+static int check_one(const cJSON *json, struct err *e)
+{
+        const char *version = json_str_at(json, "apiVersion", ""), *kind = json_str_at(json, "kind", "");
+        struct schema_validator c = { .e = e, .kind = kind, .name = json_str_at(json, "metadata.name", "") };
+        struct schema_suggestion suggestion = { NULL, 0 };
+
+        if (is_needed_but_encrypted(json, version, kind))
+                return err_set(e, -EINVAL,
+                        "the file is encrypted with SOPS: decrypt it first (sops -d FILE | kubectl metallb plan -f -)");
+        if (kind[0] == '\0')
+                return reject_without_kind(json, e);
+        for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+                const struct schema_field top = { .type = OBJECT, .children = kinds[i].fields };
+
+                consider_suggestion(&suggestion, kind, kinds[i].name);
+                if (strcmp(kinds[i].name, kind) != 0)
+                        continue;
+                if (!is_known_version(version, kinds[i].versions))
+                        return reject(&c, "its apiVersion must be " GROUP "%.*s",
+                                (int)strcspn(kinds[i].versions, " "), kinds[i].versions);
+                return top.children ? check_object(&c, json, &top) : 0;
+        }
+        if (strncmp(version, GROUP, strlen(GROUP)) != 0)
+                return 0; /* The object belongs to another API group. */
+        return reject(&c, "unknown kind%s%s%s", suggestion.word ? " (" : "",
+                suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
+}
+
+int schema_check(const cJSON *tree, struct err *e)
+{
+        const cJSON *items = NULL, *item;
+        int r = 0;
+
+        if (cJSON_IsArray(tree))
+                items = tree;
+        else if (json_arr(tree, "items", &items) < 0)
+                return check_one(tree, e);
+        /* The recursion is bounded, because the parser limits the nesting depth. */
+        cJSON_ArrayForEach (item, items)
+                r = r == 0 ? schema_check(item, e) : r;
+        return r;
+}

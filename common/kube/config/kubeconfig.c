@@ -1,0 +1,342 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements kubeconfig.h, and kube_conf_copy() and kube_conf_fini() of conf.h. Pure: no I/O, clock or
+ * logging. */
+#include "common/kube/config/kubeconfig.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+
+struct kubeconfig_entry { /* A context, cluster or user entry, and the path of the file that defines it. */
+        const cJSON *node;
+        const char *path;
+};
+
+#define N_STRING_FIELDS 16
+
+/* Fills @ret with pointers to all string fields of @c. */
+static void string_fields(struct kube_conf *c, char **ret[static N_STRING_FIELDS])
+{
+        char **all[N_STRING_FIELDS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token,
+                &c->token_file, &c->cert_file, &c->key_file, &c->cert_data, &c->key_data, &c->tls_server_name,
+                &c->proxy_url, &c->exec, &c->exec_kubeconfig, &c->exec_cluster_config,
+                &c->impersonate_headers };
+
+        memcpy(ret, all, sizeof(all));
+}
+
+void kube_conf_fini(struct kube_conf *c)
+{
+        char **all[N_STRING_FIELDS];
+
+        string_fields(c, all);
+        for (size_t i = 0; i < N_STRING_FIELDS; i++) {
+                if (*all[i])
+                        OPENSSL_cleanse(*all[i], strlen(*all[i]));
+                free(*all[i]);
+        }
+        *c = (struct kube_conf){ .server = NULL };
+}
+
+int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
+{
+        struct kube_conf copy = *from, original = *from;
+        char **dst[N_STRING_FIELDS], **src[N_STRING_FIELDS];
+        bool ok = true;
+
+        string_fields(&copy, dst);
+        string_fields(&original, src);
+        for (size_t i = 0; i < N_STRING_FIELDS; i++) {
+                *dst[i] = *src[i] ? strdup(*src[i]) : NULL;
+                ok &= !*src[i] == !*dst[i];
+        }
+        if (!ok) {
+                kube_conf_fini(&copy);
+                return -ENOMEM;
+        }
+        *ret = copy;
+        return 0;
+}
+
+int kubeconfig_decode_base64(char **ret, const char *text)
+{
+        CLEANUP(freep) char *clean = NULL, *out = NULL;
+        size_t n = 0, pad = 0;
+        int len;
+
+        clean = malloc(strlen(text) + 1);
+        if (!clean)
+                return -ENOMEM;
+        for (const char *p = text; *p; p++) {
+                if (strchr(" \t\r\n", *p))
+                        continue;
+                pad += *p == '=';
+                clean[n++] = *p;
+        }
+        if (n % 4 != 0 || n > INT_MAX || pad > 2 || (pad > 0 && clean[n - 1] != '=') ||
+                (pad == 2 && clean[n - 2] != '='))
+                return ERR_MALFORMED;
+        out = calloc(1, n / 4 * 3 + 1);
+        if (!out)
+                return -ENOMEM;
+        len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)clean, (int)n);
+        /* Rejects embedded NUL bytes. EVP_DecodeBlock() decodes padding as zero bytes and includes them in
+         * len. */
+        if (len < 0 || memchr(out, '\0', (size_t)len - pad))
+                return ERR_MALFORMED;
+        out[(size_t)len - pad] = '\0';
+        *ret = TAKE(out);
+        return 0;
+}
+
+static const char *text_at(const cJSON *obj, const char *key)
+{
+        const char *text = NULL;
+
+        return json_str(obj, key, &text) == 0 && text[0] != '\0' ? text : NULL;
+}
+
+/* Finds the first entry called @name in the top-level array @list of any file, and returns the JSON object in
+ * that entry's field @member. */
+static struct kubeconfig_entry find_entry(
+        const struct kubeconfig_file *files, size_t n, const char *list, const char *name, const char *member)
+{
+        for (size_t i = 0; i < n; i++) {
+                const cJSON *arr, *item, *node;
+
+                if (json_arr(files[i].tree, list, &arr) < 0)
+                        continue;
+                cJSON_ArrayForEach (item, arr) {
+                        const char *has = text_at(item, "name");
+
+                        if (has && strcmp(has, name) == 0 && json_obj(item, member, &node) == 0)
+                                return (struct kubeconfig_entry){ node, files[i].path };
+                }
+        }
+        return (struct kubeconfig_entry){ NULL, NULL };
+}
+
+static int copy_text(char **ret, const char *text)
+{
+        if (!text)
+                return 0;
+        *ret = strdup(text);
+        return *ret ? 0 : -ENOMEM;
+}
+
+/* Copies the file name in the field @key. A relative name is resolved against the directory of the kubeconfig
+ * that contains it. */
+static int copy_path(char **ret, const struct kubeconfig_entry *at, const char *key)
+{
+        const char *text = text_at(at->node, key), *slash = strrchr(at->path, '/');
+        struct buf b = BUF_INIT;
+
+        if (!text)
+                return 0;
+        if (text[0] != '/' && slash)
+                buf_add(&b, at->path, (size_t)(slash - at->path) + 1);
+        buf_adds(&b, text);
+        *ret = buf_take(&b);
+        if (!*ret)
+                buf_fini(&b);
+        return *ret ? 0 : -ENOMEM;
+}
+
+static int copy_data(char **ret, const struct kubeconfig_entry *at, const char *key, struct err *e)
+{
+        const char *text = text_at(at->node, key);
+        int r = text ? kubeconfig_decode_base64(ret, text) : 0;
+
+        return r == ERR_MALFORMED ? err_set(e, -EINVAL, "%s: %s is not base64", at->path, key) : r;
+}
+
+static int load_cluster(struct kube_conf *c, const struct kubeconfig_entry *at, struct err *e)
+{
+        const char *server = text_at(at->node, "server");
+        int r;
+
+        if (!server)
+                return err_set(e, -EINVAL, "%s: the cluster has no server", at->path);
+        if (strncmp(server, "https://", 8) != 0 && strncmp(server, "http://", 7) != 0)
+                return err_set(
+                        e, -EINVAL, "%s: server \"%s\" is neither https:// nor http://", at->path, server);
+        r = copy_text(&c->server, server);
+        if (r < 0)
+                return r;
+        for (size_t len = strlen(c->server); len > 0 && c->server[len - 1] == '/'; len--)
+                c->server[len - 1] = '\0';
+        /* c->insecure stays false if the field is absent. */
+        (void)json_bool(at->node, "insecure-skip-tls-verify", &c->insecure);
+        r = copy_text(&c->tls_server_name, text_at(at->node, "tls-server-name"));
+        if (r == 0)
+                r = copy_text(&c->proxy_url, text_at(at->node, "proxy-url"));
+        if (r == 0)
+                r = copy_data(&c->ca_data, at, "certificate-authority-data", e);
+        if (r == 0 && !c->ca_data) /* Inline data takes precedence over the file, as in client-go. */
+                r = copy_path(&c->ca_file, at, "certificate-authority");
+        return r;
+}
+
+static int copy_exec(struct kube_conf *c, const struct kubeconfig_entry *at)
+{
+        const cJSON *program;
+
+        if (json_obj(at->node, "exec", &program) < 0)
+                return 0;
+        c->exec = cJSON_PrintUnformatted(program);
+        c->exec_kubeconfig = strdup(at->path);
+        return c->exec && c->exec_kubeconfig ? 0 : -ENOMEM;
+}
+
+/* Copies the cluster's settings for the exec credential plugin, such as an audience or a cluster name. */
+static int copy_exec_extension(struct kube_conf *c, const struct kubeconfig_entry *cluster)
+{
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, json_at(cluster->node, "extensions")) {
+                const cJSON *value = json_at(item, "extension");
+
+                if (!value || strcmp(json_str_at(item, "name", ""), "client.authentication.k8s.io/exec") != 0)
+                        continue;
+                c->exec_cluster_config = cJSON_PrintUnformatted(value);
+                return c->exec_cluster_config ? 0 : -ENOMEM;
+        }
+        return 0;
+}
+
+/* Appends a header line, unless @value is absent or empty. Returns false if @value contains a line break,
+ * which would end the header early. */
+static bool add_header(struct buf *b, const char *name, const cJSON *value)
+{
+        const char *text = cJSON_GetStringValue(value);
+
+        if (text && strpbrk(text, "\r\n"))
+                return false;
+        if (text && *text)
+                buf_addf(b, "%s%s: %s", b->len > 0 ? "\n" : "", name, text);
+        return true;
+}
+
+/* Builds the Impersonate-* headers. As in client-go, the other as-* fields are ignored unless `as` is set. */
+static int copy_impersonation(
+        struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        const cJSON *extra, *v;
+        bool ok;
+
+        if (!text_at(at->node, "as"))
+                return 0;
+        ok = add_header(&b, "Impersonate-User", json_at(at->node, "as"));
+        ok &= add_header(&b, "Impersonate-Uid", json_at(at->node, "as-uid"));
+        cJSON_ArrayForEach (v, json_at(at->node, "as-groups"))
+                ok &= add_header(&b, "Impersonate-Group", v);
+        cJSON_ArrayForEach (extra, json_at(at->node, "as-user-extra")) {
+                CLEANUP(buf_fini) struct buf header = BUF_INIT;
+
+                buf_adds(&header, "Impersonate-Extra-");
+                buf_add_url(&header, extra->string ? extra->string : "");
+                cJSON_ArrayForEach (v, extra)
+                        ok &= add_header(&b, buf_str(&header), v);
+                b.failed |= header.failed;
+        }
+        if (!ok)
+                return err_set(e, -EINVAL,
+                        "%s: user \"%s\": an impersonation field contains a line break; remove it", at->path,
+                        name);
+        c->impersonate_headers = buf_take(&b);
+        return c->impersonate_headers ? 0 : -ENOMEM;
+}
+
+static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
+{
+        const cJSON *plugin;
+        int r;
+
+        if (json_obj(at->node, "auth-provider", &plugin) == 0)
+                return err_set(e, -ENOTSUP,
+                        "%s: user \"%s\" uses auth-provider %s, which is not supported: use a token, a token file "
+                        "or a client certificate",
+                        at->path, name, json_str_at(plugin, "name", "?"));
+        if (text_at(at->node, "username"))
+                return err_set(e, -ENOTSUP,
+                        "%s: user \"%s\" has a password, which Kubernetes has not accepted since 1.19: use a token or a client certificate",
+                        at->path, name);
+        r = copy_text(&c->token, text_at(at->node, "token"));
+        if (r == 0)
+                r = copy_path(&c->token_file, at, "tokenFile");
+        if (r == 0)
+                r = copy_data(&c->cert_data, at, "client-certificate-data", e);
+        if (r == 0 && !c->cert_data)
+                r = copy_path(&c->cert_file, at, "client-certificate");
+        if (r == 0)
+                r = copy_data(&c->key_data, at, "client-key-data", e);
+        if (r == 0 && !c->key_data)
+                r = copy_path(&c->key_file, at, "client-key");
+        if (r == 0 && !(c->cert_data || c->cert_file) != !(c->key_data || c->key_file))
+                r = err_set(e, -EINVAL, "%s: user \"%s\" has a client certificate or a key, but not both",
+                        at->path, name);
+        if (r == 0 && !c->token && !c->token_file && !c->cert_data && !c->cert_file)
+                r = copy_exec(c, at);
+        if (r == 0)
+                r = copy_impersonation(c, at, name, e);
+        return r;
+}
+
+const char *kubeconfig_current_context(const struct kubeconfig_file *files, size_t n)
+{
+        const char *current = NULL;
+
+        for (size_t i = 0; i < n && !current; i++)
+                current = text_at(files[i].tree, "current-context");
+        return current;
+}
+
+int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
+        const char *context, struct err *e)
+{
+        CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
+        const char *current = context ? context : kubeconfig_current_context(files, n), *cluster_name,
+                   *user_name;
+        struct kubeconfig_entry at, cluster, user;
+        int r;
+
+        if (!current)
+                return err_set(e, -ENOENT,
+                        "%s has no current-context; set one with kubectl config use-context",
+                        n > 0 ? files[0].path : "the kubeconfig");
+        at = find_entry(files, n, "contexts", current, "context");
+        if (!at.node)
+                return err_set(e, -ENOENT,
+                        "%s: context \"%s\" does not exist; see kubectl config get-contexts", files[0].path,
+                        current);
+        cluster_name = json_str_at(at.node, "cluster", "");
+        user_name = json_str_at(at.node, "user", "");
+        cluster = find_entry(files, n, "clusters", cluster_name, "cluster");
+        if (!cluster.node)
+                return err_set(e, -ENOENT,
+                        "%s: cluster \"%s\" does not exist; see kubectl config get-clusters", at.path,
+                        cluster_name);
+        user = find_entry(files, n, "users", user_name, "user");
+        if (!user.node && user_name[0] != '\0')
+                return err_set(e, -ENOENT, "%s: user \"%s\" does not exist; see kubectl config get-users",
+                        at.path, user_name);
+
+        r = copy_text(&c.ns, text_at(at.node, "namespace"));
+        if (r == 0)
+                r = load_cluster(&c, &cluster, e);
+        if (r == 0 && user.node)
+                r = load_user(&c, &user, user_name, e);
+        if (r == 0 && c.exec)
+                r = copy_exec_extension(&c, &cluster);
+        if (r < 0)
+                return r;
+        *ret = c;
+        c = (struct kube_conf){ .server = NULL };
+        return 0;
+}

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes snapshots of the interfaces that the engine uses, and reports changes to the failover state machine,
+ * to memberlist and to the control loop. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/net/eth.h"
+
+static void copy_identity(struct link_state_iface *out, const struct linktab_link *l)
+{
+        memcpy(out->name, l->name, sizeof(out->name));
+        memcpy(out->mac, l->mac, sizeof(out->mac));
+        out->index = l->index;
+}
+
+static enum link_state link_state_of(const struct engine_iface_family *fam)
+{
+        if (!fam->iface->running)
+                return LINK_STATE_NO_CARRIER;
+        return fam->failed             ? LINK_STATE_NO_SOCKET
+                : engine_can_send(fam) ? LINK_STATE_USABLE
+                                       : LINK_STATE_UNKNOWN;
+}
+
+/* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
+static size_t copy_subnets(struct ip_prefix *to, const struct linktab_link *l)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < l->n_addrs; i++) {
+                size_t k = 0;
+
+                while (k < n && memcmp(&to[k], &l->addrs[i].subnet, sizeof(*to)) != 0)
+                        k++;
+                if (k == n)
+                        to[n++] = l->addrs[i].subnet;
+        }
+        return n;
+}
+
+static bool has_own_subnet(const struct linktab_link *l)
+{
+        size_t i = 0;
+
+        while (i < l->n_addrs && ip_is_link_local(&l->addrs[i].ip))
+                i++;
+        return i < l->n_addrs;
+}
+
+static void fill_link_state(
+        struct link_state_iface *out, const struct engine_iface *iface, struct ip_prefix **subnet_buf)
+{
+        copy_identity(out, iface->link);
+        out->up = iface->running && !iface->family[ENGINE_V4].failed && !iface->family[ENGINE_V6].failed;
+        out->in_vrf = iface->in_vrf;
+        out->arp = link_state_of(&iface->family[ENGINE_V4]);
+        out->ndp = link_state_of(&iface->family[ENGINE_V6]);
+        out->subnets = *subnet_buf;
+        out->n_subnets = copy_subnets(*subnet_buf, iface->link);
+        *subnet_buf += out->n_subnets;
+}
+
+/* Interfaces that have only link-local addresses, typically those of containers and virtual machines, are
+ * listed last. They are then the first to be omitted when the node metadata cannot hold every link. */
+struct engine_link_list *engine_get_links(const struct engine *e)
+{
+        const struct linktab *tab = netlink_monitor_table(e->links);
+        size_t subnets = 0, n = e->n_ifaces, size;
+        struct engine_link_list *list;
+        struct ip_prefix *next;
+
+        assert(engine_on_own_thread(e));
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                subnets += e->ifaces[i]->link->n_addrs;
+        for (size_t i = 0; tab && i < linktab_count(tab); i++)
+                n += linktab_bond_may_use_mac(tab, linktab_at(tab, i));
+        size = sizeof(*list) + n * sizeof(struct link_state_iface);
+        list = calloc(1, size + subnets * sizeof(struct ip_prefix));
+        if (!list)
+                return NULL;
+        list->v = (struct link_state_iface *)(void *)(list + 1);
+        next = (struct ip_prefix *)(void *)((char *)list + size);
+        for (int own = 1; own >= 0; own--)
+                for (size_t i = 0; i < e->n_ifaces; i++)
+                        if (has_own_subnet(e->ifaces[i]->link) == own)
+                                fill_link_state(&list->v[list->n++], e->ifaces[i], &next);
+        list->n_all = list->n;
+        for (size_t i = 0; tab && i < linktab_count(tab); i++)
+                if (linktab_bond_may_use_mac(tab, linktab_at(tab, i)))
+                        copy_identity(&list->v[list->n_all++], linktab_at(tab, i));
+        return list;
+}
+
+static bool link_lists_equal(const struct engine_link_list *a, const struct engine_link_list *b)
+{
+        if (a->n != b->n || a->n_all != b->n_all)
+                return false;
+        for (size_t i = 0; i < a->n_all; i++) {
+                const struct link_state_iface *x = &a->v[i], *y = &b->v[i];
+
+                if (strcmp(x->name, y->name) != 0 || !eth_mac_equal(x->mac, y->mac) || x->index != y->index ||
+                        x->up != y->up || x->in_vrf != y->in_vrf || x->arp != y->arp || x->ndp != y->ndp ||
+                        x->n_subnets != y->n_subnets)
+                        return false;
+                for (size_t k = 0; k < x->n_subnets; k++)
+                        if (x->subnets[k].len != y->subnets[k].len ||
+                                !ip_equal(&x->subnets[k].ip, &y->subnets[k].ip))
+                                return false;
+        }
+        return true;
+}
+
+void engine_report_links_if_changed(struct engine *e)
+{
+        struct engine_link_list *now = engine_get_links(e);
+
+        if (!now) {
+                engine_retry_later(e);
+                return;
+        }
+        if (e->reported_links && link_lists_equal(e->reported_links, now)) {
+                free(now);
+                return;
+        }
+        free(e->reported_links);
+        e->reported_links = now;
+        failover_on_links(e->failover);
+        e->links_changed = true;
+        engine_failover_tick_soon(e);
+        if (e->membership)
+                membership_set_links(e->membership, now->v, now->n_all);
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_LINKS });
+}

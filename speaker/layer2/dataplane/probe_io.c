@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Builds and sends probes, for the failover state machine and for the self-test.
+ *
+ * IPv4 probes are ARP probes, which have no sender address and so change no host's ARP cache (RFC 5227
+ * section 2.1.1). IPv6 probes are duplicate address detection (DAD) probes (RFC 4862 section 5.4.2), which
+ * signal that this node is about to use the address. If the interface has a link-local address, an ordinary
+ * neighbor solicitation is sent too, because MetalLB answers only those.
+ *
+ * Failover probes are briefly postponed while packet sockets are being opened, because replies on those
+ * interfaces would be missed. */
+#include <string.h>
+
+#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/net/arp.h"
+#include "speaker/layer2/net/ndp.h"
+
+static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip,
+        const struct engine_iface *iface, const uint8_t *mac)
+{
+        struct arp_msg m = { .op = ARP_REQUEST };
+
+        if (mac)
+                memcpy(m.eth_dst, mac, sizeof(m.eth_dst));
+        else
+                memset(m.eth_dst, 0xff, sizeof(m.eth_dst));
+        memcpy(m.eth_src, iface->mac, sizeof(m.eth_src));
+        memcpy(m.sha, iface->mac, sizeof(m.sha));
+        memcpy(m.tpa, ip->b, sizeof(m.tpa));
+        arp_build(out, &m);
+}
+
+static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip,
+        const struct engine_iface *iface, const struct ip *from, const uint8_t *mac)
+{
+        struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = from != NULL };
+        struct ip group = ndp_solicited_node_group(ip);
+
+        /* Multicast MAC address, as in RFC 2464 section 7. */
+        memcpy(m.eth_dst,
+                mac ? mac
+                    : (const uint8_t[]){ 0x33, 0x33, group.b[12], group.b[13], group.b[14], group.b[15] },
+                sizeof(m.eth_dst));
+        memcpy(m.eth_src, iface->mac, sizeof(m.eth_src));
+        memcpy(m.dst, group.b, sizeof(m.dst));
+        memcpy(m.target, ip->b, sizeof(m.target));
+        if (from) {
+                memcpy(m.src, from->b, sizeof(m.src));
+                memcpy(m.lladdr, iface->mac, sizeof(m.lladdr));
+        }
+        return ndp_build(out, &m);
+}
+
+static const struct ip *link_local(const struct engine_iface *iface)
+{
+        for (size_t i = 0; i < iface->link->n_addrs; i++)
+                if (iface->link->addrs[i].ip.family == IP_V6 && ip_is_link_local(&iface->link->addrs[i].ip))
+                        return &iface->link->addrs[i].ip;
+        return NULL;
+}
+
+static unsigned probe_on_iface(
+        struct engine_iface *iface, const struct ip *ip, const uint8_t *mac, bool use_dad)
+{
+        struct packet_socket *sock = iface->family[engine_family_index(ip)].socket;
+        uint8_t frame[MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)];
+        const struct ip *from;
+        unsigned sent;
+
+        if (ip->family == IP_V4) {
+                build_arp(frame, ip, iface, mac);
+                return packet_socket_send(sock, frame, ARP_FRAME_LEN) == 0;
+        }
+        from = link_local(iface);
+        sent = (use_dad || !from) &&
+                packet_socket_send(sock, frame, build_ndp(frame, ip, iface, NULL, mac)) == 0;
+        if (from)
+                sent += packet_socket_send(sock, frame, build_ndp(frame, ip, iface, from, mac)) == 0;
+        return sent;
+}
+
+/* Returns the number of frames that a probe for @v takes on @iface; 0 if @v is not probed there. */
+static unsigned frames_on_iface(const struct engine_iface *iface, const struct desired_vip *v, bool use_dad)
+{
+        if (!engine_can_announce_on(v, iface) || !engine_is_client_facing(iface->engine, v, iface))
+                return 0;
+        return v->ip.family == IP_V6 && use_dad && link_local(iface) ? 2 : 1;
+}
+
+unsigned engine_send_probe(
+        struct engine *e, const struct desired_vip *v, const uint8_t *mac, enum engine_probe_type type)
+{
+        const bool urgent = type == ENGINE_PROBE_CONFLICT, use_dad = urgent && !mac;
+        const uint64_t now = uv_now(e->loop);
+        unsigned total = 0, sent = 0;
+
+        /* Wait until there is room for all interfaces, because the caller does not repeat a partial probe. */
+        for (size_t i = 0; i < e->n_ifaces && e->conf.announce_rate > 0; i++)
+                total += frames_on_iface(e->ifaces[i], v, use_dad);
+        if (!announce_may_probe(e->announce, total, urgent, now))
+                return 0;
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                unsigned n = frames_on_iface(e->ifaces[i], v, use_dad);
+
+                if (n == 0 || !announce_may_probe(e->announce, n, true, now))
+                        continue;
+                n = probe_on_iface(e->ifaces[i], &v->ip, mac, use_dad);
+                announce_count_probes(e->announce, &v->ip, n, now);
+                sent += n;
+        }
+        return sent;
+}
+
+bool engine_any_socket_opening(const struct engine *e)
+{
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
+                        const struct engine_iface_family *fam = &e->ifaces[i]->family[f];
+
+                        if (fam->socket && !fam->failed && fam->iface->running && !engine_can_send(fam))
+                                return true;
+                }
+        return false;
+}
+
+void engine_failover_on_ifaces(struct engine *e)
+{
+        if (engine_any_socket_opening(e))
+                e->opening_ms = uv_now(e->loop);
+        if (e->owned_changed)
+                engine_failover_tick_soon(e);
+}

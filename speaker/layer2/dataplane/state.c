@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The lowest layer of the engine: emits events, and frees the engine's state. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "speaker/layer2/dataplane/internal.h"
+
+/* A warning with the same reason (the text after the interface name) is not repeated within this time. */
+#define WARN_REPEAT_MS 60000
+
+const enum ip_family engine_families[ENGINE_N_FAMILIES] = { IP_V4, IP_V6 };
+
+void engine_emit(struct engine *e, struct dataplane_event ev)
+{
+        e->conf.on_event(e->conf.ctx, &ev);
+}
+
+void engine_warn(struct engine *e, const char *message)
+{
+        const char *reason = strchr(message, ':'); /* Skip the interface name at the start of the message. */
+        uint64_t now = uv_now(e->loop);
+
+        reason = reason ? reason : message;
+        if (e->last_warning && strcmp(e->last_warning, reason) == 0 && now - e->warned_ms < WARN_REPEAT_MS)
+                return;
+        free(e->last_warning);
+        e->last_warning = strdup(reason); /* If the copy fails, the warning may be repeated once too often. */
+        e->warned_ms = now;
+        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
+}
+
+struct engine *engine_free(struct engine *e)
+{
+        if (!e)
+                return NULL;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                free(e->ifaces[i]);
+        free(e->ifaces);
+        (void)exclude_free(e->exclude);
+        (void)desired_free(e->desired);
+        (void)desired_free(e->pending);
+        (void)announce_free(e->announce);
+        (void)failover_free(e->failover);
+        (void)selftest_free(e->selftest);
+        (void)node_macs_free(e->node_macs);
+        (void)segment_free(e->segment);
+        (void)ratelimit_free(e->limit);
+        (void)mcast_free(e->groups);
+        free(e->vips);
+        free(e->reported_links);
+        free(e->last_warning);
+        free(e);
+        return NULL;
+}

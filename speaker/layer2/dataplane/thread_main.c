@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The dataplane thread's side of thread.h: runs the engine, passes it the control loop's commands, and queues
+ * its events. thread_internal.h describes how the two threads communicate. */
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "common/base/array.h"
+#include "speaker/layer2/dataplane/thread_internal.h"
+
+#define TIMESLICE_NS 100000 /* The shortest time slice that Linux accepts. */
+
+/* ---- events for the control loop ---- */
+
+static void notify(struct dataplane *dp)
+{
+        if (dp->has_events)
+                (void)uv_async_send(&dp->events); /* Fails only if the handle is not an async handle. */
+}
+
+/* Appends an item to an outbox. Every item must reach the control loop, so the outbox has no fixed limit; its
+ * size depends on the number of VIPs. If the outbox cannot grow, the item is dropped, which affects only the
+ * status shown to users. */
+static void outbox_add(struct dataplane_outbox *o, const void *item, size_t size)
+{
+        if (array_reserve(&o->v, &o->cap, o->n + 1, size) == 0)
+                memcpy((char *)o->v + o->n++ * size, item, size);
+}
+
+static void add_failover_event(struct dataplane_outbox *o, const struct failover_event *ev)
+{
+        struct queued_failover_event copy = { .ev = *ev };
+
+        if (ev->node) /* No valid Node name is truncated. */
+                (void)snprintf(copy.node, sizeof(copy.node), "%s", ev->node);
+        outbox_add(o, &copy, sizeof(copy));
+}
+
+void dataplane_queue_pod(struct dataplane_outbox *o, const char *node, const struct failover_pod *pod)
+{
+        struct queued_pod copy = { .pod = *pod };
+
+        (void)snprintf(copy.node, sizeof(copy.node), "%s", node); /* No valid Node name is truncated. */
+        if (o->n < QUEUED_PODS_MAX)
+                outbox_add(o, &copy, sizeof(copy));
+}
+
+static void add_warning(struct dataplane *dp, const char *message)
+{
+        if (dp->n < WARNINGS_MAX) /* Truncation is acceptable, because the text is only logged. */
+                (void)snprintf(dp->warnings[(dp->head + dp->n++) % WARNINGS_MAX].message, WARNING_LEN_MAX,
+                        "%s", message);
+}
+
+/* Returns the snapshot that an event of @type stands for. Returns NULL for other types, and if out of memory. */
+static void *take_snapshot(const struct dataplane *dp, enum dataplane_event_type type, size_t *ret_n)
+{
+        switch (type) {
+        case DATAPLANE_LINKS: return engine_get_links(dp->engine);
+        case DATAPLANE_MEMBERS: return engine_get_members(dp->engine, ret_n);
+        case DATAPLANE_NODE_STATUS: return engine_get_node_status(dp->engine);
+        default: return NULL;
+        }
+}
+
+/* Queues an event for the control loop. A snapshot is taken, and the one that it replaces is freed, outside the
+ * lock. If a snapshot cannot be taken, the previous one stays until the next change. */
+static void queue_event(void *ctx, const struct dataplane_event *ev)
+{
+        struct dataplane *dp = ctx;
+        struct dataplane_event_batch *b = &dp->pending;
+        size_t n = 0;
+        void *snapshot = take_snapshot(dp, ev->type, &n), *old = NULL;
+
+        uv_mutex_lock(&dp->lock);
+        if (snapshot && ev->type == DATAPLANE_LINKS) {
+                old = b->links;
+                b->links = snapshot;
+        } else if (snapshot && ev->type == DATAPLANE_MEMBERS) {
+                old = b->members;
+                b->members = snapshot;
+                b->n_members = n;
+        } else if (snapshot) {
+                old = b->node_status;
+                b->node_status = snapshot;
+        } else if (ev->type == DATAPLANE_FAILOVER) {
+                add_failover_event(&b->failover_events, ev->failover);
+        } else if (ev->type == DATAPLANE_WARNING) {
+                add_warning(dp, ev->message);
+        } else if (ev->type == DATAPLANE_READ_POD) {
+                dataplane_queue_pod(&b->pod_requests, ev->node, &(struct failover_pod){ .uid = 0 });
+        }
+        for (size_t i = 0; i < ev->n_probe_results; i++)
+                outbox_add(&b->probe_results, &ev->probe_results[i], sizeof(ev->probe_results[i]));
+        b->check_api |= ev->type == DATAPLANE_CHECK_API;
+        b->has_left |= ev->type == DATAPLANE_LEFT;
+        uv_mutex_unlock(&dp->lock);
+        free(old);
+        notify(dp);
+}
+
+void dataplane_queue_warning(struct dataplane *dp, const char *message)
+{
+        queue_event(dp, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
+}
+
+/* ---- commands from the control loop ---- */
+
+void dataplane_on_engine_closed(void *ctx)
+{
+        struct dataplane *dp = ctx;
+
+        dp->engine = NULL;
+        uv_mutex_lock(&dp->lock); /* Wait until request_stop() in thread.c has finished with the handle. */
+        uv_close((uv_handle_t *)&dp->wake, NULL);
+        uv_mutex_unlock(&dp->lock);
+}
+
+static void take_pods(struct dataplane *dp)
+{
+        struct queued_pod *pods;
+        size_t n;
+
+        uv_mutex_lock(&dp->lock);
+        pods = dp->pods.v;
+        n = dp->pods.n;
+        dp->pods = (struct dataplane_outbox){ .v = NULL };
+        uv_mutex_unlock(&dp->lock);
+        for (size_t i = 0; i < n; i++)
+                engine_report_pod(dp->engine, pods[i].node, &pods[i].pod);
+        free(pods);
+}
+
+static void on_wake(uv_async_t *a)
+{
+        struct dataplane *dp = container_of(a, struct dataplane, wake);
+        struct exclude *x;
+        struct desired *d;
+        struct keyring *keys;
+        struct dataplane_peer_list *peers;
+        struct node_macs_table *nodes;
+        int api_result;
+
+        assert(!dataplane_on_control_thread(dp));
+        atomic_store(&dp->alive, true);
+        if (dp->stopping)
+                return;
+        if (atomic_load(&dp->stop)) {
+                dp->stopping = true;
+                engine_close(dp->engine, dataplane_on_engine_closed, dp);
+                return;
+        }
+        x = atomic_exchange(&dp->next_exclude, NULL);
+        if (x)
+                engine_set_exclude(dp->engine, x);
+        keys = atomic_exchange(&dp->next_keys, NULL);
+        if (keys) {
+                engine_set_keys(dp->engine, keys);
+                keyring_wipe(keys);
+                free(keys);
+        }
+        if (atomic_load(&dp->join))
+                engine_join(dp->engine);
+        peers = atomic_exchange(&dp->next_peers, NULL);
+        if (peers)
+                engine_set_peers(dp->engine, peers->ips, peers->n, peers->n_starting);
+        free(peers);
+        nodes = atomic_exchange(&dp->next_nodes, NULL);
+        if (nodes)
+                engine_set_nodes(dp->engine, nodes);
+        d = atomic_exchange(&dp->next_desired, NULL);
+        if (d)
+                engine_set_desired(dp->engine, d);
+        api_result = atomic_exchange(&dp->api_result, 0);
+        if (api_result != 0)
+                engine_report_api(dp->engine, api_result > 0);
+        take_pods(dp);
+        if (atomic_load(&dp->leave))
+                engine_leave(dp->engine, atomic_load(&dp->pod_deleted));
+}
+
+/* ---- the thread ---- */
+
+/* The first version of struct sched_attr from sched_setattr(2), which glibc does not declare. */
+struct sched_attr_v0 {
+        uint32_t size, policy;
+        uint64_t flags;
+        int32_t nice;
+        uint32_t priority;
+        uint64_t runtime, deadline, period;
+};
+
+/* Reduces reply latency on a busy node, where the thread must wait for a CPU. Since Linux 6.12, a thread that
+ * requests short time slices is scheduled sooner (sched(7)); older kernels ignore the request. The thread's
+ * CPU share stays the same, and no capability is needed. */
+static void request_short_timeslice(void)
+{
+        struct sched_attr_v0 attr = { .size = sizeof(attr) };
+
+        if (syscall(SYS_sched_getattr, 0, &attr, sizeof(attr), 0) != 0)
+                return;
+        attr.runtime = TIMESLICE_NS;
+        /* A seccomp profile may deny the call, which leaves the default time slice. */
+        (void)syscall(SYS_sched_setattr, 0, &attr, 0);
+}
+
+static void thread_main(void *arg)
+{
+        struct dataplane *dp = arg;
+        int r;
+
+        uv_mutex_lock(&dp->lock); /* Wait until start() in thread.c has finished the setup. */
+        uv_mutex_unlock(&dp->lock);
+        (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
+        request_short_timeslice();
+        engine_adopt(dp->engine);
+        (void)uv_run(&dp->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
+        assert(!dp->engine); /* The loop ends only after the engine has closed. */
+        r = uv_loop_close(&dp->loop);
+        assert(r == 0);
+        (void)r;
+        uv_mutex_lock(&dp->lock);
+        dp->done = true;
+        uv_mutex_unlock(&dp->lock);
+        notify(dp);
+}
+
+/* ---- setup, which runs on the control loop ---- */
+
+int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
+{
+        struct dataplane_conf conf = dp->conf;
+        int r = uv_loop_init(&dp->loop);
+
+        if (r < 0)
+                return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
+        r = uv_async_init(&dp->loop, &dp->wake, on_wake);
+        if (r < 0) {
+                (void)uv_loop_close(&dp->loop); /* The loop has no open handles. */
+                return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
+        }
+        conf.on_event = queue_event;
+        conf.ctx = dp;
+        r = engine_new(&dp->engine, &dp->loop, &conf, *x, e);
+        if (r == 0) {
+                (void)TAKE(*x);
+                return 0;
+        }
+        uv_close((uv_handle_t *)&dp->wake, NULL);
+        (void)uv_run(&dp->loop, UV_RUN_DEFAULT);
+        (void)uv_loop_close(&dp->loop);
+        return r;
+}
+
+int dataplane_thread_new(struct dataplane *dp)
+{
+        sigset_t all, before;
+        int r;
+
+        (void)sigfillset(&all);
+        (void)pthread_sigmask(SIG_SETMASK, &all, &before); /* Fails only if the first argument is invalid. */
+        r = uv_thread_create(&dp->thread, thread_main, dp);
+        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+        return r;
+}

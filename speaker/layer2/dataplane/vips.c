@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Applies desired sets from the control loop. A full set lists all VIPs; a partial set lists only changes. A
+ * set that cannot be applied for lack of memory stays queued, as do all later sets. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "speaker/layer2/dataplane/internal.h"
+
+/* ---- updating one VIP ---- */
+
+/* True if the VIP is now allowed on an interface on which it was not allowed before. */
+static bool gained_interface(const struct desired_vip *old, const struct desired_vip *now)
+{
+        if (old->n_interfaces == 0 || now->n_interfaces == 0)
+                return old->n_interfaces != 0;
+        for (size_t i = 0; i < now->n_interfaces; i++)
+                if (!desired_vip_allows(old, now->interfaces[i]))
+                        return true;
+        return false;
+}
+
+/* True if the VIP is no longer allowed on an interface that shares its LAN. Another interface, with a
+ * different MAC address, may then reply for the VIP. */
+static bool lost_shared_interface(
+        const struct engine *e, const struct desired_vip *old, const struct desired_vip *now)
+{
+        for (size_t i = 0; i < e->n_ifaces && old->n_interfaces != now->n_interfaces; i++)
+                if (e->ifaces[i]->shared && engine_vip_allows_iface(old, e->ifaces[i]) &&
+                        !engine_vip_allows_iface(now, e->ifaces[i]))
+                        return true;
+        return false;
+}
+
+/* True if this node is among the first @n candidates, and so may have to answer at any moment. Also true if
+ * the VIP has no candidate list. */
+static bool is_in_top(const struct engine *e, const struct desired_vip *v, size_t n)
+{
+        for (size_t i = 0; i < candidate_list_count(v->candidates) && i < n; i++)
+                if (strcmp(v->candidates->entries[i].node, e->conf.node) == 0)
+                        return true;
+        return !v->candidates;
+}
+
+/* Updates the engine's state @v for the VIP's new entry @now. @old is the previous entry, or NULL for a new
+ * VIP. */
+static void update_vip_state(
+        struct engine *e, struct engine_vip *v, const struct desired_vip *old, const struct desired_vip *now)
+{
+        if (!old) {
+                *v = (struct engine_vip){ .answering = false };
+                e->n_vips[engine_family_index(&now->ip)]++;
+        } else if (v->answering && (gained_interface(old, now) || lost_shared_interface(e, old, now))) {
+                announce_restart(e->announce, &now->ip);
+        }
+        v->in_top_two = is_in_top(e, now, 2);
+        v->is_top_candidate = is_in_top(e, now, 1);
+}
+
+static void forget_vip(struct engine *e, size_t vip)
+{
+        const struct ip *ip = &e->desired->vips[vip].ip;
+
+        assert(!e->vips[vip].answering); /* The failover state machine has already withdrawn the VIP. */
+        assert(e->n_vips[engine_family_index(ip)] > 0);
+        e->n_vips[engine_family_index(ip)]--;
+        if (e->vips[vip].counters)
+                dataplane_metrics_remove_vip(&e->metrics, ip);
+}
+
+static int put_vip(struct engine *e, const struct desired_vip *now)
+{
+        const struct desired_vip *found = desired_find(e->desired, &now->ip), old = found ? *found : *now;
+        int at = desired_put(e->desired, now);
+
+        if (at < 0)
+                return at;
+        update_vip_state(e, &e->vips[at], found ? &old : NULL, now);
+        failover_put_vip(e->failover, (size_t)at, !found, uv_now(e->loop));
+        engine_add_to_ranges(e, (size_t)at);
+        return 0;
+}
+
+static void drop_vip(struct engine *e, const struct ip *ip)
+{
+        const struct desired_vip *found = desired_find(e->desired, ip);
+        size_t at;
+
+        if (!found)
+                return;
+        at = (size_t)(found - e->desired->vips);
+        failover_drop_vip(e->failover, at, uv_now(e->loop));
+        forget_vip(e, at);
+        desired_drop(e->desired, at);
+        e->vips[at] = e->vips[e->desired->n];
+        e->ranges_stale = true;
+}
+
+/* ---- applying sets ---- */
+
+/* Merges a partial set into the current desired set. After a failure some changes may already be applied,
+ * which is harmless because the whole partial set is retried. */
+static int apply_partial_set(struct engine *e, struct desired *d)
+{
+        struct engine_vip *vips = realloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
+        int r;
+
+        if (!vips)
+                return -ENOMEM;
+        e->vips = vips;
+        e->desired->node_ineligible = d->node_ineligible;
+        e->desired->node_draining = d->node_draining;
+        e->desired->incomplete = d->incomplete;
+        r = failover_begin_partial(e->failover, d);
+        for (size_t i = 0; i < d->n && r == 0; i++) {
+                e->groups_dirty |= d->vips[i].ip.family == IP_V6;
+                if (d->vips[i].removed)
+                        drop_vip(e, &d->vips[i].ip);
+                else
+                        r = put_vip(e, &d->vips[i]);
+        }
+        failover_finish_partial(e->failover);
+        engine_compile_filters(e);
+        if (r < 0)
+                return r;
+        e->pending = TAKE(d->next);
+        (void)desired_free(d);
+        return 0;
+}
+
+/* Replaces the current desired set. All steps that can fail come first, so a failure changes nothing. */
+static int apply_full_set(struct engine *e, struct desired *d)
+{
+        CLEANUP(freep) struct engine_vip *vips = calloc(d->n + 1, sizeof(*vips));
+
+        if (!vips || engine_failover_set_desired(e, d) < 0)
+                return -ENOMEM;
+        for (size_t i = 0; i < e->desired->n; i++)
+                if (!desired_find(d, &e->desired->vips[i].ip))
+                        forget_vip(e, i);
+        for (size_t i = 0; i < d->n; i++) {
+                const struct desired_vip *old = desired_find(e->desired, &d->vips[i].ip);
+
+                if (old)
+                        vips[i] = e->vips[old - e->desired->vips];
+                update_vip_state(e, &vips[i], old, &d->vips[i]);
+        }
+        (void)desired_free(e->desired);
+        e->desired = d;
+        e->pending = TAKE(d->next);
+        free(e->vips);
+        e->vips = TAKE(vips);
+        engine_rebuild_filters(e);
+        e->groups_dirty = true;
+        return 0;
+}
+
+void engine_apply_pending(struct engine *e)
+{
+        int r = 0;
+
+        while (e->pending && r == 0)
+                r = e->pending->is_partial ? apply_partial_set(e, e->pending) : apply_full_set(e, e->pending);
+        assert(e->n_vips[ENGINE_V4] + e->n_vips[ENGINE_V6] == e->desired->n);
+        engine_failover_on_applied(e);
+        engine_sync_ifaces(e);
+        if (r < 0) {
+                engine_warn(e, "out of memory; keeping the previous set of announced IPs");
+                engine_retry_later(e);
+        }
+}
+
+void engine_set_desired(struct engine *e, struct desired *d)
+{
+        assert(engine_on_own_thread(e));
+        e->pending = desired_queue(e->pending, d);
+        if (!e->closer.closing)
+                engine_apply_pending(e);
+}

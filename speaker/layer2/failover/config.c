@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Applies full desired sets, and partial ones (which hold only changes), to the failover state machine. A VIP
+ * that is in both the old and the new set keeps its state. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "speaker/layer2/failover/internal.h"
+
+/* A dead peer is remembered for a while, so that it is not taken for a foreign host. */
+static bool is_needed(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
+{
+        const bool is_remembered =
+                p->n_macs > 0 && now_ms - MAX(p->status_ms, p->heard_ms) < FAILOVER_FORGET_MS;
+
+        return p == fo->self || p->n_slots > 0 || p->status == FAILOVER_PEER_ALIVE || is_remembered;
+}
+
+static void forget_peer(struct failover *fo, struct failover_peer *p)
+{
+        for (struct failover_vip *v = fo->vips; v < fo->vips + fo->set->n; v++) {
+                if (v->last_owner == p)
+                        v->last_owner = NULL;
+                if (v->tenure.replaced == p)
+                        v->tenure.replaced = NULL;
+                if (failover_successor(v) == p)
+                        v->in.yielding.successor = NULL;
+        }
+        fo->n_slow -= p->watch == WATCH_SLOW;
+        failover_peer_free(fo, p);
+}
+
+static void forget_unused_peers(struct failover *fo, uint64_t now_ms)
+{
+        struct failover_peer *p, *next;
+
+        HASH_ITER (hh, fo->peers, p, next)
+                if (!is_needed(fo, p, now_ms))
+                        forget_peer(fo, p);
+}
+
+/* The failback delay of a starting speaker applies to the VIPs that existed before it started. */
+static struct failover_vip new_vip(const struct failover *fo, uint64_t now_ms)
+{
+        return (struct failover_vip){ .fitness = FITNESS_N,
+                .since_ms = now_ms,
+                .endpoints_ms = now_ms,
+                .held = fo->starting,
+                .list_is_newer = !fo->starting };
+}
+
+static void update_vip(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        const struct desired_vip *vip = failover_desired(fo, v);
+        /* The API has confirmed a saved VIP, so a block is now decided by the configured probes. */
+        const bool probes_anew = v->probe_first && !vip->probe_first && v->state == FAILOVER_BLOCKED;
+
+        if (probes_anew)
+                v->in.blocked.until_ms = now_ms;
+        if (v->endpoints_digest != vip->endpoints_digest)
+                v->endpoints_ms = now_ms;
+        v->endpoints_digest = vip->endpoints_digest;
+        v->probe_first = vip->probe_first;
+        v->probe_only = vip->probe_only;
+        v->link_gen = fo->link_gen - 1;
+        failover_wake_vip(fo, v, now_ms);
+}
+
+static void withdraw(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        fo->status_changed |= v->fitness != FITNESS_FIT || (v->syns == UNCHECKED_SYNS && !v->answered);
+        failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+        failover_free_slots(v);
+}
+
+int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms)
+{
+        struct failover_vip *vips = calloc(set->n + 1, sizeof(*vips));
+
+        if (!vips)
+                return -ENOMEM;
+        for (size_t i = 0; i < set->n; i++)
+                vips[i] = new_vip(fo, now_ms);
+        for (size_t i = 0; i < fo->set->n; i++) {
+                const struct desired_vip *kept = desired_find(set, &fo->set->vips[i].ip);
+                const bool keeps_state = kept && kept->probe_only == fo->vips[i].probe_only;
+
+                if (keeps_state)
+                        vips[kept - set->vips] = fo->vips[i];
+                else
+                        withdraw(fo, &fo->vips[i], now_ms);
+        }
+        free(fo->vips);
+        fo->vips = vips;
+        fo->set = set;
+        for (size_t i = 0; i < set->n; i++)
+                update_vip(fo, &vips[i], now_ms);
+        forget_unused_peers(fo, now_ms);
+        failover_finish_partial(fo);
+        failover_wake_all(fo);
+        return 0;
+}
+
+int failover_begin_partial(struct failover *fo, const struct desired *partial)
+{
+        struct failover_vip *vips = realloc(fo->vips, (fo->set->n + partial->n + 1) * sizeof(*vips));
+
+        if (!vips)
+                return -ENOMEM;
+        fo->vips = vips;
+        return 0;
+}
+
+void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms)
+{
+        const bool starts_anew = !is_new && fo->vips[vip].probe_only != fo->set->vips[vip].probe_only;
+
+        if (starts_anew)
+                withdraw(fo, &fo->vips[vip], now_ms);
+        if (is_new || starts_anew)
+                fo->vips[vip] = new_vip(fo, now_ms);
+        update_vip(fo, &fo->vips[vip], now_ms);
+}
+
+void failover_drop_vip(struct failover *fo, size_t vip, uint64_t now_ms)
+{
+        withdraw(fo, &fo->vips[vip], now_ms);
+        fo->vips[vip] = fo->vips[fo->set->n - 1];
+        failover_wake_vip(
+                fo, &fo->vips[vip], fo->vips[vip].due_ms); /* The VIP may be in another block now. */
+        fo->sweep_ms = MIN(fo->sweep_ms, now_ms + FAILOVER_SKEW_MS);
+}
+
+void failover_finish_partial(struct failover *fo)
+{
+        fo->starting = fo->set->incomplete;
+        fo->n_vips = fo->set->n;
+        failover_wake(fo, 0);
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* desired - a desired set: the VIPs to announce, each with its candidate nodes in election order. Pure: no
+ * I/O, clock or logging.
+ *
+ * The control loop builds a set and publishes it to the dataplane thread, which tracks which candidates are
+ * alive (failover.h). A set is either full or partial. A partial set contains only the changes since the
+ * previous set, and the dataplane thread merges these changes into its full set. */
+#include "common/base/ip.h"
+#include "speaker/layer2/failover/candidate_list.h"
+
+struct desired_vip {
+        struct ip ip;
+        /* If true, a VIP that is not announced yet is announced only if no other host on the LAN answers a
+         * probe for it, even if conflict probes are disabled. May be changed until desired_seal() is
+         * called. */
+        bool probe_first : 1;
+        bool removed : 1; /* In a partial set: remove this VIP. */
+        /* The VIP is new and has no ready endpoints. This node only probes whether another host uses it, and does
+         * not announce it. `candidates` is NULL. */
+        bool probe_only : 1;
+        /* Every node treats the Service of `tcp_port` alike: it has the policy Cluster, and no session affinity,
+         * source ranges or topology hints. Only such a Service can show that a node does not forward. */
+        bool comparable : 1;
+        /* A TCP port of a Service that has the VIP, for the forwarding check; 0 if there is none. */
+        uint16_t tcp_port;
+        uint16_t endpoints_digest; /* If `comparable`: changes with the endpoints of that Service. */
+        uint32_t n_interfaces; /* 0 means all interfaces. */
+        /* Names of the interfaces that this node may use, sorted and without duplicates. */
+        const char *const *interfaces;
+        /* The nodes in election order. The first node that is able to announce the VIP does so. NULL means
+         * that this node always announces the VIP. */
+        struct candidate_list *candidates;
+};
+
+struct desired {
+        /* No duplicates. Sorted by IP address, until desired_put() or desired_drop() is called. */
+        struct desired_vip *vips;
+        size_t n;
+        bool is_partial;
+        bool node_ineligible; /* This node may not announce any VIP. Also valid in a partial set. */
+        /* This node is cordoned or is shutting down, so a speaker that stops is not expected back. Also valid
+         * in a partial set. */
+        bool node_draining;
+        /* The set may lack VIPs, because it comes from the state file or because the first elections have not
+         * all run. Also valid in a partial set. */
+        bool incomplete;
+        struct desired *next; /* The next set in a queue; owned. See desired_queue(). */
+};
+
+/* Creates an empty set with initial room for @max_vips. */
+int desired_new(struct desired **ret, size_t max_vips) MUST_CHECK;
+struct desired *desired_free(struct desired *d);
+DEFINE_CLEANUP(struct desired, desired_free);
+
+/* Adds a VIP. Adding the same VIP again merges the interface lists, where "all interfaces" takes precedence.
+ * Returns 0 or -ENOMEM. */
+int desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n) MUST_CHECK;
+/* Sets the candidate list of a VIP that was already added. Takes over the reference to @l. */
+void desired_set_candidates(struct desired *d, const struct ip *ip, struct candidate_list *l);
+void desired_seal(struct desired *d); /* Sorts the set. Call once, after the last VIP has been added. */
+/* Looks up @ip in a sealed set. Returns NULL if the set does not contain @ip. */
+const struct desired_vip *desired_find(const struct desired *d, const struct ip *ip);
+/* Copies @v, an entry of another set, into @d. The copy replaces the entry with the same IP address, or is
+ * appended. Returns the entry's index, or -ENOMEM with @d unchanged. */
+int desired_put(struct desired *d, const struct desired_vip *v) MUST_CHECK;
+/* Removes the VIP at index @at, and moves the last VIP to that index. */
+void desired_drop(struct desired *d, size_t at);
+/* Appends @d, and any sets linked to @d, to the queue @waiting (NULL if empty). If @d is a full set, the sets
+ * in @waiting are obsolete and are freed. Takes ownership of both arguments, and returns the head of the
+ * queue, which is the oldest set. */
+struct desired *desired_queue(struct desired *waiting, struct desired *d) MUST_CHECK;
+bool desired_vip_allows(const struct desired_vip *v, const char *interface);
+/* Returns a hash of a sealed set, for detecting whether two sets differ. */
+uint64_t desired_digest(const struct desired *d);

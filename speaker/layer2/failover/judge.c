@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements judge.h. Pure: no I/O, clock or logging. */
+#include "speaker/layer2/failover/judge.h"
+
+#define PASSED_MIN 3 /* Fewer SYNs can pass by chance, while the Pods are overloaded. */
+
+void failover_replies_add(struct failover_replies *r, const struct failover_timing *ms, uint64_t now_ms)
+{
+        if (now_ms - r->last_ms > ms->witness)
+                r->first_ms = now_ms;
+        r->last_ms = now_ms;
+}
+
+bool failover_replies_are_steady(
+        const struct failover_replies *r, const struct failover_timing *ms, uint64_t now_ms)
+{
+        if (now_ms - r->last_ms > ms->witness / 2)
+                return false;
+        return now_ms - r->first_ms >= ms->witness;
+}
+
+/* Rule "Witness": a reply from the gateway proves that this node reaches the clients. A reply from another host
+ * proves only that its link works, which must do on a LAN without a known gateway. */
+enum failover_witness failover_witness(
+        const struct failover_lan_evidence *lan, const struct failover_timing *ms, uint64_t now_ms)
+{
+        const bool has_gateway = lan->gateway.last_ms != 0;
+
+        if (!failover_replies_are_steady(&lan->any_host, ms, now_ms))
+                return WITNESS_NONE;
+        if (!has_gateway)
+                return WITNESS_FINAL;
+        if (failover_replies_are_steady(&lan->gateway, ms, now_ms))
+                return WITNESS_FINAL;
+        return WITNESS_PROVISIONAL;
+}
+
+uint64_t failover_down_ms(
+        const struct failover_node_evidence *e, uint64_t silent_ms, const struct failover_timing *ms)
+{
+        return MAX(silent_ms, MAX(e->ping_ms, e->vouched_ms)) + ms->t;
+}
+
+/* Rule "Node down": the node has been silent for T on every path on which it used to answer, and no peer reaches
+ * it. An ARP or NDP reply does not show that the node is alive, because access points and fabrics answer for dead
+ * hosts. But a node that has won a conflict on the LAN is not down while it goes on replying. */
+enum failover_liveness failover_owner_liveness(const struct failover_node_evidence *e, uint64_t silent_ms,
+        const struct failover_timing *ms, uint64_t now_ms)
+{
+        const bool answered_since = MAX(e->ping_ms, e->vouched_ms) > silent_ms;
+        const bool checked = e->rounds >= FAILOVER_ROUNDS_MIN;
+        const bool still_contests = e->contested_ms > silent_ms && now_ms - e->contested_ms < ms->t;
+
+        if (silent_ms == 0)
+                return LIVENESS_ALIVE;
+        if (e->ping_ms == 0)
+                return LIVENESS_UNKNOWN;
+        if (!checked)
+                return answered_since ? LIVENESS_ALIVE : LIVENESS_SILENT;
+        if (still_contests)
+                return LIVENESS_UNKNOWN;
+        return now_ms >= failover_down_ms(e, silent_ms, ms) ? LIVENESS_DOWN : LIVENESS_SILENT;
+}
+
+/* Rule "Speaker away": a VIP stays longer than with MetalLB only if Kubernetes is replacing the speaker, and only
+ * while the node can go on serving without it. */
+enum failover_restart failover_restart_proof(const struct failover_absence_evidence *e)
+{
+        const bool can_stay = e->covered && !e->draining && !e->mute_candidate;
+
+        if (e->stopped)
+                return RESTART_STOPPED;
+        if (!e->eligible)
+                return RESTART_REFUSED;
+        if (e->announced)
+                return can_stay ? RESTART_PROVEN : RESTART_REFUSED;
+        if (e->restarted)
+                return can_stay ? RESTART_PROVEN : RESTART_UNPROVEN;
+        return RESTART_UNPROVEN;
+}
+
+uint64_t failover_stay_ms(enum failover_restart restart, uint64_t grace_ms, const struct failover_timing *ms)
+{
+        switch (restart) {
+        case RESTART_STOPPED: return 0;
+        case RESTART_REFUSED: return ms->t;
+        case RESTART_PROVEN: return MAX(grace_ms, ms->t);
+        case RESTART_UNPROVEN: break;
+        }
+        return ms->m;
+}
+
+static bool most_passed(const struct failover_reference *r)
+{
+        return r->passed >= PASSED_MIN && 2 * r->passed > r->sent;
+}
+
+static bool testifies(const struct failover_reference *r)
+{
+        return r->trusted && most_passed(r);
+}
+
+/* Rule "Not forwarding": only a controlled comparison convicts a node. A conviction stands until the node passes, or
+ * until no other node passes either. */
+enum failover_verdict failover_forwarding_verdict(const struct failover_burst_evidence *e)
+{
+        const bool left_lan = e->used_to_ping && !e->answers_pings;
+        /* Otherwise the switch may only keep the nodes apart, or this node may be the one behind a partition. */
+        const bool only_here_witnessed = e->witnessed && !e->peer_witnessed;
+        const bool has_path = e->answers_pings || e->this_node.passed > 0;
+        const bool is_meaningful = has_path || only_here_witnessed;
+        const bool still_differs = e->convicted && e->third_node.passed + e->this_node.passed > 0;
+        const bool differs = e->comparable && (testifies(&e->third_node) || testifies(&e->this_node));
+
+        if (left_lan)
+                return only_here_witnessed ? VERDICT_NO_PINGS : VERDICT_INCONCLUSIVE;
+        if (!is_meaningful)
+                return VERDICT_INCONCLUSIVE;
+        if (differs)
+                return VERDICT_NO_FORWARDING;
+        if (still_differs)
+                return VERDICT_NO_FORWARDING;
+        return most_passed(&e->this_node) || !has_path ? VERDICT_WORSE : VERDICT_INCONCLUSIVE;
+}

@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of peers, indexed by node name and by MAC address, and what this node knows about its own
+ * connectivity. Pure: no I/O, clock or logging. */
+#include <stdlib.h>
+
+#include "common/base/fnv.h"
+#include "speaker/layer2/failover/internal.h"
+
+#define PEERS_MAX     32768 /* More than memberlist admits. */
+#define PEER_MACS_MAX 128
+/* One claim after a decoy probe may be an announcement or a late reply. Several are the work of a proxy. */
+#define DECOY_SCORE_MIN 3
+
+struct failover_peer_mac {
+        UT_hash_handle hh;
+        struct failover_peer_mac *next; /* The peer's next address. */
+        struct failover_peer *peer;
+        uint8_t mac[6];
+};
+
+struct failover_peer *failover_peer_find(const struct failover *fo, const char *name)
+{
+        struct failover_peer *p;
+
+        HASH_FIND_STR(fo->peers, name, p);
+        return p;
+}
+
+struct failover_peer *failover_peer_get(struct failover *fo, const char *name)
+{
+        size_t len = strlen(name);
+        struct failover_peer *p = failover_peer_find(fo, name);
+
+        if (p)
+                return p;
+        if (HASH_COUNT(fo->peers) >= PEERS_MAX)
+                return NULL;
+        p = calloc(1, sizeof(*p) + len + 1);
+        if (!p)
+                return NULL;
+        memcpy(p->name, name, len + 1);
+        p->id = fnv_text(FNV_BASIS, name);
+        HASH_ADD_STR(fo->peers, name, p);
+        if (p->hh.tbl)
+                return p;
+        free(p);
+        return NULL;
+}
+
+void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p)
+{
+        for (struct failover_peer_mac *m; (m = p->macs); free(m)) {
+                p->macs = m->next;
+                HASH_DEL(fo->macs, m);
+        }
+        p->n_macs = 0;
+}
+
+void failover_peer_free(struct failover *fo, struct failover_peer *p)
+{
+        assert(p->n_slots == 0 && p->n_dirty == 0);
+        failover_peer_forget_macs(fo, p);
+        HASH_DEL(fo->peers, p);
+        for (struct failover_path *path; (path = p->paths); free(path))
+                p->paths = path->next;
+        free(p->meta);
+        free(p);
+}
+
+struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6])
+{
+        struct failover_peer_mac *m;
+
+        HASH_FIND(hh, fo->macs, mac, 6, m);
+        return m ? m->peer : NULL;
+}
+
+/* If two members have the same address, the first keeps it. A node that is gone was probably renamed. */
+void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const uint8_t mac[static 6])
+{
+        struct failover_peer *known = failover_peer_by_mac(fo, mac);
+        const bool taken = known == p || (known && known->status == FAILOVER_PEER_ALIVE);
+        struct failover_peer_mac *m;
+
+        if (taken)
+                return;
+        if (!mac_is_set(mac))
+                return;
+        if (p->n_macs == PEER_MACS_MAX)
+                return;
+        if (known)
+                failover_peer_forget_macs(fo, known);
+        m = calloc(1, sizeof(*m));
+        if (!m)
+                return; /* The next statement of the peer adds the address. */
+        memcpy(m->mac, mac, 6);
+        HASH_ADD(hh, fo->macs, mac, 6, m);
+        if (!m->hh.tbl) {
+                free(m);
+                return;
+        }
+        m->peer = p;
+        m->next = p->macs;
+        p->macs = m;
+        p->n_macs++;
+        failover_wake_all(fo);
+}
+
+bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p)
+{
+        return p == fo->self || !fo->conf.use_memberlist || p->status == FAILOVER_PEER_ALIVE;
+}
+
+bool failover_peer_is_legacy(const struct failover_peer *p)
+{
+        return !p->speaks && p->meta && !p->meta->native;
+}
+
+bool failover_peer_is_mute(const struct failover_peer *p)
+{
+        return p && !p->speaks;
+}
+
+bool failover_peer_talks(const struct failover_peer *p)
+{
+        return p && p->speaks && p->contact != CONTACT_LOST;
+}
+
+bool failover_peer_is_reachable(const struct failover *fo, const struct failover_peer *p)
+{
+        if (p->contact == CONTACT_LOST)
+                return false;
+        return p->speaks ? !(p->flags & OWNERSHIP_RESTARTING) : failover_peer_is_member(fo, p);
+}
+
+bool failover_peer_is_impersonated(const struct failover_peer *p)
+{
+        return p->decoy.score >= DECOY_SCORE_MIN;
+}
+
+bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms)
+{
+        return p->flags & OWNERSHIP_CONVICTED || is_within(p->convicted_ms, FAILOVER_STABLE_MS, now_ms);
+}
+
+/* Memberlist reports every missed fast ping, but no recovery once it stops pinging the peer. */
+static void expire_missed_pings(struct failover *fo, struct failover_peer *p, uint64_t now_ms)
+{
+        if (is_within(p->missed_ms, FAILOVER_SKEW_MS, now_ms))
+                failover_wake(fo, p->missed_ms + FAILOVER_SKEW_MS);
+        else
+                p->silent_ms = 0;
+}
+
+static enum failover_contact contact_of(struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
+{
+        const uint64_t late_ms = p->silent_ms + fo->ms.heartbeat;
+        /* A mute owner is replaced as soon as it is lost, so it gets the whole failover time. */
+        const uint64_t lost_ms =
+                p->silent_ms + (p->speaks ? MIN(fo->ms.witness, FAILOVER_RETRY_MS) : fo->ms.t);
+
+        if (p->silent_ms == 0)
+                return CONTACT_OK;
+        if (now_ms < late_ms) {
+                failover_wake(fo, late_ms);
+                return CONTACT_OK;
+        }
+        if (now_ms < lost_ms) {
+                failover_wake(fo, lost_ms);
+                return CONTACT_LATE;
+        }
+        return CONTACT_LOST;
+}
+
+void failover_peer_update_contact(struct failover *fo, struct failover_peer *p, uint64_t now_ms)
+{
+        const enum failover_contact was = p->contact;
+
+        if (!p->speaks)
+                expire_missed_pings(fo, p, now_ms);
+        p->contact = contact_of(fo, p, now_ms);
+        if (p->contact != was)
+                failover_wake_all(fo);
+}
+
+void failover_peer_ask_now(struct failover *fo, struct failover_peer *p)
+{
+        p->urgent = true;
+        failover_wake(fo, 0);
+}
+
+void failover_watch(struct failover *fo, struct failover_peer *p, enum failover_watch level)
+{
+        if (p == fo->self)
+                return;
+        if (level <= p->watch)
+                return;
+        fo->n_slow = fo->n_slow + (level == WATCH_SLOW) - (p->watch == WATCH_SLOW);
+        p->watch = level;
+        failover_wake(fo, 0);
+}
+
+bool failover_has_mute_peers(const struct failover *fo, uint64_t now_ms)
+{
+        for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
+                const bool may_run =
+                        p->status == FAILOVER_PEER_ALIVE || now_ms - p->status_ms < FAILOVER_SKEW_MS;
+                const bool runs_mute = !p->speaks && p->meta && may_run;
+
+                if (runs_mute)
+                        return true;
+        }
+        return !fo->conf.use_memberlist;
+}
+
+/* The delay doubles with each fault that follows another. Recoveries within a second belong to one fault. */
+static void count_fault(struct failover *fo, uint64_t now_ms)
+{
+        const uint64_t max_ms = MAX(fo->conf.failback_ms, FAILOVER_FAILBACK_MAX_MS);
+
+        if (is_within(fo->recovered_ms, FAILOVER_RETRY_MS, now_ms))
+                return;
+        if (is_within(fo->recovered_ms, FAILOVER_STABLE_MS, now_ms))
+                fo->failback_delay_ms = (uint32_t)MIN((uint64_t)2 * fo->failback_delay_ms, max_ms);
+        else
+                fo->failback_delay_ms = fo->conf.failback_ms;
+        fo->recovered_ms = now_ms;
+}
+
+void failover_recover(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        const bool delays = fo->conf.failback_ms != 0 && fo->conf.use_memberlist;
+
+        if (!delays)
+                return;
+        count_fault(fo, now_ms);
+        if (fo->conf.failback_ms == FAILOVER_NO_FAILBACK)
+                fo->failback_until_ms = NEVER;
+        else
+                fo->failback_until_ms = MAX(fo->failback_until_ms, now_ms + fo->failback_delay_ms);
+        failover_wake(fo, fo->failback_until_ms);
+        if (v) {
+                v->held = true;
+                return;
+        }
+        for (size_t i = 0; i < fo->set->n; i++)
+                fo->vips[i].held = true;
+        failover_wake_all(fo);
+}
+
+void failover_on_connected(struct failover *fo, uint64_t now_ms)
+{
+        fo->connected_ms = now_ms;
+        if (fo->isolated)
+                failover_recover(fo, NULL, now_ms);
+        fo->isolated = false;
+}
+
+bool failover_api_is(struct failover *fo, bool reachable, uint64_t max_age_ms, uint64_t now_ms)
+{
+        const bool pending = is_within(fo->api_asked_ms, FAILOVER_API_TIMEOUT_MS, now_ms);
+        const bool needs_check = !pending && !is_within(fo->api_ms, max_age_ms, now_ms);
+
+        if (needs_check) {
+                fo->api_asked_ms = now_ms;
+                fo->conf.check_api(fo->conf.ctx);
+        }
+        /* The last result stays valid while the next check runs. */
+        return is_within(fo->api_ms, 2 * max_age_ms, now_ms) && fo->api_reachable == reachable;
+}

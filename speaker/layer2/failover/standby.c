@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rules for a VIP that a peer has stated to own. absence.c has those for a peer whose speaker is away. Pure: no
+ * I/O, clock or logging. */
+#include "speaker/layer2/failover/internal.h"
+
+/* True if the owner has stated that it gave the VIP up. A restarted speaker has not, until it has learned
+ * the epoch from a peer. */
+static bool has_released(const struct failover_vip *v, const struct failover_slot *owner)
+{
+        const bool claims_it = owner->role == OWNERSHIP_OWNER || owner->role == OWNERSHIP_RECHECKING;
+
+        if (!owner->known)
+                return false;
+        if (claims_it)
+                return false;
+        if (owner->fitness == FITNESS_UNKNOWN_VIP)
+                return !(owner->peer->flags & OWNERSHIP_STARTING);
+        return owner->epoch >= v->epoch;
+}
+
+/* This node accepts an offer only if it agrees that it is the better node. Otherwise two nodes with different
+ * views would pass the VIP back and forth. */
+static bool accepts_offer(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const bool is_offered = owner->flags & OWNERSHIP_OFFER && owner->role == OWNERSHIP_OWNER &&
+                owner->peer->contact == CONTACT_OK;
+        const bool is_better = o->self < o->owner && v->link.lan != 0;
+        /* Rule "Fitness favors the owner": the owner may be about to recover from the same fault. */
+        const bool would_displace = v->recovering_until_ms != 0 && owner->fitness < FITNESS_LEAVING &&
+                owner->fitness != FITNESS_NOT_FORWARDING;
+
+        if (!is_offered)
+                return false;
+        if (!is_better)
+                return false;
+        if (would_displace)
+                return false;
+        if (owner->fitness != FITNESS_CUT_OFF)
+                return true;
+        if (o->self != 0) /* The owner's list is stale, and the best node will ask for the VIP. */
+                return false;
+        /* If the API server is down for everyone, a move gains nothing. */
+        failover_wake_vip(fo, v, now_ms + FAILOVER_SKEW_MS);
+        return failover_api_is(fo, true, FAILOVER_REPLY_MS, now_ms);
+}
+
+static void accept_offer(
+        struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
+{
+        const struct failover_event ev = { .cause = FAILOVER_CAUSE_HANDOVER,
+                .move = failover_handover_move(fo, v) };
+
+        failover_acquire(fo, v, ev, false, now_ms);
+        v->tenure.outranked = o->self > 0;
+}
+
+/* True if the API, and not memberlist, has taken the owner off the list since it became the owner. The owner's own list
+ * is then the older one, even if it reaches the API server. */
+static bool was_removed(const struct failover_vip *v, const struct failover_slot *owner, uint64_t now_ms)
+{
+        const bool is_steady_member = owner->peer->status == FAILOVER_PEER_ALIVE &&
+                now_ms - owner->peer->status_ms >= FAILOVER_SKEW_MS;
+
+        return v->list_is_newer && !failover_is_listed(v, owner) && is_steady_member;
+}
+
+/* An owner that should have offered the VIP to this node may be missing updates from the API server, so it is told.
+ * An owner that has only dropped out of memberlist is missing nothing. */
+static uint16_t demands_by_api(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const bool outranks = o->self == 0 &&
+                (failover_peer_is_member(fo, owner->peer) || owner->fitness == FITNESS_CUT_OFF);
+        bool is_overdue, insists;
+
+        track_since(&v->best_ms, outranks, now_ms);
+        is_overdue = outranks && failover_is_due(fo, v, v->best_ms + FAILOVER_REPLY_MS, now_ms);
+        if (!is_overdue)
+                return 0;
+        failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
+        if (!failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms))
+                return 0;
+        insists = was_removed(v, owner, now_ms) &&
+                failover_is_due(fo, v, v->best_ms + 2 * FAILOVER_REPLY_MS, now_ms);
+        return OWNERSHIP_WANTED | (insists ? OWNERSHIP_REMOVED : 0);
+}
+
+/* Rule "Failback": every delay ends if a Service works only through the node that has returned. */
+static uint16_t demands_by_comparison(struct failover *fo, struct failover_vip *v,
+        const struct failover_slot *owner, const struct failover_order *o, uint64_t now_ms)
+{
+        const bool ranks_higher =
+                o->self != SIZE_MAX && o->v[o->self] < owner && v->fitness <= owner->fitness;
+        /* A fault that has convicted this node may return with the load. */
+        const bool may_fail_back = ranks_higher && fo->conf.failback_ms != FAILOVER_NO_FAILBACK &&
+                !failover_peer_was_convicted(fo->self, now_ms);
+
+        if (!may_fail_back)
+                return 0;
+        if (failover_forwarding_compare(fo, v, v->owner, now_ms) < VERDICT_WORSE)
+                return 0;
+        if (v->stated_flags & OWNERSHIP_HELD)
+                failover_wake_vip(fo, v, now_ms);
+        v->held = false;
+        v->recovering_until_ms = 0;
+        return OWNERSHIP_BETTER;
+}
+
+static void update_demands(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const uint16_t unconfirmed = owner->dirty ? v->demands & OWNERSHIP_STOOD_DOWN : 0;
+        const uint16_t demands = unconfirmed | demands_by_api(fo, v, owner, o, now_ms) |
+                demands_by_comparison(fo, v, owner, o, now_ms);
+
+        if (demands != v->demands)
+                failover_slot_mark(fo, v, failover_slot_find(v, v->owner));
+        v->demands = demands;
+}
+
+static void report_gossip_cut(
+        struct failover *fo, const struct failover_vip *v, const struct failover_slot *owner)
+{
+        struct failover_peer *p = owner->peer;
+        struct failover_event ev = {
+                .type = FAILOVER_EVENT_BLOCKED, .cause = FAILOVER_CAUSE_OWNER_DIED, .node = p->name
+        };
+        const bool is_news = p->gossip_cut && !p->cut_reported;
+
+        if (!is_news)
+                return;
+        memcpy(ev.mac, owner->mac, 6);
+        p->cut_reported = true;
+        failover_emit(fo, v, ev);
+}
+
+static enum failover_watch watch_level(const struct failover_order *o, bool owner_serves)
+{
+        if (!owner_serves)
+                return WATCH_CHECK;
+        switch (o->ahead) {
+        case 0: return WATCH_FAST;
+        case 1: return WATCH_SECOND;
+        default: return WATCH_SLOW;
+        }
+}
+
+static void follow_owner(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const struct failover_peer *p = owner->peer;
+        const bool serves = owner->role == OWNERSHIP_OWNER && p->contact == CONTACT_OK &&
+                !(p->flags & OWNERSHIP_RESTARTING);
+        const bool is_standby = o->ahead != SIZE_MAX;
+        bool convicted = false;
+
+        if (is_standby)
+                failover_watch_owner(fo, v, watch_level(o, serves));
+        if (o->ahead == 0) {
+                convicted = failover_forwarding_watch(fo, v, v->owner) && v->fitness < FITNESS_NOT_FORWARDING;
+                report_gossip_cut(fo, v, owner);
+        }
+        if (is_standby && !serves) {
+                failover_step_absence(fo, v, o, convicted, now_ms);
+                return;
+        }
+        failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
+        update_demands(fo, v, owner, o, now_ms);
+}
+
+void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        const struct failover_peer *p = v->owner;
+        const struct failover_slot *owner = failover_slot_find(v, p);
+        const struct failover_order o = failover_get_order(fo, v);
+
+        assert(owner && p->speaks);
+        if (has_released(v, owner)) {
+                failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
+                failover_mark_slots(fo, v);
+        } else if (accepts_offer(fo, v, owner, &o, now_ms)) {
+                accept_offer(fo, v, &o, now_ms);
+        } else {
+                follow_owner(fo, v, owner, &o, now_ms);
+                v->next_in_line = o.ahead == 0 && v->owner == p;
+        }
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* crypto - AES-GCM encryption in memberlist's format: version byte, nonce, ciphertext, tag. Pure: no I/O,
+ * clock or logging. OpenSSL is used for computation only.
+ *
+ * Encryption version 1 is written. Version 0, whose plaintext is padded to a multiple of 16 bytes, is also
+ * read. */
+#include "common/base/buf.h"
+#include "speaker/layer2/memberlist/wire/keyring.h"
+
+#define MEMBERLIST_NONCE_LEN       12
+#define MEMBERLIST_TAG_LEN         16
+#define MEMBERLIST_CRYPTO_OVERHEAD (1 + MEMBERLIST_NONCE_LEN + MEMBERLIST_TAG_LEN)
+
+/* Additional authenticated data, which the tag covers but the ciphertext does not contain: the stream header,
+ * then the cluster's label (see packet.h). */
+struct memberlist_aad {
+        const void *head;
+        size_t n_head;
+        const void *label;
+        size_t n_label;
+};
+
+/* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key (see
+ * keyring_derive()) is used if the key has one. Returns 0, -ENOMEM, -EIO, or -EINVAL if @plain is empty or
+ * too long. */
+int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256,
+        const struct memberlist_aad *aad, const uint8_t nonce[static MEMBERLIST_NONCE_LEN],
+        const uint8_t *plain, size_t n) MUST_CHECK;
+/* Decrypts @bytes with the first matching key of @keys and appends the plaintext to @out. Returns the
+ * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT flags that describe that key (0 if neither applies).
+ * Returns -EBADMSG if no key matches or the format is invalid, -ENOMEM or -EIO. On failure @out is
+ * unchanged. */
+int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
+        const uint8_t *bytes, size_t n) MUST_CHECK;

@@ -1,0 +1,619 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parses rtnetlink link, address and route messages, and maintains the interface table. Pure: no I/O, clock
+ * or logging. */
+#include "speaker/layer2/net/linktab.h"
+
+#include <errno.h>
+#include <linux/if.h>
+#include <linux/if_arp.h>
+#include <linux/if_link.h>
+#include <linux/rtnetlink.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/array.h"
+#include "speaker/layer2/net/eth.h"
+
+struct linktab {
+        struct linktab_link **v; /* owned entries, sorted by ifindex */
+        size_t n, cap;
+};
+
+bool linktab_link_can_announce(const struct linktab_link *l)
+{
+        return l->type == ARPHRD_ETHER && eth_mac_is_unicast(l->mac) && (l->flags & IFF_BROADCAST) &&
+                !(l->flags & (IFF_LOOPBACK | IFF_NOARP));
+}
+
+bool linktab_link_is_up(const struct linktab_link *l)
+{
+        return l->flags & IFF_UP;
+}
+
+bool linktab_link_is_running(const struct linktab_link *l)
+{
+        return (l->flags & IFF_UP) && (l->flags & IFF_RUNNING);
+}
+
+bool linktab_link_has_ip(const struct linktab_link *l, const struct ip *ip)
+{
+        for (size_t i = 0; i < l->n_addrs; i++)
+                if (ip_equal(&l->addrs[i].ip, ip))
+                        return true;
+        return false;
+}
+
+bool linktab_link_subnet_contains(const struct linktab_link *l, const struct ip *ip)
+{
+        for (size_t i = 0; i < l->n_addrs; i++)
+                if (ip_prefix_has(&l->addrs[i].subnet, ip))
+                        return true;
+        return false;
+}
+
+static struct linktab_link *link_free(struct linktab_link *l)
+{
+        if (l)
+                free(l->addrs);
+        free(l);
+        return NULL;
+}
+DEFINE_CLEANUP(struct linktab_link, link_free);
+
+int linktab_new(struct linktab **ret)
+{
+        struct linktab *t = calloc(1, sizeof(*t));
+
+        if (!t)
+                return -ENOMEM;
+        *ret = t;
+        return 0;
+}
+
+struct linktab *linktab_free(struct linktab *t)
+{
+        if (!t)
+                return NULL;
+        for (size_t i = 0; i < t->n; i++)
+                (void)link_free(t->v[i]);
+        free(t->v);
+        free(t);
+        return NULL;
+}
+
+size_t linktab_count(const struct linktab *t)
+{
+        return t->n;
+}
+
+const struct linktab_link *linktab_at(const struct linktab *t, size_t i)
+{
+        return t->v[i];
+}
+
+/* Returns the position of the interface with ifindex @index, or its insertion point. */
+static size_t position(const struct linktab *t, unsigned index)
+{
+        size_t lo = 0, hi = t->n;
+
+        while (lo < hi) {
+                size_t mid = lo + (hi - lo) / 2;
+
+                if (t->v[mid]->index < index)
+                        lo = mid + 1;
+                else
+                        hi = mid;
+        }
+        return lo;
+}
+
+static struct linktab_link *find(const struct linktab *t, unsigned index)
+{
+        size_t at = position(t, index);
+
+        return at < t->n && t->v[at]->index == index ? t->v[at] : NULL;
+}
+
+const struct linktab_link *linktab_find(const struct linktab *t, unsigned index)
+{
+        return find(t, index);
+}
+
+const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6])
+{
+        for (size_t i = 0; i < t->n; i++)
+                if (eth_mac_equal(t->v[i]->mac, mac))
+                        return t->v[i];
+        return NULL;
+}
+
+bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link *l)
+{
+        const struct linktab_link *bond = l->in_bond ? find(t, l->master) : NULL;
+
+        return bond && !eth_mac_equal(bond->mac, l->mac);
+}
+
+static int insert(struct linktab *t, struct linktab_link *l)
+{
+        size_t at = position(t, l->index);
+
+        assert(at == t->n || t->v[at]->index > l->index); /* The caller has found no link with this index. */
+        if (ARRAY_RESERVE(t->v, t->cap, t->n + 1) < 0)
+                return -ENOMEM;
+        memmove(t->v + at + 1, t->v + at, (t->n - at) * sizeof(struct linktab_link *));
+        t->v[at] = l;
+        t->n++;
+        return 0;
+}
+
+static void remove_at(struct linktab *t, size_t at)
+{
+        (void)link_free(t->v[at]);
+        t->n--;
+        memmove(t->v + at, t->v + at + 1, (t->n - at) * sizeof(struct linktab_link *));
+}
+
+struct linktab_attr {
+        unsigned type;
+        const uint8_t *p;
+        size_t len;
+};
+
+/* Parses the next attribute and advances *@p and *@left. Returns false at the end of the input or at a
+ * truncated attribute. */
+static bool attr_next(struct linktab_attr *ret, const uint8_t **p, size_t *left)
+{
+        struct rtattr head;
+        size_t step;
+
+        if (*left < sizeof(head))
+                return false;
+        memcpy(&head, *p, sizeof(head));
+        if (head.rta_len < sizeof(head) || head.rta_len > *left)
+                return false;
+        ret->type = head.rta_type & NLA_TYPE_MASK;
+        ret->p = *p + sizeof(head);
+        ret->len = head.rta_len - sizeof(head);
+        step = MIN((size_t)RTA_ALIGN(head.rta_len), *left);
+        *p += step;
+        *left -= step;
+        return true;
+}
+
+static bool attr_is(const struct linktab_attr *a, const char *text)
+{
+        size_t len = strlen(text);
+
+        return a->len >= len && memcmp(a->p, text, len) == 0 && (a->len == len || a->p[len] == '\0');
+}
+
+static unsigned attr_u32(const struct linktab_attr *a)
+{
+        uint32_t v = 0;
+
+        if (a->len == sizeof(v))
+                memcpy(&v, a->p, sizeof(v));
+        return v;
+}
+
+static bool is_notify_event(const struct linktab_attr *event)
+{
+        unsigned v = attr_u32(event);
+
+        return v == IFLA_EVENT_NOTIFY_PEERS || v == IFLA_EVENT_BONDING_FAILOVER;
+}
+
+struct linktab_kind_info {
+        bool is_stacked; /* The interface is stacked on another one: VLAN, macvlan, macvtap or ipvlan. */
+        /* The interface is on the same LAN as the underlying one: all of those kinds except VLAN. */
+        bool shares_lan;
+        bool vrf_slave, bond_slave;
+        unsigned vlan;
+};
+
+static unsigned vlan_parse(const struct linktab_attr *data)
+{
+        const uint8_t *p = data->p;
+        size_t left = data->len;
+        uint16_t id = 0;
+        struct linktab_attr a;
+
+        while (attr_next(&a, &p, &left))
+                if (a.type == IFLA_VLAN_ID && a.len == sizeof(id))
+                        memcpy(&id, a.p, sizeof(id));
+        return id;
+}
+
+static void kinds_parse(struct linktab_kind_info *ret, const struct linktab_attr *info)
+{
+        const uint8_t *p = info->p;
+        size_t left = info->len;
+        bool is_vlan = false;
+        struct linktab_attr a;
+
+        while (attr_next(&a, &p, &left)) {
+                if (a.type == IFLA_INFO_KIND) {
+                        ret->shares_lan =
+                                attr_is(&a, "macvlan") || attr_is(&a, "macvtap") || attr_is(&a, "ipvlan");
+                        is_vlan = attr_is(&a, "vlan");
+                        ret->is_stacked = ret->shares_lan || is_vlan;
+                } else if (a.type == IFLA_INFO_DATA && is_vlan) {
+                        /* The kernel sends IFLA_INFO_DATA after IFLA_INFO_KIND. */
+                        ret->vlan = vlan_parse(&a);
+                } else if (a.type == IFLA_INFO_SLAVE_KIND) {
+                        ret->vrf_slave = attr_is(&a, "vrf");
+                        ret->bond_slave = attr_is(&a, "bond");
+                }
+        }
+}
+
+/* Parses a link message into @l, which fills everything but the addresses. Returns false if the message must
+ * be ignored. */
+static bool link_parse(struct linktab_link *l, const uint8_t *p, size_t left)
+{
+        struct linktab_kind_info kinds = { .shares_lan = false };
+        struct ifinfomsg head;
+        bool other_netns = false;
+        unsigned lower = 0;
+        struct linktab_attr a;
+
+        if (left < sizeof(head))
+                return false;
+        memcpy(&head, p, sizeof(head));
+        /* A bridge reports its members with family AF_BRIDGE. Ignore those messages: removing a member does
+         * not delete the interface. */
+        if (head.ifi_family != 0 || head.ifi_index <= 0)
+                return false;
+        l->index = (unsigned)head.ifi_index;
+        l->flags = head.ifi_flags;
+        l->type = head.ifi_type;
+        p += NLMSG_ALIGN(sizeof(head));
+        left -= NLMSG_ALIGN(sizeof(head));
+        while (attr_next(&a, &p, &left)) {
+                switch (a.type) {
+                case IFLA_IFNAME:
+                        if (a.len > 0 && memchr(a.p, 0, MIN(a.len, sizeof(l->name))))
+                                memcpy(l->name, a.p, strnlen((const char *)a.p, a.len) + 1);
+                        break;
+                case IFLA_ADDRESS:
+                        if (a.len == sizeof(l->mac))
+                                memcpy(l->mac, a.p, sizeof(l->mac));
+                        break;
+                case IFLA_MTU: l->mtu = attr_u32(&a); break;
+                case IFLA_MASTER: l->master = attr_u32(&a); break;
+                case IFLA_CARRIER_UP_COUNT: l->carrier_ups = attr_u32(&a); break;
+                case IFLA_EVENT: l->notify_seq = is_notify_event(&a); break;
+                case IFLA_LINK: lower = attr_u32(&a); break;
+                case IFLA_LINK_NETNSID: other_netns = true; break;
+                case IFLA_LINKINFO: kinds_parse(&kinds, &a); break;
+                /* A wireless event lacks the MAC and the other attributes. */
+                case IFLA_WIRELESS: return false;
+                default: break;
+                }
+        }
+        /* For a veth, IFLA_LINK is the peer, not an underlying interface. */
+        l->lower = kinds.is_stacked && !other_netns ? lower : 0;
+        l->l2_parent = kinds.shares_lan ? l->lower : 0;
+        l->in_vrf = l->master != 0 && kinds.vrf_slave;
+        l->in_bond = l->master != 0 && kinds.bond_slave;
+        l->vlan = kinds.vlan;
+        return l->name[0] != '\0';
+}
+
+static bool links_equal(const struct linktab_link *a, const struct linktab_link *b)
+{
+        return a->notify_seq == b->notify_seq && strcmp(a->name, b->name) == 0 &&
+                eth_mac_equal(a->mac, b->mac) && a->flags == b->flags && a->type == b->type &&
+                a->mtu == b->mtu && a->master == b->master && a->in_vrf == b->in_vrf &&
+                a->in_bond == b->in_bond && a->lower == b->lower && a->l2_parent == b->l2_parent &&
+                a->vlan == b->vlan;
+}
+
+static void clear_addrs(struct linktab_link *l)
+{
+        free(l->addrs);
+        l->addrs = NULL;
+        l->n_addrs = 0;
+}
+
+/* After a notify event (see linktab_link.notify_seq) on a bridge member, such as a bond failover, switches
+ * may still forward the bridge's MAC to the old port. The kernel reports the event for the member and the
+ * interfaces stacked on it, but not for the bridge or the interfaces stacked on the bridge. This marks the
+ * bridge for linktab_propagate_notify(). */
+static void mark_master_pending(struct linktab *t, const struct linktab_link *member)
+{
+        struct linktab_link *master = member->notify_seq ? find(t, member->master) : NULL;
+
+        if (master)
+                master->notify_pending = true;
+}
+
+void linktab_propagate_notify(struct linktab *t)
+{
+        bool more;
+
+        do { /* One pass per level of stacking, and the kernel allows eight levels. */
+                more = false;
+                for (size_t i = 0; i < t->n; i++) {
+                        struct linktab_link *l = t->v[i], *lower = l->lower ? find(t, l->lower) : NULL,
+                                            *master;
+
+                        if (!l->notify_pending && lower && lower->notify_pending)
+                                more = l->notify_pending = true;
+                        master = l->notify_pending ? find(t, l->master) : NULL;
+                        if (master && !master->notify_pending)
+                                more = master->notify_pending = true;
+                }
+        } while (more);
+        for (size_t i = 0; i < t->n; i++) {
+                t->v[i]->notify_seq += t->v[i]->notify_pending;
+                t->v[i]->notify_pending = false;
+        }
+}
+
+static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+{
+        CLEANUP(link_freep) struct linktab_link *updated = calloc(1, sizeof(*updated));
+        struct linktab_link *old;
+
+        if (!updated)
+                return -ENOMEM;
+        if (!link_parse(updated, p, len))
+                return 0;
+        mark_master_pending(t, updated);
+        old = find(t, updated->index);
+        if (!old) {
+                if (insert(t, updated) < 0)
+                        return -ENOMEM;
+                (void)TAKE(updated);
+                result->changed = true;
+                return 0;
+        }
+        updated->notify_seq += old->notify_seq + (updated->carrier_ups != old->carrier_ups);
+        if (links_equal(old, updated)) {
+                old->stale = false;
+                return 0;
+        }
+        updated->notify_pending = old->notify_pending;
+        updated->addrs = TAKE(old->addrs);
+        updated->n_addrs = old->n_addrs;
+        if (!linktab_link_can_announce(updated))
+                clear_addrs(updated);
+        /* The interface could not announce before, so its addresses were not stored and must be dumped. */
+        else if (!linktab_link_can_announce(old))
+                result->needs_dump = true;
+        free(old->addrs);
+        *old = *updated;
+        updated->addrs = NULL;
+        result->changed = true;
+        return 0;
+}
+
+static void del_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+{
+        struct linktab_link deleted = { .index = 0 };
+        size_t at;
+
+        if (!link_parse(&deleted, p, len))
+                return;
+        at = position(t, deleted.index);
+        if (at < t->n && t->v[at]->index == deleted.index) {
+                remove_at(t, at);
+                result->changed = true;
+        }
+}
+
+static bool ip_from_attr(struct ip *ret, unsigned family, const struct linktab_attr *a)
+{
+        size_t want = family == IP_V4 ? 4 : 16;
+
+        if (a->len != want)
+                return false;
+        *ret = (struct ip){ .family = (uint8_t)family };
+        memcpy(ret->b, a->p, want);
+        return true;
+}
+
+static struct ip_prefix prefix_of(const struct ip *ip, unsigned len)
+{
+        struct ip_prefix p = { .ip = *ip, .len = (uint8_t)len };
+
+        for (unsigned bit = len; bit < ip_bits(ip); bit++)
+                p.ip.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
+        return p;
+}
+
+/* Parses an address message. AF_INET and AF_INET6 are written as numbers, because a pure file must not
+ * include <sys/socket.h>. */
+static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, const uint8_t *p, size_t left)
+{
+        struct ip local = { .family = IP_NONE }, address = { .family = IP_NONE };
+        struct ifaddrmsg head;
+        unsigned family;
+        struct linktab_attr a;
+
+        if (left < sizeof(head))
+                return false;
+        memcpy(&head, p, sizeof(head));
+        family = head.ifa_family == 2 ? IP_V4 : head.ifa_family == 10 ? IP_V6 : IP_NONE;
+        if (family == IP_NONE || head.ifa_prefixlen > (family == IP_V4 ? 32 : 128))
+                return false;
+        p += NLMSG_ALIGN(sizeof(head));
+        left -= NLMSG_ALIGN(sizeof(head));
+        while (attr_next(&a, &p, &left)) {
+                if (a.type == IFA_LOCAL && !ip_from_attr(&local, family, &a))
+                        return false;
+                if (a.type == IFA_ADDRESS && !ip_from_attr(&address, family, &a))
+                        return false;
+        }
+        if (address.family == IP_NONE)
+                return false;
+        ret->ip = local.family != IP_NONE ? local : address;
+        ret->subnet = prefix_of(&address, head.ifa_prefixlen);
+        ret->stale = false;
+        *ret_index = head.ifa_index;
+        return true;
+}
+
+static struct linktab_addr *find_addr(struct linktab_link *l, const struct linktab_addr *a)
+{
+        for (size_t i = 0; i < l->n_addrs; i++)
+                if (ip_equal(&l->addrs[i].ip, &a->ip) && l->addrs[i].subnet.len == a->subnet.len &&
+                        ip_equal(&l->addrs[i].subnet.ip, &a->subnet.ip))
+                        return &l->addrs[i];
+        return NULL;
+}
+
+static int new_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+{
+        struct linktab_addr a, *v, *old;
+        struct linktab_link *l;
+        unsigned index;
+
+        if (!addr_parse(&a, &index, p, len))
+                return 0;
+        l = find(t, index);
+        if (!l || !linktab_link_can_announce(l))
+                return 0;
+        old = find_addr(l, &a);
+        if (old) {
+                old->stale = false;
+                return 0;
+        }
+        if (l->n_addrs == LINKTAB_ADDRS_MAX)
+                return 0;
+        v = realloc(l->addrs, (l->n_addrs + 1) * sizeof(*v));
+        if (!v)
+                return -ENOMEM;
+        l->addrs = v;
+        v[l->n_addrs++] = a;
+        result->changed = true;
+        return 0;
+}
+
+static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+{
+        struct linktab_addr a, *old;
+        struct linktab_link *l;
+        unsigned index;
+
+        if (!addr_parse(&a, &index, p, len))
+                return;
+        l = find(t, index);
+        old = l ? find_addr(l, &a) : NULL;
+        if (!old)
+                return;
+        if (l->n_addrs == LINKTAB_ADDRS_MAX)
+                /* There is now room for an address that was ignored because of LINKTAB_ADDRS_MAX. */
+                result->needs_dump = true;
+        *old = l->addrs[--l->n_addrs];
+        result->changed = true;
+}
+
+static int apply_message(struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len,
+        struct linktab_result *result)
+{
+        if (h->nlmsg_flags & NLM_F_DUMP_INTR)
+                result->needs_dump = true;
+        switch (h->nlmsg_type) {
+        case NLMSG_ERROR:
+        case NLMSG_DONE: {
+                int code = 0;
+
+                if (len >= sizeof(code))
+                        memcpy(&code, p, sizeof(code));
+                if (code < 0 && code > -4096)
+                        result->error = code;
+                else if (h->nlmsg_type == NLMSG_DONE)
+                        result->dump_done = true;
+                return 0;
+        }
+        case NLMSG_OVERRUN: result->needs_dump = true; return 0;
+        case RTM_NEWLINK: return new_link(t, p, len, result);
+        case RTM_DELLINK: del_link(t, p, len, result); return 0;
+        case RTM_NEWADDR: return new_addr(t, p, len, result);
+        case RTM_DELADDR: del_addr(t, p, len, result); return 0;
+        default: return 0;
+        }
+}
+
+/* Parses the next message header, locates its body and advances *@p and *@left. Returns false at the end of
+ * the input or at a truncated message. */
+static bool message_next(struct nlmsghdr *ret, const uint8_t **ret_body, const uint8_t **p, size_t *left)
+{
+        size_t step;
+
+        if (*left < sizeof(*ret))
+                return false;
+        memcpy(ret, *p, sizeof(*ret));
+        if (ret->nlmsg_len < sizeof(*ret) || ret->nlmsg_len > *left)
+                return false;
+        *ret_body = *p + sizeof(*ret);
+        step = MIN((size_t)NLMSG_ALIGN(ret->nlmsg_len), *left);
+        *p += step;
+        *left -= step;
+        return true;
+}
+
+int linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result)
+{
+        const uint8_t *p = bytes, *body;
+        struct nlmsghdr h;
+        int r = 0;
+
+        *result = (struct linktab_result){ .changed = false };
+        while (message_next(&h, &body, &p, &len))
+                if (apply_message(t, &h, body, h.nlmsg_len - sizeof(h), result) < 0)
+                        r = -ENOMEM;
+        return r;
+}
+
+unsigned linktab_local_route(const void *bytes, size_t len)
+{
+        const uint8_t *p = bytes, *body;
+        struct nlmsghdr h;
+        struct rtmsg head;
+        struct linktab_attr a;
+
+        if (!message_next(&h, &body, &p, &len) || h.nlmsg_type != RTM_NEWROUTE ||
+                h.nlmsg_len < sizeof(h) + sizeof(head))
+                return 0;
+        memcpy(&head, body, sizeof(head));
+        body += NLMSG_ALIGN(sizeof(head));
+        len = h.nlmsg_len - sizeof(h) - NLMSG_ALIGN(sizeof(head));
+        while (head.rtm_type == RTN_LOCAL && attr_next(&a, &body, &len))
+                if (a.type == RTA_OIF)
+                        return attr_u32(&a);
+        return 0;
+}
+
+void linktab_mark(struct linktab *t)
+{
+        for (size_t i = 0; i < t->n; i++) {
+                t->v[i]->stale = true;
+                for (size_t k = 0; k < t->v[i]->n_addrs; k++)
+                        t->v[i]->addrs[k].stale = true;
+        }
+}
+
+bool linktab_sweep(struct linktab *t)
+{
+        bool removed = false;
+
+        for (size_t i = t->n; i-- > 0;) {
+                struct linktab_link *l = t->v[i];
+
+                for (size_t k = l->n_addrs; k-- > 0;) {
+                        if (!l->addrs[k].stale)
+                                continue;
+                        l->addrs[k] = l->addrs[--l->n_addrs];
+                        removed = true;
+                }
+                if (l->stale) {
+                        remove_at(t, i);
+                        removed = true;
+                }
+        }
+        return removed;
+}

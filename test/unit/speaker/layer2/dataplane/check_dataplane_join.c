@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests how long a starting speaker waits for the other speakers: the rule, and the engine on a real LAN. */
+#include "speaker/layer2/dataplane/join_wait.h"
+
+#include "common/runtime/log.h"
+#include "test/lib/literal.h"
+#include "test/lib/speaker/dataplane_fixture.h"
+#include "test/lib/unit.h"
+
+static const struct {
+        struct join_wait_facts facts;
+        bool over;
+} rules[] = {
+        { { .age_ms = JOIN_WAIT_MAX_MS - 1 }, false },
+        { { .age_ms = JOIN_WAIT_MAX_MS }, true },
+        { { .all_tried = true }, true },
+        { { .dialed_ms = JOIN_WAIT_CONNECT_MS - 1 }, false },
+        { { .dialed_ms = JOIN_WAIT_CONNECT_MS }, true },
+        { { .dialed_ms = JOIN_WAIT_CONNECT_MS, .any_starts = true }, false },
+        { { .age_ms = JOIN_WAIT_COLD_START_MS, .dialed_ms = JOIN_WAIT_CONNECT_MS, .any_listens = true },
+                false },
+        { { .all_tried = true, .any_listens = true }, false },
+        { { .all_tried = true, .any_starts = true, .age_ms = JOIN_WAIT_COLD_START_MS - 1 }, false },
+        { { .all_tried = true, .any_starts = true, .age_ms = JOIN_WAIT_COLD_START_MS }, true },
+        { { .all_tried = true, .any_starts = true, .any_listens = true, .any_announces = true }, true },
+};
+
+START_TEST(waits_only_on_proof)
+{
+        ck_assert_int_eq(join_wait_is_over(&rules[_i].facts), rules[_i].over);
+}
+END_TEST
+
+enum peer_state { NO_PROCESS, PAUSED, JOINED };
+
+static const struct {
+        const char *name, *ip;
+        enum peer_state state;
+        bool starting;
+        uint64_t min_ms, max_ms;
+} peers[] = {
+        { "its speaker is stopped", "127.0.0.2", NO_PROCESS, false, 0, 1500 },
+        { "its node is down", "198.51.100.9", NO_PROCESS, false, JOIN_WAIT_CONNECT_MS, 1500 },
+        { "its container is being created", "127.0.0.2", NO_PROCESS, true, JOIN_WAIT_COLD_START_MS,
+                JOIN_WAIT_MAX_MS },
+        { "its speaker is still listing", "127.0.0.2", PAUSED, false, JOIN_WAIT_COLD_START_MS,
+                JOIN_WAIT_MAX_MS },
+        { "it has joined and does not announce yet", "127.0.0.2", JOINED, true, 0, 1500 },
+};
+
+static bool has_members(struct dataplane_fixture *b, const void *arg UNUSED)
+{
+        return b->n_members > 0;
+}
+
+START_TEST(members_are_reported_when_the_wait_is_over)
+{
+        const struct ip peer = literal_ip(peers[_i].ip);
+        struct memberlist_conf gossip = {
+                .name = "n1", .bind = literal_ip("127.0.0.1"), .tuning = tuning_lan
+        };
+        struct memberlist *other = NULL;
+        struct dataplane_fixture b;
+        uint8_t meta[NODE_META_MAX];
+        uint64_t start_ns, ms;
+
+        ck_assert_int_eq(log_set_level("error"), 0);
+        (void)lan_new_with_link();
+        lan_ip("link set lo up");
+        lan_ip("addr add 198.51.100.1/24 dev a0");
+        if (peer.b[0] != 127)
+                gossip.bind = literal_ip("198.51.100.1");
+        dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .gossip = &gossip });
+        gossip.name = "n2";
+        gossip.bind = peer;
+        gossip.paused = peers[_i].state == PAUSED;
+        if (peers[_i].state != NO_PROCESS) {
+                ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
+                ck_assert_int_eq(memberlist_set_meta(other, meta,
+                                         node_meta_encode(meta,
+                                                 &(struct node_meta){ .native = true, .leaving = true })),
+                        0);
+        }
+        while (b.n_link_events == 0)
+                dataplane_fixture_step(&b);
+        start_ns = uv_hrtime();
+        ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1, peers[_i].starting), 0);
+        dataplane_join(b.dataplane);
+        while (uv_hrtime() - start_ns < 100000000)
+                dataplane_fixture_step(&b);
+        ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1, 0), 0); /* The Pod changes again. */
+        dataplane_fixture_until(&b, has_members, NULL, peers[_i].name);
+        ms = (uv_hrtime() - start_ns) / 1000000;
+        ck_assert_msg(ms + 10 >= peers[_i].min_ms && ms < peers[_i].max_ms, "%s: %u ms", peers[_i].name,
+                (unsigned)ms);
+        if (other)
+                memberlist_close(other, NULL, NULL);
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("join_wait");
+        TCase *tc = tcase_create("join_wait");
+
+        tcase_set_timeout(tc, 60);
+        tcase_add_loop_test(tc, waits_only_on_proof, 0, (int)ARRAY_LEN(rules));
+        tcase_add_loop_test(tc, members_are_reported_when_the_wait_is_over, 0, (int)ARRAY_LEN(peers));
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the dataplane under load: a thousand VIPs to announce at once, and a NIC whose transmit queue is full
+ * for a while. SHOW_TIMES=1 prints the timings, for test/bench. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/mac.h"
+#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/net/announce.h"
+#include "speaker/layer2/net/arp.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/dataplane_fixture.h"
+#include "test/lib/unit.h"
+
+#define MANY                1000
+#define FRAMES_PER_STEP_MAX 80 /* Maximum number of frames sent in one loop iteration. */
+
+/* Reads the next announcement. Returns its ARP operation, or 0 if none is pending, and stores the last two
+ * bytes of its IP address in @ret_ip. */
+static uint16_t next_announcement(int fd, unsigned *ret_ip)
+{
+        uint8_t frame[2048];
+        struct arp_msg m;
+        size_t len;
+
+        while ((len = lan_receive(fd, frame)) > 0) {
+                if (arp_parse(&m, frame, len) < 0 || !eth_mac_is_broadcast(m.eth_dst) ||
+                        memcmp(m.spa, m.tpa, 4) != 0)
+                        continue;
+                *ret_ip = (unsigned)m.spa[2] << 8 | m.spa[3];
+                return m.op;
+        }
+        return 0;
+}
+
+/* Returns the number of frames that the local NICs have sent. */
+static unsigned long frames_sent(void)
+{
+        FILE *f = fopen("/proc/net/dev", "re");
+        unsigned long n, sum = 0;
+        char line[512];
+
+        ck_assert_ptr_nonnull(f);
+        while (fgets(line, sizeof(line), f))
+                if (sscanf(line, " a%*[01]:%*u%*u%*u%*u%*u%*u%*u%*u%*u%lu", &n) == 1)
+                        sum += n;
+        (void)fclose(f);
+        return sum;
+}
+
+/* Builds a set of @n consecutive addresses from 10.9.0.0, plus 10.9.200.1. */
+static struct desired *build_set(unsigned n)
+{
+        struct desired *d = NULL;
+
+        ck_assert_int_eq(desired_new(&d, n + 1), 0);
+        for (unsigned i = 0; i < n; i++)
+                ck_assert_int_eq(
+                        desired_add(
+                                d, &(struct ip){ IP_V4, { 10, 9, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0),
+                        0);
+        ck_assert_int_eq(desired_add(d, &(struct ip){ IP_V4, { 10, 9, 200, 1 } }, NULL, 0), 0);
+        desired_seal(d);
+        return d;
+}
+
+/* With one or two LANs, every VIP must be announced once on the LAN of its subnet before any other
+ * announcement is sent. The loop must keep polling its sockets in between. */
+START_TEST(announces_a_thousand_vips_in_priority_order)
+{
+        unsigned nics = 1 + (unsigned)_i, received = 0, frames = 0, ip = 0, others = 0;
+        char local[3] = "a0", remote[3] = "b0";
+        bool seen[MANY] = { false };
+        uint64_t begun;
+        struct dataplane_fixture b;
+        int fd[2];
+
+        lan_new();
+        for (unsigned i = 0; i < nics; i++) {
+                local[1] = remote[1] = (char)('0' + i);
+                lan_veth(local, remote, i);
+        }
+        lan_ip("addr add 10.9.100.1/16 dev %s", local);
+        dataplane_fixture_start_inline(&b);
+        engine_set_desired(b.engine, build_set(0));
+        for (unsigned i = 0; i < nics; i++) {
+                remote[1] = (char)('0' + i);
+                fd[i] = lan_socket(remote, true);
+                dataplane_fixture_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
+        }
+        begun = uv_hrtime();
+        engine_set_desired(b.engine, build_set(MANY));
+        while (received < MANY) {
+                unsigned long before = frames_sent();
+
+                dataplane_fixture_step(&b);
+                ck_assert_uint_le(frames_sent() - before, FRAMES_PER_STEP_MAX);
+                for (uint16_t op; received < MANY && (op = next_announcement(fd[_i], &ip)) != 0; frames++) {
+                        if (ip >= MANY)
+                                continue;
+                        ck_assert_msg(op == ARP_REQUEST && !seen[ip], "%u again, when %u were not heard", ip,
+                                MANY - received);
+                        seen[ip] = true;
+                        received++;
+                }
+        }
+        while (_i == 1 && next_announcement(fd[0], &ip) != 0)
+                others += ip < MANY;
+        ck_assert_uint_le(others, FRAMES_PER_STEP_MAX);
+        if (getenv("SHOW_TIMES"))
+                printf("%u cards: the last of %u after %.0f ms, %u frames\n", nics, MANY,
+                        (double)(uv_hrtime() - begun) / 1e6, frames);
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
+/* A host that receives an announcement and then sends a request must get a reply. That holds on every NIC,
+ * even though the filters of many sockets cannot all be updated at once. */
+START_TEST(announced_vip_is_answered_on_every_interface)
+{
+        static const unsigned nics[] = { 1, 8, 9, 20 };
+        char local[16], remote[16];
+        unsigned ip = MANY;
+        uint8_t mac[6];
+        struct dataplane_fixture b;
+        int fd;
+
+        lan_new();
+        for (unsigned i = 0; i < nics[_i]; i++) {
+                (void)snprintf(local, sizeof(local), "a%u", i);
+                (void)snprintf(remote, sizeof(remote), "b%u", i);
+                lan_veth(local, remote, i);
+        }
+        fd = lan_socket(remote, true);
+        dataplane_fixture_start_inline(&b);
+        engine_set_desired(b.engine, build_set(0));
+        (void)dataplane_fixture_until_answered(&b, fd, "10.9.200.1");
+        for (uint64_t end = uv_hrtime() + 200000000; uv_hrtime() < end;)
+                dataplane_fixture_step(&b);
+        while (next_announcement(fd, &ip) != 0)
+                continue;
+        engine_set_desired(b.engine, build_set(1));
+        while (next_announcement(fd, &ip) == 0 || ip != 0)
+                (void)uv_run(&b.loop, UV_RUN_NOWAIT);
+        dataplane_fixture_request(fd, "10.9.0.0", "10.9.100.77");
+        for (uint64_t end = uv_hrtime() + 500000000; uv_hrtime() < end;)
+                dataplane_fixture_step(&b);
+        ck_assert(dataplane_fixture_answered(fd, "10.9.0.0", mac));
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
+/* The NIC's transmit queue is full at first. Announcements that did not fit must be sent as soon as there is
+ * room, not in the next round. */
+START_TEST(announcements_are_retried_when_tx_queue_is_full)
+{
+        unsigned n = 0, ip;
+        struct dataplane_fixture b;
+        int b0;
+
+        lan_new();
+        lan_veth("a0", "b0", 0);
+        b0 = lan_socket("b0", true);
+        lan_tc("qdisc replace dev a0 root pfifo limit 0");
+        dataplane_fixture_start_inline(&b);
+        engine_set_desired(b.engine, build_set(9));
+        for (uint64_t end = uv_hrtime() + 1500000000;
+                uv_hrtime() < end;) /* Longer than the interval between rounds. */
+                dataplane_fixture_step(&b);
+        ck_assert_uint_eq(next_announcement(b0, &ip), 0);
+        lan_tc("qdisc del dev a0 root");
+        for (uint64_t end = uv_hrtime() + (uint64_t)DATAPLANE_FIXTURE_TIMEOUT_MS * 1000000;
+                n < 10 * ANNOUNCE_ROUNDS && uv_hrtime() < end;) {
+                dataplane_fixture_step(&b);
+                for (uint16_t op; (op = next_announcement(b0, &ip)) != 0;)
+                        n += op == ARP_REQUEST;
+        }
+        ck_assert_uint_eq(n, 10 * ANNOUNCE_ROUNDS);
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
+/* Builds a partial set from "+ADDRESS" (add) or "-ADDRESS" (remove). */
+static struct desired *partial_set(const char *text)
+{
+        struct desired *d = dataplane_fixture_desired(NULL, (const char *const[]){ text + 1, NULL });
+
+        d->is_partial = true;
+        d->vips[0].removed = text[0] == '-';
+        return d;
+}
+
+/* Case 0 goes through the thread's mailbox. In case n, the engine runs without a thread and the n-th
+ * allocation fails. */
+START_TEST(applies_partial_sets)
+{
+        static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
+                "+2001:db8::7" };
+        struct dataplane_fixture b;
+        int b0;
+
+        lan_new();
+        lan_veth("a0", "b0", 0);
+        b0 = lan_socket("b0", true);
+        if (_i == 0)
+                dataplane_fixture_start(&b, NULL);
+        else
+                dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
+        (void)dataplane_fixture_until_answered(&b, b0, "10.9.0.0");
+        for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+                struct desired *d = partial_set(changes[i]);
+
+                if (_i > 0 && i == 0)
+                        alloc_fault_arm((unsigned)_i - 1);
+                if (_i == 0)
+                        dataplane_publish(b.dataplane, d);
+                else
+                        engine_set_desired(b.engine, d);
+                (void)alloc_fault_disarm();
+        }
+        (void)dataplane_fixture_until_answered(&b, b0, "10.9.7.7");
+        (void)dataplane_fixture_until_answered(&b, b0, "2001:db8::7");
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "10.9.0.0", "10.9.200.1"), 0);
+        ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "10.9.0.1", "10.9.0.2"), 0);
+        ck_assert(
+                !b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.0.0\"}") < 0);
+        ck_assert(
+                !b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
+START_TEST(partial_set_carries_node_eligibility)
+{
+        struct dataplane_fixture b;
+
+        lan_new();
+        dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "10.9.0.0");
+        for (int out = 1; out >= 0; out--) {
+                struct desired *d = partial_set("+10.9.0.1");
+                struct failover_flags flags;
+
+                d->node_ineligible = out;
+                engine_set_desired(b.engine, d);
+                flags = failover_get_flags(b.engine->failover);
+                ck_assert_int_eq(flags.ineligible, out);
+        }
+        dataplane_fixture_stop(&b);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("dataplane_load");
+        TCase *tc = tcase_create("dataplane_load");
+
+        tcase_set_timeout(tc, 60);
+        tcase_add_loop_test(tc, announces_a_thousand_vips_in_priority_order, 0, 2);
+        tcase_add_loop_test(tc, announced_vip_is_answered_on_every_interface, 0, 4);
+        tcase_add_test(tc, announcements_are_retried_when_tx_queue_is_full);
+        tcase_add_loop_test(tc, applies_partial_sets, 0, 10);
+        tcase_add_test(tc, partial_set_carries_node_eligibility);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests building, searching and hashing desired sets. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/rng.h"
+#include "speaker/layer2/failover/desired.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/literal.h"
+#include "test/lib/unit.h"
+
+/* Adds @ip with the interfaces in @names, such as "eth0,eth1". "" means all interfaces. */
+static int add_ip(struct desired *d, struct ip ip, const char *names)
+{
+        const char *v[8];
+        char text[64], *remaining = text;
+        size_t n = 0;
+
+        (void)snprintf(text, sizeof(text), "%s", names);
+        while (*names && (v[n] = strsep(&remaining, ",")))
+                n++;
+        return desired_add(d, &ip, v, n);
+}
+
+static int add(struct desired *d, const char *ip_text, const char *names)
+{
+        return add_ip(d, literal_ip(ip_text), names);
+}
+
+static const struct {
+        /* The interfaces of two additions of the same VIP, and the expected result. */
+        const char *first, *second, *want;
+} merge_cases[] = {
+        { "eth0", "eth0", "eth0" },
+        { "eth0", "eth1", "eth0,eth1" },
+        { "eth1", "eth0", "eth0,eth1" },
+        { "b,a,c", "c,d,a", "a,b,c,d" },
+        { "a,a,a", "a", "a" },
+        { "", "eth0", "" },
+        { "eth0", "", "" },
+        { "", "", "" },
+};
+
+START_TEST(adding_twice_merges_interfaces)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        const struct desired_vip *v;
+        struct ip ip = literal_ip("192.0.2.1");
+        char got[64] = "";
+
+        ck_assert_int_eq(desired_new(&d, 1), 0);
+        ck_assert_int_eq(add(d, "192.0.2.1", merge_cases[_i].first), 0);
+        ck_assert_int_eq(add(d, "192.0.2.1", merge_cases[_i].second), 0);
+        desired_seal(d);
+        ck_assert_uint_eq(d->n, 1);
+        v = desired_find(d, &ip);
+        ck_assert_ptr_nonnull(v);
+        for (size_t i = 0; i < v->n_interfaces; i++) {
+                size_t len = strlen(got);
+
+                (void)snprintf(got + len, sizeof(got) - len, "%s%s", i ? "," : "", v->interfaces[i]);
+        }
+        ck_assert_str_eq(got, merge_cases[_i].want);
+        ck_assert(desired_vip_allows(v, "zz9") == (v->n_interfaces == 0));
+        for (size_t i = 0; i < v->n_interfaces; i++)
+                ck_assert(desired_vip_allows(v, v->interfaces[i]));
+}
+END_TEST
+
+START_TEST(finds_exactly_the_added_vips)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        struct rng rng = { 3 };
+
+        ck_assert_int_eq(desired_new(&d, 10), 0); /* Far more VIPs than this are added. */
+        for (unsigned i = 0; i < 5000; i++) {
+                struct ip ip = { .family = i % 2 ? IP_V4 : IP_V6 };
+                uint64_t v = rng_below(&rng, 4000) * 2;
+
+                memcpy(ip.b, &v, 4);
+                ck_assert_int_eq(desired_add(d, &ip, NULL, 0), 0);
+        }
+        desired_seal(d);
+        for (size_t i = 0; i < d->n; i++) {
+                struct ip not_there = d->vips[i].ip;
+
+                not_there.b[0] |= 1;
+                ck_assert_ptr_eq(desired_find(d, &d->vips[i].ip), &d->vips[i]);
+                ck_assert_ptr_null(desired_find(d, &not_there));
+                if (i > 0)
+                        ck_assert_int_lt(ip_cmp(&d->vips[i - 1].ip, &d->vips[i].ip), 0);
+        }
+}
+END_TEST
+
+START_TEST(empty_set_finds_nothing)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        struct ip ip = literal_ip("192.0.2.1");
+
+        ck_assert_int_eq(desired_new(&d, 0), 0);
+        desired_seal(d);
+        ck_assert_uint_eq(d->n, 0);
+        ck_assert_ptr_null(desired_find(d, &ip));
+        ck_assert_ptr_null(desired_free(NULL));
+}
+END_TEST
+
+static uint64_t digest_of(const char *first, const char *second, const char *interfaces,
+        struct candidate_list_entry entry, bool probe_first)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        struct ip ip = literal_ip("192.0.2.1");
+        struct candidate_list *list;
+
+        ck_assert_int_eq(desired_new(&d, 1), 0);
+        ck_assert_int_eq(add(d, first, interfaces), 0);
+        ck_assert_int_eq(add(d, second, interfaces), 0);
+        ck_assert_int_eq(candidate_list_get(&list, NULL, &entry, 1), 0);
+        desired_set_candidates(d, &ip, list);
+        desired_seal(d);
+        d->vips[0].probe_first = probe_first;
+        return desired_digest(d);
+}
+
+START_TEST(digest_changes_with_any_difference)
+{
+        static const char *const eth0[] = { "eth0" };
+        const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" },
+                                          n1_eth0 = { "n1", eth0, 1, 0, false };
+        const uint64_t one = digest_of("192.0.2.1", "192.0.2.2", "", n1, false);
+
+        /* The order of insertion does not matter. */
+        ck_assert_uint_eq(digest_of("192.0.2.2", "192.0.2.1", "", n1, false), one);
+        ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.3", "", n1, false), one);
+        ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.1", "", n1, false), one);
+        ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "eth0", n1, false), one);
+        ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n2, false), one);
+        ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1_eth0, false), one);
+        ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1, true), one);
+}
+END_TEST
+
+START_TEST(digest_covers_flags_and_port)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
+        uint64_t before;
+
+        ck_assert_int_eq(desired_new(&d, 1), 0);
+        ck_assert_int_eq(desired_put(d, &v), 0);
+        before = desired_digest(d);
+        d->node_draining = _i == 0;
+        d->incomplete = _i == 1;
+        v.tcp_port = _i == 2 ? 256 : 0;
+        ck_assert_int_eq(desired_put(d, &v), 0);
+        ck_assert_uint_ne(desired_digest(d), before);
+}
+END_TEST
+
+START_TEST(names_are_copied)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        char name[] = "eth0";
+        const char *names[] = { name };
+        struct ip ip = literal_ip("192.0.2.1");
+
+        ck_assert_int_eq(desired_new(&d, 1), 0);
+        ck_assert_int_eq(desired_add(d, &ip, names, 1), 0);
+        name[3] = '9';
+        desired_seal(d);
+        ck_assert(desired_vip_allows(desired_find(d, &ip), "eth0"));
+}
+END_TEST
+
+/* Uses no assertions, because the Check framework allocates. */
+static int build(struct desired **d)
+{
+        int r = desired_new(d, 1);
+
+        for (unsigned i = 0; r == 0 && i < 40; i++) {
+                struct ip ip = { IP_V4, { 192, 0, 2, (uint8_t)i } };
+
+                r = add_ip(*d, ip, i % 3 ? "eth0,some-interface" : "");
+                if (r == 0)
+                        r = add_ip(*d, ip, "eth1");
+        }
+        return r;
+}
+
+START_TEST(survives_allocation_failure)
+{
+        for (unsigned n = 0;; n++) {
+                struct desired *d = NULL;
+                bool hit;
+                int r;
+
+                alloc_fault_arm(n);
+                r = build(&d);
+                hit = alloc_fault_disarm();
+                ck_assert_int_eq(r, hit ? -ENOMEM : 0);
+                (void)desired_free(d);
+                if (!hit)
+                        break;
+        }
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("desired");
+        TCase *tc = tcase_create("desired");
+
+        tcase_add_loop_test(tc, adding_twice_merges_interfaces, 0, (int)ARRAY_LEN(merge_cases));
+        tcase_add_test(tc, finds_exactly_the_added_vips);
+        tcase_add_test(tc, empty_set_finds_nothing);
+        tcase_add_test(tc, digest_changes_with_any_difference);
+        tcase_add_loop_test(tc, digest_covers_flags_and_port, 0, 3);
+        tcase_add_test(tc, names_are_copied);
+        tcase_add_test(tc, survives_allocation_failure);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}

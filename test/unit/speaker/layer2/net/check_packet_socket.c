@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests a packet socket on a real interface. */
+#include <net/if.h>
+#include <unistd.h>
+
+#include "speaker/layer2/net/packet_socket.h"
+#include "test/lib/speaker/lan.h"
+#include "test/lib/unit.h"
+
+static void on_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns)
+{
+        (void)ctx;
+        (void)frame;
+        (void)len;
+        (void)at_ns;
+}
+
+static void on_state(void *ctx, bool open, const char *error)
+{
+        ck_assert_msg(open, "%s", error ? error : "the socket has failed");
+        *(bool *)ctx = true;
+}
+
+static void on_closed(void *ctx)
+{
+        (void)ctx;
+}
+
+/* A node with many interfaces asks for 16 KiB, which is a quarter of a page on some arm64 kernels. */
+START_TEST(opens_with_buffer_smaller_than_a_page)
+{
+        struct packet_socket_batcher batcher = { .opens = NULL };
+        struct bpf_socket_filter filter;
+        bool open = false;
+        struct packet_socket_conf conf = { .batcher = &batcher,
+                .name = "a0",
+                .family = _i == 0 ? IP_V4 : IP_V6,
+                .buffer_bytes = (uint32_t)getpagesize() / 4,
+                .filter = &filter,
+                .on_frame = on_frame,
+                .on_state = on_state,
+                .ctx = &open };
+        struct packet_socket *ps = NULL;
+        uv_loop_t loop;
+
+        ck_assert(lan_new());
+        lan_veth("a0", "b0", 0);
+        conf.ifindex = if_nametoindex("a0");
+        bpf_build_fallback(&filter, conf.family);
+        ck_assert_int_eq(uv_loop_init(&loop), 0);
+        ck_assert_int_eq(packet_socket_new(&ps, &loop, &conf), 0);
+        while (!open)
+                (void)uv_run(&loop, UV_RUN_ONCE);
+        packet_socket_close(ps, on_closed, NULL);
+        (void)uv_run(&loop, UV_RUN_DEFAULT);
+        ck_assert_int_eq(uv_loop_close(&loop), 0);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("packet_socket");
+        TCase *tc = tcase_create("packet_socket");
+
+        tcase_set_timeout(tc, 60);
+        tcase_add_loop_test(tc, opens_with_buffer_smaller_than_a_page, 0, 2);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests how the speaker learns and expires pairs of interfaces that share a LAN. */
+#include <errno.h>
+
+#include "speaker/layer2/net/segment.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/unit.h"
+
+static struct segment *new_segment(void)
+{
+        struct segment *s = NULL;
+
+        ck_assert_int_eq(segment_new(&s), 0);
+        return s;
+}
+
+START_TEST(learns_and_resets_pairs)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+
+        ck_assert(!segment_is_shared(s, 1) && !segment_same(s, 1, 2));
+        ck_assert(segment_record_received(s, 1, 2));
+        ck_assert(!segment_record_received(s, 1, 2));
+        ck_assert(segment_is_shared(s, 1) && segment_is_shared(s, 2) && !segment_is_shared(s, 3));
+        ck_assert(segment_same(s, 1, 2) && segment_same(s, 2, 1) && !segment_same(s, 1, 3));
+        ck_assert(!segment_reset(s, 3));
+        ck_assert(segment_reset(s, 2));
+        ck_assert(!segment_is_shared(s, 1) && !segment_same(s, 1, 2));
+}
+END_TEST
+
+START_TEST(sharing_is_transitive)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+
+        ck_assert(segment_record_received(s, 5, 6));
+        ck_assert(segment_record_received(s, 8, 9));
+        ck_assert(segment_record_received(s, 7, 6));
+        ck_assert(!segment_same(s, 5, 8));
+        ck_assert(segment_same(s, 5, 7));
+        ck_assert(segment_record_received(s, 9, 5)); /* this pair connects the two groups */
+        for (unsigned a = 5; a <= 9; a++)
+                for (unsigned b = 5; b <= 9; b++)
+                        ck_assert(segment_same(s, a, b));
+        ck_assert(segment_reset(s, 9)); /* removing interface 9 splits them again */
+        ck_assert(!segment_same(s, 5, 8));
+        ck_assert(segment_same(s, 5, 7));
+}
+END_TEST
+
+/* Both directions were learned while both interfaces announced. Now only one announces, so only its direction
+ * can expire, and that must remove the other direction too. */
+START_TEST(expiry_removes_both_directions)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+        bool removed = false;
+
+        ck_assert(segment_record_received(s, 1, 2));
+        ck_assert(segment_record_received(s, 2, 1));
+        for (unsigned i = 0; i < SEGMENT_MISSES + 1; i++)
+                removed |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
+        ck_assert(removed && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
+}
+END_TEST
+
+START_TEST(own_frame_on_same_interface_is_ignored)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+
+        ck_assert(!segment_record_received(s, 4, 4));
+        ck_assert(!segment_is_shared(s, 4));
+}
+END_TEST
+
+START_TEST(stacked_pairs_never_expire)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+
+        ck_assert(segment_record_stacked(s, 10, 2));
+        ck_assert(segment_record_stacked(s, 11, 2));
+        ck_assert(segment_same(s, 10, 11));
+        ck_assert_msg(!segment_reset(s, 10), "it is known, not learnt");
+        ck_assert(segment_same(s, 10, 11));
+        for (unsigned i = 0; i < 10; i++)
+                ck_assert(!segment_record_sent(s, 10, 1000 + i * 10000, NULL, NULL));
+        ck_assert(segment_record_received(s, 2, 3));
+        ck_assert(segment_same(s, 10, 3));
+        segment_clear_stacked(s);
+        ck_assert(!segment_same(s, 10, 11) && segment_same(s, 2, 3));
+}
+END_TEST
+
+/* After a cable is moved, announcements no longer arrive on the other interface, so both interfaces must
+ * answer again. */
+START_TEST(pair_expires_after_missed_announcements)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+        uint64_t now = 5000;
+
+        ck_assert(segment_record_received(s, 1, 2));
+        for (unsigned i = 0; i < 100; i++) { /* The pair stays while announcements are received. */
+                ck_assert(!segment_record_sent(s, 1, now += 1000, NULL, NULL));
+                ck_assert(!segment_record_received(s, 1, 2));
+        }
+        for (unsigned i = 0; i < SEGMENT_MISSES; i++)
+                ck_assert(!segment_record_sent(s, 1, now += 30000, NULL, NULL));
+        /* Announcements in the other direction do not count. */
+        ck_assert(!segment_record_sent(s, 2, now, NULL, NULL));
+        ck_assert(segment_record_sent(s, 1, now += 30000, NULL, NULL));
+        ck_assert(!segment_is_shared(s, 1) && !segment_is_shared(s, 2));
+}
+END_TEST
+
+/* 1,000 announcements that are sent before the other socket is read must not expire the pair. */
+START_TEST(burst_within_grace_period_keeps_pair)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+
+        ck_assert(segment_record_received(s, 1, 2));
+        for (unsigned i = 0; i < 1000; i++)
+                ck_assert(!segment_record_sent(s, 1, 5000 + i, NULL, NULL));
+        ck_assert(segment_same(s, 1, 2));
+}
+END_TEST
+
+START_TEST(pair_count_is_limited)
+{
+        CLEANUP(segment_freep) struct segment *s = new_segment();
+
+        for (unsigned i = 0; i < SEGMENT_PAIRS; i++)
+                ck_assert(segment_record_received(s, i * 2 + 1, i * 2 + 2));
+        ck_assert(!segment_record_received(s, 9001, 9002));
+        ck_assert(!segment_same(s, 9001, 9002));
+        ck_assert(segment_reset(s, 1));
+        ck_assert(segment_record_received(s, 9001, 9002));
+}
+END_TEST
+
+START_TEST(allocation_failure_returns_enomem)
+{
+        struct segment *s = NULL;
+        int r;
+
+        alloc_fault_arm(0);
+        r = segment_new(&s);
+        ck_assert(alloc_fault_disarm());
+        ck_assert_int_eq(r, -ENOMEM);
+        ck_assert_ptr_null(segment_free(s));
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("segment");
+        TCase *tc = tcase_create("segment");
+
+        tcase_add_test(tc, learns_and_resets_pairs);
+        tcase_add_test(tc, sharing_is_transitive);
+        tcase_add_test(tc, own_frame_on_same_interface_is_ignored);
+        tcase_add_test(tc, expiry_removes_both_directions);
+        tcase_add_test(tc, stacked_pairs_never_expire);
+        tcase_add_test(tc, pair_expires_after_missed_announcements);
+        tcase_add_test(tc, burst_within_grace_period_keeps_pair);
+        tcase_add_test(tc, pair_count_is_limited);
+        tcase_add_test(tc, allocation_failure_returns_enomem);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
